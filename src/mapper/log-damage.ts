@@ -6,7 +6,7 @@ import { decodeHeader } from './core/header.ts';
 import { decodeSegments, type Replay } from './core/replay.ts';
 import { newestEpoch } from './core/segment.ts';
 
-/** No journal is written under this boot id, so only what a sync marker covers counts. */
+/** No journal is written under this boot id, so only frames that a sync marker covers are valid. */
 const ENDED_BOOT = '';
 
 export interface LogRules {
@@ -14,7 +14,7 @@ export interface LogRules {
   readonly bootId: string;
   /** The reader's epoch, if it is the owner. */
   readonly epoch?: Epoch;
-  /** True for the object index: what its records refer to was durable before them. */
+  /** True for the object index: the data that a record refers to was durable before the record was written. */
   readonly isSelfContained: boolean;
   /** See `VolumeStore.isExact`. */
   readonly isExact?: boolean;
@@ -29,8 +29,8 @@ interface DecodedLog {
 }
 
 /**
- * Whether the unsynced end of the journal may have gaps, as after a power failure: the page cache is gone, or the disk
- * failed and no owner has written since.
+ * Returns true if the unsynced tail of the journal may have gaps, as after a power failure: the page cache is lost, or
+ * the disk failed and no owner has written since.
  */
 export function mayHaveGaps(
   { isCacheLost, lost, segments }: Pick<VolumeLog, 'isCacheLost' | 'lost' | 'segments'>,
@@ -64,8 +64,7 @@ export function decodeLog({ header, segments, isCacheLost }: StoredLog, { expect
 }
 
 /**
- * Returns the `corrupt` error with which an owner would refuse the log, or null. `log` is null where the store has
- * none.
+ * Returns the `corrupt` error with which an owner would reject the log, or null. `log` is null if the store has none.
  */
 export function damageOf(log: Omit<VolumeLog, 'epoch'> | null, rules: LogRules): ArchipelagoError | null {
   try {
@@ -92,9 +91,9 @@ function shortfall({ checkpoint, replay }: DecodedLog, expected: ExpectedLog): s
 }
 
 /**
- * A journal begins at the segment that its header names, or at 0. It begins later only behind a segment that does not
- * count, and that one stays until the next checkpoint. The segments themselves cannot tell: the first one after a clean
- * release has no predecessor.
+ * Detects lost segments at the start of a journal. A journal starts at the segment that its header points to, or at 0.
+ * It starts later only after a void segment, which is kept until the next checkpoint. The segments alone cannot show
+ * the loss, because the first one after a clean release has no predecessor.
  */
 function lostStart({ checkpoint, replay }: DecodedLog, segments: StoredLog['segments']): string | null {
   const [first = 0] = replay.lengths.keys();

@@ -1,15 +1,15 @@
 /**
- * Tells the registry how far a log is durable, so that the next owner and garbage collection detect a log that is
- * missing or has lost its end.
+ * Records the durable end of a log in the registry, so that the next owner and garbage collection detect a missing or
+ * truncated log.
  */
 import { type Clock, type Log, OneAtATime, type Timer } from '../base/index.ts';
 import type { LogEnd } from '../registry/index.ts';
 
 export interface EndRecorder {
-  /** False below the feature level that has the record. */
+  /** False below the feature level that introduced the record. */
   readonly isEnabled: () => boolean;
   readonly record: (end: LogEnd) => Promise<unknown>;
-  /** Null where the owner calls `note` regularly by itself, as that of the object index does. */
+  /** Null if the owner calls `note` periodically itself, as the owner of the object index does. */
   readonly clock: Clock | null;
 }
 
@@ -31,8 +31,8 @@ export class NotedEnd {
   }
 
   /**
-   * A flush has covered the log up to `end`. The first one in each journal segment is recorded at once, others
-   * together. No flush waits for that.
+   * Called when a flush has covered the log up to `end`. The first flush in each journal segment is recorded at once,
+   * and later ones are batched. A flush never waits for this.
    */
   advance(end: LogEnd): void {
     const { recorder } = this;
@@ -50,13 +50,13 @@ export class NotedEnd {
     );
   }
 
-  /** Cancels the record that is due. */
+  /** Cancels the scheduled update. */
   stop(): void {
     this.timer?.cancel();
     this.timer = null;
   }
 
-  /** Resolves when the registry has all that was durable at the call. */
+  /** Resolves when the registry has recorded the end that was durable at the time of the call. */
   note(): Promise<void> {
     return this.turns.run(async () => {
       const { recorder, durable } = this;

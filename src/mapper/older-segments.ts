@@ -1,6 +1,6 @@
 /**
- * Lengths of the journal segments that are not folded, before the present one: there is one for each owner, and more
- * after failed appends.
+ * Lengths of the journal segments between the last checkpoint and the current segment. There is one for each owner, and
+ * more after failed appends.
  */
 import type { JournalSegment } from '../blocker/index.ts';
 
@@ -10,23 +10,23 @@ export class OlderSegments {
   private readonly segments: { readonly number: number; readonly bytes: number }[] = [];
   private readonly smallBytes: number;
 
-  /** `found` by a takeover, in ascending order; `first` is the first that counts. */
+  /** `found` holds the segments that a takeover found, in ascending order. Those below `first` are obsolete. */
   constructor(found: readonly JournalSegment[], first: number, smallBytes: number) {
     this.smallBytes = smallBytes;
     for (const { number, bytes } of found) if (number >= first) this.add(number, bytes.byteLength);
   }
 
-  /** In ascending order of numbers. */
+  /** Segments must be added in ascending order. */
   add(number: number, bytes: number): void {
     this.segments.push({ number, bytes });
   }
 
-  /** A header that is in the store needs nothing below `first`. */
+  /** Drops the segments below `first`, which the stored header no longer needs. */
   forget(first: number): void {
     while ((this.segments[0]?.number ?? first) < first) this.segments.shift();
   }
 
-  /** With so many bytes in the present one. */
+  /** Returns true if the journal is small, given the length of the current segment. */
   isSmallWith(bytes: number): boolean {
     return (
       this.segments.length <= SMALL_COUNT &&

@@ -1,9 +1,9 @@
 /**
- * The journal of a log that this node owns: batches of changes as frames, the segments that they go to, and the marks
- * that say what was flushed.
+ * The journal of a log that this node owns: batches changes into frames, appends them to segments, and writes the sync
+ * markers that record what was flushed.
  *
- * Everything between two awaits is one step. Changes are applied only after their frame was appended, so nothing in
- * memory shows what a crash of this process would take back.
+ * The code between two awaits is atomic. A change is applied only after its frame was appended, so memory never shows a
+ * change that a crash of this process would undo.
  */
 import { ArchipelagoError, assert, EMPTY, SharedRounds } from '../base/index.ts';
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
@@ -21,14 +21,14 @@ import {
 } from './open-log-types.ts';
 import { needsRoom, splitByRoom } from './room.ts';
 
-/** Whose changes are recorded. */
+/** The log whose changes the journal records. */
 export interface JournalUser<Change> {
-  /** It is in the journal. False when that takes a page which is not in memory: then `apply` does it. */
+  /** Applies a journaled change. Returns false if that needs an unloaded page; `apply` is then called instead. */
   applyNow(change: Change): boolean;
   apply(change: Change): Promise<void>;
-  /** The journal is long enough for a fold. */
+  /** Called when the journal is long enough for a checkpoint. */
   hasGrown(): void;
-  /** Every later replay reaches `end`, even after a power failure. */
+  /** Called when every later replay will reach `end`, even after a power failure. */
   flushed(end: JournalTail): void;
 }
 
@@ -38,7 +38,7 @@ type JournalRules = Pick<
 >;
 
 export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
-  /** Why nothing is recorded any more, or null. */
+  /** The error that stopped the journal, or null. */
   failure: ArchipelagoError | null = null;
   private readonly options: OpenLogOptions;
   private readonly store: VolumeStore;
@@ -48,41 +48,42 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
 
   private readonly older: OlderSegments;
   private writer: FrameWriter;
-  /** Where the journal ends without the frame being appended. */
+  /** The end of the journal, excluding the frame in flight. */
   private tail: JournalTail | null;
   /**
-   * The end of this owner's last frame with a record. A frame with only a mark does not count after a power failure.
+   * The end of this owner's last frame with a record. A frame with only a sync marker is not valid after a power
+   * failure.
    */
   private recordTail: JournalTail | null = null;
-  /** Frames of the present segment that are known to survive a power failure. */
+  /** Frames of the current segment that are known to survive a power failure. */
   private markedFrames = 0;
   /**
-   * The same, without a mark that says so: the next frame does where the content is self-contained, for whoever finds
-   * damage.
+   * Frames of the current segment that are synced, with or without a sync marker. For self-contained content the next
+   * frame carries the marker, which helps a reader to detect damage.
    */
   private syncedFrames = 0;
-  /** Frames of the present segment that the store has taken. */
+  /** Frames of the current segment that the store has accepted. */
   private appendedFrames = 0;
-  /** The last of them that carries a record: a mark alone needs no mark. */
+  /** The last appended frame that has a record. A frame with only a sync marker needs no marker itself. */
   private lastRecordFrame = 0;
-  /** Frames before the present segment may still need a mark. */
+  /** Frames in earlier segments may still need a sync marker. */
   private unmarkedBefore: boolean;
   /**
-   * The journal before was read when the page cache did not have it any more, so it is durable. The first record says
-   * so, since the marks that did may be among what did not count.
+   * The earlier journal was read after the page cache was lost, so it is durable. The first frame must record that,
+   * because the original sync markers may have been in the discarded frames.
    */
   private owesMark: boolean;
 
   private pending: Batch<Change> = newBatch();
   private appending: Batch<Change> | null = null;
-  /** Goes in front of the next append, whenever that is: an append with it has failed. */
+  /** Records from a failed append, which must lead the next append, whenever that happens. */
   private owed: GenerationChange[] = [];
-  /** The store had no room for the last append that needed some. */
+  /** The last append that needed free space failed because the store was full. */
   private isStoreFull = false;
   private scheduled = false;
   /**
-   * A fold waits for the end of an append, and no other starts before it has captured the map: under load there would
-   * always be one.
+   * Blocks new appends while a checkpoint waits for the current one to end and captures the map. Under load an append
+   * would otherwise always be in flight.
    */
   private held = false;
   private boundaryWaiters: (() => void)[] = [];
@@ -109,7 +110,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     return new FrameWriter({ volume, epoch, segment, bootId, predecessor: this.tail });
   }
 
-  /** What is not folded is not worth a fold. */
+  /** The journal since the last checkpoint is too small to be worth another. */
   get isSmall(): boolean {
     return this.older.isSmallWith(this.writer.length);
   }
@@ -118,7 +119,10 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     return this.appending === null && !this.scheduled && this.flushes.underWay === null;
   }
 
-  /** Records of one turn share a frame, and those that come while the store is busy share the next one. */
+  /**
+   * Queues a change. Changes queued in the same event loop iteration share a frame, and those that arrive while the
+   * store is busy share the next one.
+   */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
     this.pending.changes.push(change);
     this.pending.waiters.push(waiter);
@@ -135,7 +139,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   private append(): void {
-    assert(this.appending === null, 'appends of one volume are made one at a time');
+    assert(this.appending === null, 'a volume has one append in flight at a time');
     const batch = this.takeBatch();
     batch.changes.unshift(...this.owed);
     batch.waiters.unshift(...this.owed.map(() => null));
@@ -148,7 +152,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     const { writer } = this;
     writer.begin();
     for (const change of batch.changes) writer.add(change);
-    // A mark that was asked for in an older segment is not written; who asked notices and asks again.
+    // A sync marker requested for an older segment is not written. `syncAndMark` detects that and requests another.
     const synced = this.rules.isSelfContained && this.syncedFrames > 0 ? this.syncedFrames : null;
     const bytes = writer.finish(batch.mark?.writer === writer ? batch.mark.covered : this.owesMark ? 0 : synced);
     if (this.store.appendJournal(writer.identity.segment, writer.start, bytes, this, !needsRoom(batch)))
@@ -156,8 +160,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   /**
-   * What goes into the next frame. While the store is full, that is first what needs no room: it would fail with the
-   * rest.
+   * Returns the batch for the next frame. While the store is full, changes that need no free space go first, because
+   * they would otherwise fail with the rest.
    */
   private takeBatch(): Batch<Change> {
     const batch = this.pending;
@@ -169,7 +173,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     return first;
   }
 
-  /** The store has answered an append. */
+  /** Called by the store when an append completes. */
   storeDone(error: ArchipelagoError | null): void {
     if (error) void this.appendFailed(error);
     else this.appended();
@@ -177,7 +181,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
 
   private appended(): void {
     const batch = this.appending;
-    assert(batch !== null, 'the store answered an append that is under way');
+    assert(batch !== null, 'the completed append was in flight');
     this.owesMark = false;
     this.tail = this.writer.tail;
     this.appendedFrames = this.writer.frames;
@@ -188,7 +192,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     }
     for (let i = 0; i < batch.changes.length; i++) {
       if (!this.user.applyNow(batch.changes[i]!)) {
-        // The page was evicted between the look-up and now. Nothing is appended until the rest is applied, in order.
+        // The page was evicted after the lookup. Nothing is appended until the rest of the batch is applied, in order.
         void this.applyRest(batch, i);
         return;
       }
@@ -202,7 +206,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       try {
         await this.user.apply(batch.changes[i]!);
       } catch (error) {
-        // It is in the journal and not in the content: only a new owner, who replays, may go on.
+        // The change is in the journal but not in the content. Only a new owner, which replays it, may continue.
         this.fail(ArchipelagoError.from(error, 'apply a recorded change'));
         return this.appendEnded(batch, i, this.failure);
       }
@@ -212,13 +216,15 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   /**
-   * The frame may be on disk all the same. Before anyone hears of the failure the journal is cut, so that no replay
-   * finds it. Where even that fails, only a takeover can tell, so the volume stops here.
+   * Handles a failed append. The frame may have reached the disk anyway, so the journal is truncated before the failure
+   * is reported and no replay can find it. If the truncation fails too, only a takeover can determine the state, so the
+   * volume stops.
    */
   private async appendFailed(error: ArchipelagoError): Promise<void> {
     const batch = this.appending;
-    assert(batch !== null, 'the store answered an append that is under way');
-    // No later record may come without it: who replays would take the objects of that generation for closed ones.
+    assert(batch !== null, 'the completed append was in flight');
+    // No later record may be appended without the naming record, or replay would treat the block objects of that
+    // generation as closed.
     this.owed = batch.changes.filter((change) => change.kind === 'naming');
     this.isStoreFull = error.code === 'no-space';
     if (this.isStoreFull && this.store.isExact) {
@@ -232,12 +238,14 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       );
       this.beginSegment();
     } catch (cutError) {
-      this.fail(ArchipelagoError.from(cutError, 'cut the journal after a failed append'));
+      this.fail(ArchipelagoError.from(cutError, 'truncate the journal after a failed append'));
     }
     this.appendEnded(batch, 0, this.failure ?? error);
   }
 
-  /** Tells the waiters from `from` on, if there is an error to tell, and goes on with what has come meanwhile. */
+  /**
+   * Reports the error, if any, to the waiters from index `from` on, and continues with the changes queued meanwhile.
+   */
   private appendEnded(batch: Batch<Change>, from: number, error: ArchipelagoError | null): void {
     this.appending = null;
     if (error) {
@@ -255,7 +263,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     if (this.writer.length > this.rules.foldAfterBytes) this.user.hasGrown();
   }
 
-  /** Takes the changes of the content out of what waits. Returns who waits for them. */
+  /** Removes the content changes from the pending batch, and returns their waiters. */
   private takeBackFollowing(): (RecordWaiter | null)[] {
     const { changes, waiters, mark } = this.pending;
     this.pending = { ...newBatch<Change>(), mark };
@@ -268,7 +276,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     return following;
   }
 
-  /** What is appended from here on goes to a new segment, which says how much counts of the one before. */
+  /** Starts a new segment, whose header records the valid length of the previous one. */
   private beginSegment(): void {
     this.unmarkedBefore ||= this.lastRecordFrame > this.markedFrames;
     this.markedFrames = 0;
@@ -293,7 +301,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     for (;;) {
       if (this.failure) throw this.failure;
       const { writer } = this;
-      // Frames appended while the sync runs are not covered by it: the mark says so.
+      // The sync does not cover frames appended while it runs, so the marker records the current count.
       const covered = this.appendedFrames;
       const isUnmarked = this.lastRecordFrame > this.markedFrames || this.unmarkedBefore;
       const needsMark = isUnmarked && !this.store.isExact && !this.rules.isSelfContained;
@@ -303,7 +311,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       await this.appendMark(writer, covered);
       if (writer !== this.writer) continue;
       await this.syncOrStop(() => this.store.syncJournal());
-      // Behind the mark, in what is now the segment before, may be frames that it does not cover.
+      // The marker's segment is no longer the current one, and may have later frames that the marker does not cover.
       if (writer !== this.writer) return;
       this.markedFrames = Math.max(this.markedFrames, covered);
       this.unmarkedBefore = false;
@@ -311,14 +319,14 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     }
   }
 
-  /** Of all that this owner has written, without a mark. */
+  /** Syncs everything that this owner has written, without appending a sync marker. */
   syncStore(): Promise<void> {
     return this.syncOrStop(() => this.store.sync());
   }
 
   /**
-   * A failed sync leaves unknown what is durable, and asking again proves nothing: the page cache may have dropped what
-   * it could not write.
+   * After a failed sync the durable state is unknown. A retry proves nothing, because the page cache may have dropped
+   * the pages that it could not write.
    */
   private async syncOrStop(sync: () => Promise<void>): Promise<void> {
     try {
@@ -337,15 +345,15 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     });
   }
 
-  /** Waits for the end of the append that is scheduled or under way. */
+  /** Waits for the end of the append that is scheduled or in flight. */
   private boundary(): Promise<void> {
     if (!this.appending && !this.scheduled) return Promise.resolve();
     return new Promise((resolve) => this.boundaryWaiters.push(resolve));
   }
 
   /**
-   * Runs `step` when all that was appended is applied, and lies in segments before the one that it is told. What is
-   * recorded meanwhile is appended afterwards.
+   * Runs `step` once all appended changes are applied and lie in segments before the one passed to it. Changes queued
+   * meanwhile are appended afterwards.
    */
   async betweenSegments<Result>(step: (segment: number) => Result): Promise<Result> {
     this.held = true;
@@ -360,7 +368,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     }
   }
 
-  /** A header is durable that needs nothing before `segment`. */
+  /** Called when a header that needs nothing before `segment` is durable. */
   folded(segment: number): void {
     if (this.writer.identity.segment === segment) this.unmarkedBefore = false;
     this.older.forget(segment);
@@ -371,13 +379,13 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     this.failure = error;
     this.options.log.error(
       { code: error.code, error: error.message },
-      'the volume stops: only a takeover can tell what its store holds',
+      'stopping the volume: its state in the store is unknown until a takeover',
     );
   }
 
-  /** Waits for the flushes that were asked for, and for appends. */
+  /** Waits for requested flushes and for appends. */
   async drain(): Promise<void> {
-    // Who flushes learns of a failure; here only its end matters.
+    // The caller of `flush` gets the error; only completion matters here.
     await this.flushes.underWay?.catch(() => undefined);
     while (this.appending || this.scheduled) await this.boundary();
   }

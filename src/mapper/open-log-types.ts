@@ -1,4 +1,4 @@
-/** What an open log is made from, and what it tells and keeps. */
+/** The options, callbacks and internal types of an open log. */
 import type { ArchipelagoError, Epoch, Generation, Log, PageRef, VolumeId } from '../base/index.ts';
 import type { Takeover } from '../blocker/index.ts';
 import type { ExpectedLog } from '../registry/index.ts';
@@ -8,42 +8,45 @@ import type { Replay } from './core/replay.ts';
 import type { EntryChange, GenerationChange, NamesChange, VolumeHeader } from './core/types.ts';
 import type { EndRecorder } from './noted-end.ts';
 
-/** What one fold has to write. */
+/** The output of one checkpoint. */
 export interface LogFold {
-  /** Gone through again after a failure: then they are the same. */
+  /** Iterated again after a failure, and must then yield the same pages. */
   readonly pages: Iterable<FoldedPage> | AsyncIterable<FoldedPage>;
-  /** Where the content begins from here on; known once the pages were gone through, at the latest. */
+  /** The new root of the content. Valid at the latest once `pages` has been iterated. */
   readonly root: PageRef | null;
-  /** The sequence number for the next fold under the same generation. */
+  /** The first sequence number of the next checkpoint in the same generation. */
   readonly nextSequence: number;
 }
 
-/** What changes are recorded of: the journal is folded into its pages. */
+/** The data structure whose changes a log records, and into whose pages the journal is checkpointed. */
 export interface LogContent<Change extends ContentChange> {
-  /** Journal bytes after which a fold starts by itself; replay after a crash reads a small multiple of it at most. */
+  /** The journal size that triggers a checkpoint. Replay after a crash reads at most a small multiple of it. */
   readonly foldAfterBytes: number;
-  /** So much is not worth a fold before the next owner, or a cut. */
+  /** A journal up to this size is not worth a checkpoint before a handover or a snapshot point. */
   readonly smallJournalBytes: number;
-  /** Page writes under way at a time during a fold. */
+  /** Concurrent page writes during a checkpoint. */
   readonly pageWrites: number;
-  /** Each change counts on all that were recorded before: those that wait fail with one that fails. */
+  /** Each change depends on all earlier ones, so queued changes fail when an earlier one fails. */
   readonly isOrdered: boolean;
-  /** What a change speaks of is durable before it is recorded, so one sync of the journal is enough for it to last. */
+  /**
+   * The data that a change refers to is durable before the change is recorded, so one journal sync makes the change
+   * durable.
+   */
   readonly isSelfContained: boolean;
-  /** Whether a change that was found in the journal is one of this content. */
+  /** Returns true if a replayed change belongs to this kind of content. */
   takes(change: ContentChange): change is Change;
-  /** False when a page is missing in memory: then `apply` does it. */
+  /** Returns false if a page is not loaded; `apply` is then called instead. */
   applyNow(change: Change): boolean;
   apply(change: Change): Promise<void>;
-  /** What has changed since the fold before, as new pages, which are named by `generation` from `firstSequence` on. */
+  /** Encodes the changes since the last checkpoint as new pages, with ids in `generation` from `firstSequence` on. */
   fold(generation: Generation, firstSequence: number): LogFold;
-  /** The store has the pages of that fold. */
+  /** Called when the pages of the checkpoint are in the store. */
   written(fold: LogFold): void;
 }
 
 export type ContentChange = EntryChange | NamesChange;
 
-/** Told once a recorded change is in the journal and in the content; with an error, it is in neither. */
+/** Notified once a change is in both the journal and the content. After an error it is in neither. */
 export interface RecordWaiter {
   recorded(error: ArchipelagoError | null): void;
 }
@@ -52,34 +55,34 @@ export interface OpenLogOptions {
   readonly takeover: Takeover;
   readonly volume: VolumeId;
   readonly epoch: Epoch;
-  /** Where the content starts when there is no header: a clone's snapshot. */
+  /** The root to use if there is no header: that of a clone's parent snapshot. */
   readonly initialRoot: PageRef | null;
   /**
-   * How new objects and pages are named: by a generation given out with this epoch, or, after a clean handover, as the
-   * owner before did, who tells how many pages it has named.
+   * The source of ids for new block objects and pages: a generation allocated with this epoch or, after a clean
+   * handover, the previous owner's generation and its next page sequence number.
    */
   readonly naming: { readonly generation: Generation } | { readonly nextPageSequence: number };
-  /** Tells whether unsynced journal frames can be trusted: they count under the boot that wrote them. */
+  /** Determines whether unsynced journal frames are valid: they are only under the boot that wrote them. */
   readonly bootId: string;
-  /** A log with less is `corrupt`. */
+  /** A log that holds less than this is `corrupt`. */
   readonly expected?: ExpectedLog | null;
-  /** Is told how far the log is durable. */
+  /** Receives the durable end of the log. */
   readonly ends?: EndRecorder;
   readonly log: Log;
 }
 
-/** Header and journal as a takeover found them. */
+/** The header and journal that a takeover found. */
 export interface FoundLog {
   readonly header: VolumeHeader;
   readonly replay: Replay;
-  /** The epoch of the last owner that recorded itself; null when there was none. */
+  /** The epoch of the last owner that recorded its ownership; null if there was none. */
   readonly recorded: Epoch | null;
 }
 
-/** What a snapshot's cut yields. */
+/** The state of the log at a snapshot point. */
 export interface Cut {
   readonly root: PageRef | null;
-  /** Resolves when the root, all it refers to and the header are durable. */
+  /** Resolves when the root, everything that it references and the header are durable. */
   readonly durable: Promise<void>;
 }
 
@@ -88,7 +91,7 @@ export interface UnfinishedFold {
   readonly header: Omit<VolumeHeader, 'root'>;
 }
 
-/** What goes into one journal frame. */
+/** The content of one journal frame. */
 export interface Batch<Change extends ContentChange = ContentChange> {
   readonly changes: (Change | GenerationChange)[];
   readonly waiters: (RecordWaiter | null)[];
@@ -96,8 +99,8 @@ export interface Batch<Change extends ContentChange = ContentChange> {
 }
 
 /**
- * Asks for a mark: the first `covered` frames of `writer`'s segment, and all segments before it, were synced with what
- * they speak of.
+ * A request for a sync marker: the first `covered` frames of `writer`'s segment and all earlier segments were synced,
+ * together with the data that they refer to.
  */
 export interface Mark {
   readonly writer: FrameWriter;

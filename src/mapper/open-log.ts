@@ -1,8 +1,9 @@
 /**
- * The log of a volume that this node owns: some content in memory, the journal of its changes, and a header that says
- * where both begin. Here are the generations that are live, and the folds and cuts that write a new header.
+ * The log of a volume that this node owns: the content in memory, the journal of its changes, and a header that points
+ * to the start of both. This module tracks the live generations, and runs the checkpoints and snapshot points that
+ * write a new header.
  *
- * Everything between two awaits is one step.
+ * The code between two awaits is atomic.
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, OneAtATime, type PageRef } from '../base/index.ts';
 import type { VolumeStore } from '../blocker/index.ts';
@@ -24,7 +25,7 @@ import type {
   UnfinishedFold,
 } from './open-log-types.ts';
 
-/** Fails with `corrupt` rather than guess. */
+/** Decodes the log that a takeover found. Fails with `corrupt` rather than guess. */
 export function findLog(options: OpenLogOptions, isSelfContained = false): FoundLog {
   const { takeover, naming, volume, epoch, bootId, initialRoot, log } = options;
   // Only a volume with a checkpoint is handed over.
@@ -41,7 +42,7 @@ export function findLog(options: OpenLogOptions, isSelfContained = false): Found
   if (replay.torn || replay.droppedRecords > 0) {
     log.warn(
       { cutAt: replay.cutAt, droppedRecords: replay.droppedRecords },
-      'the journal ends in what was never flushed: leaving it out',
+      'discarding the unflushed tail of the journal',
     );
   }
   return { header, replay, recorded: replay.epoch ?? stored?.epoch ?? null };
@@ -54,16 +55,16 @@ export class OpenLog<Change extends ContentChange> {
   private readonly journal: OpenJournal<Change>;
   private readonly notedEnd: NotedEnd;
   private live: LiveState;
-  /** Folds and cuts. */
+  /** Serializes checkpoints and snapshot points. */
   private readonly maintenance = new OneAtATime();
-  /** A fold whose pages or header could not be written yet; it goes first at the next try. */
+  /** A checkpoint whose pages or header are not written yet. The next attempt finishes it first. */
   private unfinishedFold: UnfinishedFold | null = null;
-  /** The header that is written needs no segments below this one. */
+  /** The stored header needs no segments below this one. */
   private droppable: number | null = null;
   private hasHeader: boolean;
   private foldWanted = false;
 
-  /** `content` is as the header has it. Nothing may be recorded before `begin` has resolved. */
+  /** `content` must match the header. Nothing may be recorded before `begin` has resolved. */
   protected constructor(options: OpenLogOptions, found: FoundLog, content: LogContent<Change>) {
     this.options = options;
     this.content = content;
@@ -79,7 +80,7 @@ export class OpenLog<Change extends ContentChange> {
     });
   }
 
-  /** Replays what is not folded, and begins the ownership. */
+  /** Replays the journal since the last checkpoint, and starts the ownership. */
   protected async begin({ replay, recorded }: FoundLog): Promise<void> {
     const { naming } = this.options;
     for (const change of replay.changes) await this.replay(change);
@@ -89,9 +90,9 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /**
-   * Begins an ownership that was not handed over, and records it before anything else is done. `recorded` is the epoch
-   * of the last owner that did so: one that took the log over and did not come that far may have known of stale writes
-   * that nobody else knows of.
+   * Starts an ownership that was not handed over, and records it before anything else. `recorded` is the epoch of the
+   * last owner that did so. An owner that took over the log but did not get that far may have been the only one to
+   * detect stale writes, so the takeover is then unclean.
    */
   private async takeOver(generation: Generation, recorded: Epoch | null): Promise<void> {
     const { takeover, epoch, log } = this.options;
@@ -106,24 +107,25 @@ export class OpenLog<Change extends ContentChange> {
     if (this.hasUnclean)
       log.info(
         { from, recorded, generations: this.live.uncleanGenerations },
-        'objects have to be claimed from owners before',
+        'block objects must be fenced against previous owners',
       );
     await this.recordChange(change);
   }
 
-  /** Goes on from an owner that has handed the volume over. Recorded too, but nothing depends on it. */
+  /** Continues from an owner that handed the volume over. This is recorded too, but nothing depends on the record. */
   private goOn(nextPageSequence: number): void {
     this.live = { ...this.live, nextPageSequence: Math.max(this.live.nextPageSequence, nextPageSequence) };
     this.record({ kind: 'naming', generation: this.live.namingGeneration, closeOthers: false }, null);
   }
 
-  /** True when objects of this generation may be written in place. */
+  /** Returns true if block objects of this generation may be written in place. */
   isLive(generation: Generation): boolean {
     return isLive(this.live, generation);
   }
 
   /**
-   * True when an owner before may still be writing objects of this generation: each is claimed before its first use.
+   * Returns true if a previous owner may still be writing block objects of this generation. Each must be fenced before
+   * its first use.
    */
   isUnclean(generation: Generation): boolean {
     return isUnclean(this.live, generation);
@@ -133,39 +135,45 @@ export class OpenLog<Change extends ContentChange> {
     return this.live.uncleanGenerations.length > 0;
   }
 
-  /** Records that all objects of unclean generations that the map mentions were claimed. */
+  /** Records that all block objects of unclean generations that the map references are fenced. */
   recordClaimed(): Promise<void> {
     return this.recordChange({ kind: 'claimed' });
   }
 
-  /** What new objects are named by. */
+  /** The generation in the ids of new block objects. */
   get naming(): Generation {
     return this.live.namingGeneration;
   }
 
-  /** For the next owner: pages named so far, finished or not. Only after everything was drained. */
+  /**
+   * The first unused page sequence number, counting unfinished checkpoints, for the next owner. Valid only after a
+   * drain.
+   */
   get pageSequence(): number {
     return this.live.nextPageSequence;
   }
 
-  /** Why the volume serves no more, or null. */
+  /** The error that stopped the volume, or null. */
   get failed(): ArchipelagoError | null {
     return this.journal.failure;
   }
 
-  /** Records a change whose data is in the store. The waiter is told after this call has returned. */
+  /** Records a change whose data is in the store. The waiter is never notified before this call returns. */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
     this.journal.record(change, waiter);
   }
 
-  /** As `record`, as a promise. */
+  /** Like `record`, but returns a promise. */
   recordChange(change: Change | GenerationChange): Promise<void> {
     return new Promise((resolve, reject) => {
       this.record(change, { recorded: (error) => (error ? reject(error) : resolve()) });
     });
   }
 
-  /** Of a change that was just appended. What names a generation has counted from the start of its append. */
+  /**
+   * Applies a change that was just appended. A change of the naming generation has been in effect since its append
+   * started.
+   */
   private applyNow(change: Change | GenerationChange): boolean {
     if (!changesGenerations(change)) return this.content.applyNow(change);
     if (change.kind === 'claimed') this.live = applyGenerations(this.live, change);
@@ -183,19 +191,19 @@ export class OpenLog<Change extends ContentChange> {
     else
       throw new ArchipelagoError(
         'corrupt',
-        `the journal of volume ${this.options.volume} has a record of another kind of content`,
+        `the journal of volume ${this.options.volume} has a record for another kind of content`,
       );
   }
 
   /**
-   * Makes durable every change and every write that was answered before the call. Calls that come while one runs share
-   * the next.
+   * Makes every change and write durable that was acknowledged before the call. Calls that arrive during a flush share
+   * the next one.
    */
   flush(): Promise<void> {
     return this.journal.flush();
   }
 
-  /** Resolves when the registry knows how far the log was flushed at the call. */
+  /** Resolves when the registry has recorded how far the log was flushed at the time of the call. */
   noteEnd(): Promise<void> {
     return this.notedEnd.note();
   }
@@ -206,14 +214,14 @@ export class OpenLog<Change extends ContentChange> {
     this.fold().catch((error: unknown) => {
       this.options.log.warn(
         { error: String(error) },
-        'a fold failed; the journal keeps everything, and the next fold tries again',
+        'checkpoint failed; the journal keeps all changes, and the next checkpoint retries',
       );
     });
   }
 
   /**
-   * Writes the changed pages and a header that starts there, so that the journal before is no longer needed. Resolves
-   * to the root.
+   * Writes the dirty pages and a header that points to them, which makes the earlier journal obsolete. Resolves to the
+   * root.
    */
   fold(): Promise<PageRef | null> {
     return this.maintenance.run(async () => {
@@ -228,23 +236,23 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /**
-   * Folds what would keep a cut or the next owner, and so guests, busy for long. A few changes are not worth it. Then
-   * no fold is under way.
+   * Checkpoints a journal that is long enough to delay a snapshot point or the next owner, and with them guest I/O. A
+   * few changes are not worth it. No checkpoint is in progress afterwards.
    */
   async shortenJournal(): Promise<void> {
     await this.maintenance.end;
     if (!this.journal.isSmall || this.unfinishedFold) await this.fold();
   }
 
-  /** As `shortenJournal`, and leaves a header: by that the next owner knows a volume that was handed over. */
+  /** Like `shortenJournal`, but also ensures that a header exists, which the next owner requires after a handover. */
   async prepareHandOver(): Promise<void> {
     await (this.hasHeader ? this.shortenJournal() : this.fold());
   }
 
   /**
-   * Closes the live set: from now on new objects are named by `naming`, and nothing else is written in place. The
-   * caller has stopped admitting and has drained before, and may go on as soon as this resolves; the cut is `durable`
-   * later.
+   * Creates a snapshot point: `naming` becomes the naming generation and the only one that is written in place. The
+   * caller must have stopped admitting I/O and drained it, and may resume as soon as this resolves. The snapshot point
+   * becomes `durable` later.
    */
   cut(naming: Generation): Promise<Cut> {
     return new Promise((resolve, reject) => {
@@ -255,23 +263,23 @@ export class OpenLog<Change extends ContentChange> {
           this.unfinishedFold = fold;
           const durable = this.finishFold();
           resolve({ root: fold.fold.root, durable });
-          // Whoever asked for the cut learns of its failure; here it only ends the turn.
+          // The caller gets the error through `durable`; here it only ends the serialized section.
           await durable.catch(() => undefined);
-          // Nobody waits for this either. Where it fails, the next fold removes them.
+          // Nothing depends on this. If it fails, the next checkpoint removes the segments.
           await this.dropFolded().catch(() => undefined);
         })
         .catch(reject);
     });
   }
 
-  /** One step: pages and header of exactly what the journal holds before `segment`. */
+  /** Atomically captures the pages and header for exactly the journal before `segment`. */
   private capture(segment: number, naming: Generation | null): UnfinishedFold {
     const fold = this.content.fold(this.live.namingGeneration, this.live.nextPageSequence);
     this.live = { ...this.live, nextPageSequence: fold.nextSequence };
     if (naming !== null) {
       assert(
         !this.hasUnclean,
-        'a cut waits until everything was claimed: what is written behind it would else be in the snapshot',
+        'a snapshot point waits until all blocks are fenced, or stale writes could change the snapshot',
       );
       const change = { kind: 'naming', generation: naming, closeOthers: true } as const;
       this.live = applyGenerations(this.live, change);
@@ -285,13 +293,13 @@ export class OpenLog<Change extends ContentChange> {
     if (this.failed) throw this.failed;
     const { fold, header } = this.unfinishedFold;
     await this.writePages(fold.pages);
-    // The header must not survive a power failure that its pages, or the data of their entries, do not.
+    // The header must not survive a power failure unless its pages and the data of their entries do.
     const synced = this.journal.syncStore();
     const written = this.store.writeHeader(
       encodeHeader(this.options.volume, this.options.epoch, { ...header, root: fold.root }),
       synced,
     );
-    // Either may fail first, and what follows waits for the end of both.
+    // Either may fail first; wait until both have settled.
     for (const result of await Promise.allSettled([synced, written]))
       if (result.status === 'rejected') throw result.reason;
     this.unfinishedFold = null;
@@ -314,7 +322,7 @@ export class OpenLog<Change extends ContentChange> {
     await write(batch);
   }
 
-  /** Removes the segments that are folded; once, since the next fold removes with its own what is left of them. */
+  /** Removes the checkpointed segments. Tries only once, because the next checkpoint also removes any that remain. */
   private async dropFolded(): Promise<void> {
     const { droppable } = this;
     if (droppable === null) return;
@@ -323,8 +331,8 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /**
-   * Waits for folds, flushes and appends under way, and for what they start, so that nothing of this owner reaches the
-   * store afterwards.
+   * Waits for checkpoints, flushes and appends in flight, and for the work that they start, so that no write of this
+   * owner reaches the store afterwards.
    */
   async drain(): Promise<void> {
     for (;;) {
@@ -335,7 +343,7 @@ export class OpenLog<Change extends ContentChange> {
     }
   }
 
-  /** Ends use. Syncs nothing that was not asked for. */
+  /** Closes the log without an implicit sync. */
   async close(): Promise<void> {
     await this.drain();
     this.notedEnd.stop();

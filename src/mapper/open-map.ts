@@ -1,4 +1,4 @@
-/** The map of a volume that this node owns: which object holds each block. Its changes are in a log. */
+/** The map of a volume that this node owns, from block index to block object. A log records its changes. */
 import type { BlockStore } from '../blocker/index.ts';
 import type { EntryChange } from './core/types.ts';
 import { findLog, OpenLog } from './open-log.ts';
@@ -8,9 +8,9 @@ import { type PagedTree, warmTree } from './paged-tree.ts';
 
 export interface OpenMapOptions extends OpenLogOptions {
   readonly blockStore: BlockStore;
-  /** Pages that were loaded in advance; they belong to the map from then on. */
+  /** Preloaded pages. The map takes ownership of them. */
   readonly warm?: PagedTree | null;
-  /** Of the process: bounds the memory that the pages of all its maps take. */
+  /** The process-wide cache, which bounds the memory of the pages of all maps. */
   readonly cache: PageCache;
 }
 
@@ -23,7 +23,7 @@ export class OpenMap extends OpenLog<EntryChange> {
     this.pages = pages;
   }
 
-  /** Reads header and journal as the takeover found them. Fails with `corrupt` rather than guess. */
+  /** Replays the header and journal that the takeover found. Fails with `corrupt` rather than guess. */
   static async open(options: OpenMapOptions): Promise<OpenMap> {
     const found = findLog(options);
     const map = new OpenMap(options, found);

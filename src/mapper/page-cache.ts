@@ -1,21 +1,21 @@
 /**
- * Map pages in memory, for all maps of a process. A tree has pages of its own, decoded, since it changes them. What the
- * store has never changes, so its bytes are kept once for all trees: however many clones of one image are opened, each
- * page of its map is read once.
+ * The cache of map pages for all maps of a process. Each tree has its own decoded pages, because it modifies them.
+ * Stored pages are immutable, so all trees share one copy of their bytes: however many clones of an image are opened,
+ * each page of its map is read once.
  */
 import { crc32, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { LoadedPages } from './core/loaded-pages.ts';
 
-/** Memory for decoded pages; what was changed and is not folded yet comes on top. */
+/** Memory limit for decoded pages. Changes that are not checkpointed yet may exceed it. */
 const LOADED_BYTES = 64 << 20;
-/** Memory for pages as they are stored: the maps of 16 TiB or more, in blocks of 4 MiB. */
+/** Memory limit for encoded pages: enough for the maps of at least 16 TiB in 4 MiB blocks. */
 const STORED_BYTES = 32 << 20;
 
 export class PageCache {
   readonly loaded = new LoadedPages();
   private readonly storedLimit: number;
-  /** As they are stored, in the order of their last use. */
+  /** Encoded pages, least recently used first. */
   private readonly stored = new Map<string, Uint8Array>();
   private storedBytes = 0;
   private readonly underWay = new Map<string, Promise<Uint8Array>>();
@@ -24,14 +24,14 @@ export class PageCache {
     this.storedLimit = storedLimitBytes;
   }
 
-  /** Of the pages that are kept as they are stored. */
+  /** Size of the cached encoded pages. */
   get bytes(): number {
     return this.storedBytes;
   }
 
   /**
-   * Fails as `BlockStore.readPage` does. The bytes are shared: nobody changes them, and whoever decodes them verifies
-   * them.
+   * Fails like `BlockStore.readPage`. The bytes are shared: the caller must not modify them, and must verify them when
+   * it decodes them.
    */
   read(store: Pick<BlockStore, 'readPage'>, ref: PageRef): Promise<Uint8Array> {
     const key = `${ref.generation}/${ref.sequence}`;
@@ -46,7 +46,7 @@ export class PageCache {
     const read = store
       .readPage(ref.generation, ref.sequence)
       .then((bytes) => {
-        // A damaged page is read again, in case somebody has restored it.
+        // Do not cache a damaged page, because an operator may restore it.
         if (crc32(bytes) === ref.checksum) this.keep(key, bytes);
         return bytes;
       })
@@ -55,7 +55,7 @@ export class PageCache {
     return read;
   }
 
-  /** Lets go of decoded pages that can go and are too many. */
+  /** Evicts decoded pages above the limit, as far as possible. */
   shrink(): void {
     if (this.loaded.bytes > LOADED_BYTES) this.loaded.evict(LOADED_BYTES);
   }

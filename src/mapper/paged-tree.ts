@@ -1,4 +1,4 @@
-/** A map tree whose pages are read from the store on demand; a missing page is loaded once however many ask. */
+/** A map tree whose pages are read from the store on demand. Concurrent requests for a page share one read. */
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
@@ -9,14 +9,14 @@ import type { EntryChange, LayeredEntry } from './core/types.ts';
 import type { ContentChange, LogContent } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 
-/** A volume of 2 TiB with blocks of 4 MiB; some megabytes. */
+/** Covers a 2 TiB volume with 4 MiB blocks, in a few megabytes. */
 const MOST_PRELOADED = 512;
-/** Pages read at a time for that, so that others' I/O is not held up. */
+/** Concurrent page reads during a preload; few, so that other I/O is not delayed. */
 const PRELOADS = 2;
 
 /**
- * A tree that was loaded for this very root is as good as what the store has, since no page changes; another one is let
- * go.
+ * Returns the preloaded tree if it has this root: pages are immutable, so it matches the store. Otherwise closes it and
+ * returns a new tree.
  */
 export function warmTree(
   { blockStore, cache, warm }: { blockStore: BlockStore; cache: PageCache; warm?: PagedTree | null },
@@ -29,11 +29,11 @@ export function warmTree(
 
 export class PagedTree implements LogContent<EntryChange> {
   readonly foldAfterBytes = 1 << 20;
-  /** Some hundreds of changes. A cut folds them by itself, and the next owner may find them. */
+  /** A few hundred changes. A snapshot point checkpoints them itself, and the next owner can replay them. */
   readonly smallJournalBytes = 16 << 10;
   readonly pageWrites = 8;
   readonly isOrdered = false;
-  /** Blocks are synced by whoever flushes. */
+  /** Blocks are not synced until a flush. */
   readonly isSelfContained = false;
   readonly tree: BlockMap;
   private readonly store: BlockStore;
@@ -49,19 +49,18 @@ export class PagedTree implements LogContent<EntryChange> {
     this.tree = new BlockMap(root, cache.loaded);
   }
 
-  /** True when this tree began at that root. */
+  /** Returns true if this tree was opened at `root`. */
   isOf(root: PageRef | null): boolean {
     return samePage(this.root, root);
   }
 
-  /** Lets go of all pages. What is still being read is thrown away. */
+  /** Releases all pages. The results of reads in flight are discarded. */
   close(): void {
     this.tree.close();
   }
 
   /**
-   * Loads what leads to the first blocks, `blocks` of them or as many as `MOST_PRELOADED` pages cover. Ends early where
-   * a page cannot be read.
+   * Loads the pages for the first `blocks` blocks, up to `MAX_PRELOADED` leaves. Stops early if a page cannot be read.
    */
   async preload(blocks: number): Promise<void> {
     const leaves = Math.min(Math.ceil(blocks / LEAF_FANOUT), MOST_PRELOADED);
@@ -72,12 +71,12 @@ export class PagedTree implements LogContent<EntryChange> {
     await Promise.all(Array.from({ length: PRELOADS }, work));
   }
 
-  /** Entries that are not absent. */
+  /** Number of entries that are not absent. */
   get blocks(): number {
     return this.tree.blocks;
   }
 
-  /** The generation of a block's object; 0 for none, `LAYERED`, or `MISSING`: then `load` first. */
+  /** Returns the generation of a block's object, 0 for none, `PARTIAL`, or `MISSING` (then call `load` first). */
   generationOf(index: number): number {
     return this.tree.generationOf(index);
   }
@@ -86,12 +85,12 @@ export class PagedTree implements LogContent<EntryChange> {
     return this.tree.layered(index);
   }
 
-  /** Loads the pages on the way to `index`. Fails with `corrupt` where a page is damaged or gone. */
+  /** Loads the pages on the path to `index`. Fails with `corrupt` if a page is damaged or missing. */
   async load(index: number): Promise<void> {
     while (this.tree.generationOf(index) === MISSING) await this.loadPage(this.tree.missing(index));
   }
 
-  /** The next entry at or after `index` that is not absent, or `END`. */
+  /** Returns the next entry at or after `index` that is not absent, or `END`. */
   async nextAllocated(index: number): Promise<number> {
     for (;;) {
       const next = this.tree.nextAllocated(index);
@@ -100,12 +99,12 @@ export class PagedTree implements LogContent<EntryChange> {
     }
   }
 
-  /** The next layered entry at or after `index`, `END`, or `MISSING`: then `loadNextLayered` first. */
+  /** Returns the next partial block at or after `index`, `END`, or `MISSING` (then call `loadNextPartial` first). */
   nextLayered(index: number): number {
     return this.tree.nextLayered(index);
   }
 
-  /** Loads one page on the way to the next layered entry. */
+  /** Loads one page on the path to the next partial block. */
   async loadNextLayered(index: number): Promise<void> {
     if (this.tree.nextLayered(index) === MISSING) await this.loadPage(this.tree.nextMissing(index, true));
   }
@@ -114,7 +113,7 @@ export class PagedTree implements LogContent<EntryChange> {
     return change.kind !== 'names';
   }
 
-  /** False when a page is missing: then `apply` does it. */
+  /** Returns false if a page is not loaded; the caller then uses `apply`. */
   applyNow(change: EntryChange): boolean {
     return this.tree.apply(change) === null;
   }
@@ -127,7 +126,7 @@ export class PagedTree implements LogContent<EntryChange> {
     this.tree.written(fold);
   }
 
-  /** Applies a change, loading what it needs. */
+  /** Applies a change, loading the pages that it needs. */
   async apply(change: EntryChange): Promise<void> {
     for (let missing = this.tree.apply(change); missing !== null; missing = this.tree.apply(change))
       await this.loadPage(missing);

@@ -1,14 +1,14 @@
-/** What a journal can take while its store is full: records that say whose the volume is, or that give room back. */
+/** Selects the records that a journal accepts while its store is full: those that change ownership or free space. */
 import { type Batch, type ContentChange, newBatch } from './open-log-types.ts';
 
-/** True when something in the batch follows new data, which a full store refuses. */
+/** Returns true if the batch refers to new data, which a full store rejects. */
 export function needsRoom({ changes }: Batch): boolean {
   return changes.some(({ kind }) => kind === 'plain' || kind === 'layered');
 }
 
 /**
- * Two batches: first what needs no room, so that it does not fail with the rest. Nothing of a batch depends on the
- * order of its changes, except that generations are named first.
+ * Splits a batch so that the changes that need no free space go first and do not fail with the rest. The order of
+ * changes within a batch does not matter, except that naming records must come first.
  */
 export function splitByRoom<Change extends ContentChange>(
   batch: Batch<Change>,

@@ -1,4 +1,4 @@
-/** What the journal of a stored log changes, read without becoming its owner. */
+/** The changes in the journal of a stored log, read without taking ownership. */
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { VolumeLog } from '../blocker/index.ts';
 import { decodeLog } from './log-damage.ts';
@@ -8,14 +8,15 @@ export interface StoredJournal {
   readonly checkpoint: { readonly root: PageRef | null } | null;
   readonly isOfTable: boolean;
   /**
-   * By block index, the generations of the objects that the journal leaves the block with; none for a dropped block.
+   * For each block index, the generations of the block objects that it references after replay. Empty for a dropped
+   * block.
    */
   readonly blocks: ReadonlyMap<number, readonly Generation[]>;
   /** The checkpoint's blocks from this index on were dropped by a shrink. */
   readonly droppedFrom: number;
 }
 
-/** Counts every whole record, flushed or not. Throws `corrupt`. */
+/** Includes every intact record, flushed or not. Throws `corrupt`. */
 export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId): StoredJournal {
   const { checkpoint, replay } = decodeLog(
     { header, segments, isCacheLost: true },
