@@ -1,9 +1,9 @@
 /**
- * One session with the node that owns a volume: passes I/O on and answers it when the owner has. A session ends for
- * good when its link goes down or the owner refuses it; what was under way is then given back, in the order of
- * submission, to be sent again wherever the volume is. The owner finishes what an older session has in its store before
- * it takes a newer one, so that no first attempt lands over its retry; and a change keeps its number (`sequences.ts`),
- * so that one that was done is answered and not done again.
+ * A session with the node that owns a volume: forwards I/O and completes it when the owner responds. A session ends
+ * permanently when its link goes down or the owner rejects it. The I/O in flight is then returned in submission order,
+ * to be resent to the current owner. The owner completes the store operations of an older session before it accepts a
+ * newer one, so a first attempt can never overwrite its retry. A change keeps its sequence number (`sequences.ts`), so
+ * a completed change is acknowledged instead of executed again.
  */
 import { ArchipelagoError, assert, type Epoch, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
 import type { Completion, Link } from '../../net/index.ts';
@@ -28,9 +28,9 @@ import {
   MOVED,
 } from './wire.ts';
 
-/** How long an owner may take to accept a session before the state of things is looked at anew. */
+/** How long an owner may take to accept a session before the volume's state is reevaluated. */
 const ATTACH_TIMEOUT_MS = 1000;
-/** How long it may take to look for data: the owner waits for its store, and may be held up by its lease. */
+/** Timeout of an extents request. The owner waits for its store, and may have to wait for its lease. */
 const EXTENTS_TIMEOUT_MS = 30_000;
 
 class RemoteIo implements Completion {
@@ -56,16 +56,14 @@ export interface RemoteVolumeOptions {
   readonly node: string;
   readonly volume: VolumeId;
   readonly epoch: Epoch;
-  /** Grows with each session of this process. */
+  /** Increases with each session of this process. */
   readonly session: number;
-  /** Of this process, at the session's beginning. */
+  /** The liveness epoch of this process when the session started. */
   readonly livenessEpoch: LivenessEpoch;
   readonly clients: number;
-  /** Of this process for the volume, over all sessions. */
+  /** The sequence numbers of this process for the volume, shared by all sessions. */
   readonly sequences: SentSequences;
-  /**
-   * The session is over; `unanswered` is in the order of submission. Called once, when nothing is under way any more.
-   */
+  /** Called once when the session has ended and nothing is in flight. `unacknowledged` is in submission order. */
   readonly ended: (unanswered: VolumeIo[]) => void;
 }
 
@@ -77,7 +75,7 @@ export class RemoteVolume {
   private readonly sequences: SentSequences;
   private readonly request = { session: 0, kind: 0, offset: 0, length: 0, fua: false, sequence: 0, behind: 0 };
   private readonly idle: RemoteIo[] = [];
-  /** All that were ever made here; those with an I/O are under way, or have been given back. */
+  /** Every `RemoteIo` that this session has allocated. Those with an I/O are in flight or waiting to be returned. */
   private readonly every: RemoteIo[] = [];
   private readonly returned: RemoteIo[] = [];
   private readonly waiting = new IoQueue();
@@ -98,9 +96,7 @@ export class RemoteVolume {
     this.unsubscribe = [this.link.onWritable(() => this.sendWaiting()), this.link.onDown(() => this.end())];
   }
 
-  /**
-   * Opens the session. Rejects when the owner cannot be reached or does not accept it now; the session is over then.
-   */
+  /** Opens the session. If the owner is unreachable or does not accept it now, rejects and ends the session. */
   async open(): Promise<void> {
     try {
       await this.link.waitUp(ATTACH_TIMEOUT_MS);
@@ -126,8 +122,8 @@ export class RemoteVolume {
   }
 
   /**
-   * Asks the owner which parts hold data. Rejects with `stale-epoch` or `unavailable` when it has to be asked again
-   * elsewhere.
+   * Requests the allocated extents from the owner. Rejects with `stale-epoch` or `unavailable` if the request must be
+   * retried elsewhere.
    */
   async extents(offset: number, length: number, maxExtents: number): Promise<Extent[]> {
     const message = extentsCodec.encode({ session: this.options.session, offset, length, maxExtents });
@@ -140,7 +136,7 @@ export class RemoteVolume {
     throw ArchipelagoError.fromBody(errorCodec.decode(reply.metadata));
   }
 
-  /** Tells the owner that a client here has written for the first time. False: it has not heard of it. */
+  /** Notifies the owner of a local client's first write. Resolves to false if the owner did not confirm it. */
   async askForOwnership(attachedEpoch: Epoch): Promise<boolean> {
     const { session, livenessEpoch } = this.options;
     const message = firstWriteCodec.encode({ session, livenessEpoch, attachedEpoch });
@@ -148,7 +144,7 @@ export class RemoteVolume {
       while (this.link.connected && !this.link.canRequest(0)) await this.linkChange();
       return (await this.link.call(FIRST_WRITE, message, null, { timeoutMs: ATTACH_TIMEOUT_MS })).status === DONE;
     } catch {
-      // The link was lost or the owner is slow; the next owner is told.
+      // The link was lost or the owner is slow. The next owner is notified instead.
       return false;
     }
   }
@@ -208,11 +204,11 @@ export class RemoteVolume {
     }
   }
 
-  /** For a `RemoteIo`: the owner has answered. */
+  /** Called by a `RemoteIo` when the owner has responded. */
   replied(remote: RemoteIo, status: number, metadata: Uint8Array, payload: Uint8Array): void {
     const { io } = remote;
     if (this.state === 'ended') return;
-    assert(io !== null, 'an answer belongs to an I/O under way');
+    assert(io !== null, 'a response belongs to an I/O in flight');
     if (status === MOVED) {
       this.giveBack(remote);
       return;
@@ -223,7 +219,7 @@ export class RemoteVolume {
     this.sequences.retire(io);
     if (status === DONE) {
       if (io.kind === IO_READ) {
-        assert(payload.byteLength === io.length, 'the owner answers a read with all its bytes');
+        assert(payload.byteLength === io.length, 'the response to a read has the requested length');
         io.data.set(payload);
       }
       io.done(null);
@@ -234,7 +230,7 @@ export class RemoteVolume {
     else if (!this.waiting.empty) this.sendWaiting();
   }
 
-  /** For a `RemoteIo`: the link went down, or the owner could not even look at it. */
+  /** Called by a `RemoteIo` when the link went down or the owner could not process the request. */
   failed(remote: RemoteIo, error: ArchipelagoError): void {
     if (this.state === 'ended') return;
     if (error.code === 'unavailable' || error.code === 'timeout') {
@@ -242,7 +238,7 @@ export class RemoteVolume {
       return;
     }
     const { io } = remote;
-    assert(io !== null, 'an answer belongs to an I/O under way');
+    assert(io !== null, 'a response belongs to an I/O in flight');
     this.outstanding--;
     remote.io = null;
     this.idle.push(remote);
@@ -251,7 +247,7 @@ export class RemoteVolume {
     if (this.state === 'ending') this.tryEnd();
   }
 
-  /** Keeps an I/O that the owner may or may not have done, or has refused, for whoever comes after this session. */
+  /** Keeps an I/O that the owner rejected, or whose outcome is unknown, for the successor of this session. */
   private giveBack(remote: RemoteIo): void {
     this.outstanding--;
     this.returned.push(remote);
@@ -259,7 +255,7 @@ export class RemoteVolume {
     else this.end();
   }
 
-  /** Tells the owner how many clients there are here now. */
+  /** Reports the current number of local clients to the owner. */
   setClients(clients: number): void {
     if (clients === this.clients) return;
     this.clients = clients;
@@ -267,8 +263,8 @@ export class RemoteVolume {
   }
 
   /**
-   * Tells the owner that the clients are gone, also after the session has ended here: the owner may still have it.
-   * Nothing may be under way.
+   * Notifies the owner that all local clients have detached, even if the session has already ended on this side: the
+   * owner may still hold it. No I/O may be in flight.
    */
   close(): void {
     this.clients = 0;
@@ -286,11 +282,11 @@ export class RemoteVolume {
       while (this.link.connected && !this.link.canRequest(0)) await this.linkChange();
       await this.link.call(type, this.attachMessage(), null, { timeoutMs: ATTACH_TIMEOUT_MS });
     };
-    // After a timeout the message still arrives, and when the link goes down the owner ends the session itself.
+    // After a timeout the message still arrives, and if the link goes down the owner ends the session itself.
     send().catch(() => undefined);
   }
 
-  /** Sends nothing more; what the owner still answers is answered. */
+  /** Stops sending. Responses that still arrive complete their I/O. */
   end(): void {
     if (this.state === 'ending' || this.state === 'ended') return;
     this.state = 'ending';
@@ -299,9 +295,9 @@ export class RemoteVolume {
   }
 
   /**
-   * The ownership was taken from the owner, who may be paused for long or have lost the way to the others: waits for no
-   * answer. What it still does is fenced off: what is sent again claims its object first, also from a write whose bytes
-   * leave this process only after they were used again.
+   * Ends the session without waiting for responses. The owner has lost the volume, and may be paused for a long time or
+   * partitioned. Its late writes are fenced: resent I/O fences its block object first. That also covers a write whose
+   * buffer was reused before its bytes left this process.
    */
   abandon(): void {
     if (this.state === 'ended') return;

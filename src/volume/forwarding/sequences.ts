@@ -1,19 +1,20 @@
 /**
- * What keeps a forwarded change from being carried out twice. A node numbers the changes that it forwards for a volume,
- * and a change keeps its number until it is answered, whatever session or owner it is sent to again. The owner
- * remembers which numbers of each node it has done, as far as that node may not have heard of it, and answers those
- * without doing them again: in between, somebody may have read what was written and have written over it. A handover
- * takes this memory along.
+ * Deduplication of forwarded changes. A node assigns a sequence number to each change that it forwards for a volume.
+ * The change keeps that number until it is acknowledged, even if it is resent to another session or owner. For each
+ * node, the owner tracks the completed numbers whose responses the node may not have received, and acknowledges those
+ * without executing them again: meanwhile a client may have read the data and overwritten it. A handover transfers this
+ * state.
  *
- * Reads and flushes have no numbers. Who has no answer yet cannot tell whether they were done once or twice.
+ * Reads and flushes have no sequence numbers. A client without a response cannot observe whether they ran once or
+ * twice.
  */
 import { assert, type LivenessEpoch } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
 
-/** How far the oldest number without an answer and the newest may be apart. */
+/** The maximum distance between the oldest unacknowledged sequence number and the newest. */
 export const SEQUENCE_WINDOW = 2048;
 
-/** Sessions of this process; with its liveness epoch in front they are never used again. */
+/** The session counter of this process. Prefixed with the liveness epoch, a session number is never reused. */
 let lastSession = 0;
 const SESSIONS_A_PROCESS = 2 ** 24;
 
@@ -25,9 +26,9 @@ const UNKNOWN = 0;
 const UNDER_WAY = 1;
 const ANSWERED = 2;
 
-/** The numbers that this process gives its changes of one volume. */
+/** The sequence numbers that this process assigns to its changes of one volume. */
 export class SentSequences {
-  /** Names this process's use of the volume: with the node's name never used again. */
+  /** Identifies this process's use of the volume. The pair of node name and origin is never reused. */
   readonly origin: number;
   private next = 1;
   private oldestUnanswered = 1;
@@ -37,25 +38,25 @@ export class SentSequences {
     this.origin = origin;
   }
 
-  /** Every number below has its answer. */
+  /** All lower sequence numbers are acknowledged. */
   get oldest(): number {
     return this.oldestUnanswered;
   }
 
-  /** Whether another number may be given now. If not, one may when a change is answered. */
+  /** Whether the window allows another sequence number. If not, it may once a change is acknowledged. */
   get room(): boolean {
     return this.next - this.oldestUnanswered < SEQUENCE_WINDOW;
   }
 
-  /** Gives a change its number, unless it has one from an earlier attempt. Needs `room`. */
+  /** Assigns a sequence number to a change, unless it has one from an earlier attempt. Requires `hasCapacity`. */
   number(io: VolumeIo): void {
     if (io.sequence !== 0) return;
-    assert(this.room, 'a number is given within the window');
+    assert(this.room, 'a sequence number is within the window');
     io.sequence = this.next++;
     this.answered[io.sequence % SEQUENCE_WINDOW] = 0;
   }
 
-  /** Nobody will send the change again. */
+  /** Releases the sequence number of a change that will never be resent. */
   retire(io: VolumeIo): void {
     const { sequence } = io;
     if (sequence === 0) return;
@@ -67,7 +68,7 @@ export class SentSequences {
   }
 }
 
-/** What one ownership remembers of the changes of one node. */
+/** The deduplication state of one ownership for the changes of one node. */
 export class AnsweredWindow {
   readonly origin: number;
   private oldestUnheard: number;
@@ -83,8 +84,8 @@ export class AnsweredWindow {
   }
 
   /**
-   * The node has heard the answers of every number below `oldest`. Frames of one session arrive in order, and others
-   * are refused.
+   * Records that the node has received the responses for all numbers below `oldest`. The frames of one session arrive
+   * in order, and frames of other sessions are rejected.
    */
   heard(oldest: number): void {
     if (oldest - this.oldestUnheard >= SEQUENCE_WINDOW) this.states.fill(UNKNOWN);
@@ -94,27 +95,27 @@ export class AnsweredWindow {
     if (oldest > this.oldestUnheard) this.oldestUnheard = oldest;
   }
 
-  /** An attempt is under way from here on. */
+  /** Marks an attempt as in flight. */
   begin(sequence: number): void {
     assert(
       this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === UNKNOWN,
-      'an attempt begins when no other is known',
+      'an attempt starts only if no other is in flight or complete',
     );
     this.states[sequence % SEQUENCE_WINDOW] = UNDER_WAY;
   }
 
-  /** It was done, and its node is told so. */
+  /** Marks the change as complete, before it is acknowledged to its node. */
   done(sequence: number): void {
     this.end(sequence, ANSWERED);
   }
 
-  /** It was not done, or failed, or nobody knows: it may be sent again. */
+  /** Allows a resend of a change that was not executed, failed, or has an unknown outcome. */
   forget(sequence: number): void {
     this.end(sequence, UNKNOWN);
   }
 
   private end(sequence: number, state: number): void {
-    // A node that has given up on the change has moved on.
+    // The window has moved past a change that the node has abandoned.
     if (sequence >= this.oldestUnheard) this.states[sequence % SEQUENCE_WINDOW] = state;
   }
 
@@ -126,12 +127,12 @@ export class AnsweredWindow {
     return this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === UNDER_WAY;
   }
 
-  /** Whether a change with this number can be without an answer. */
+  /** Returns true if a change with this number can still be unacknowledged. */
   covers(sequence: number): boolean {
     return sequence >= this.oldestUnheard && sequence < this.oldestUnheard + SEQUENCE_WINDOW;
   }
 
-  /** The numbers that were done and that the node may not have heard of. */
+  /** Returns the completed numbers whose responses the node may not have received. */
   doneSequences(): number[] {
     const done: number[] = [];
     for (let sequence = this.oldestUnheard; sequence < this.oldestUnheard + SEQUENCE_WINDOW; sequence++)
@@ -140,17 +141,17 @@ export class AnsweredWindow {
   }
 }
 
-/** What an owner tells its successor of one node's changes. */
+/** The deduplication state for one node, as an owner sends it to its successor. */
 export interface AnsweredChanges {
   readonly node: string;
   readonly origin: number;
-  /** Below it, the node has heard every answer. */
+  /** The node has received every response below this number. */
   readonly oldest: number;
-  /** What was done from there on, ascending. */
+  /** The completed numbers from `oldest` on, in ascending order. */
   readonly sequences: readonly number[];
 }
 
-/** What one ownership remembers of all nodes' changes. */
+/** The deduplication state of one ownership for all nodes. */
 export class AnsweredWindows {
   private readonly windows = new Map<string, AnsweredWindow>();
 
@@ -162,7 +163,7 @@ export class AnsweredWindows {
     }
   }
 
-  /** The window of a node's present process. One that the process before had is of no use any more. */
+  /** Returns the window of a node's current process, replacing the obsolete window of an earlier process. */
   of(node: string, origin: number): AnsweredWindow {
     let window = this.windows.get(node);
     if (window?.origin !== origin) {
@@ -177,12 +178,12 @@ export class AnsweredWindows {
     return window?.origin === origin && window.isDone(sequence);
   }
 
-  /** The node has heard everything. */
+  /** Drops the window of a node that has received all responses. */
   forget(node: string): void {
     this.windows.delete(node);
   }
 
-  /** For the successor of a clean handover: everything that was admitted has been answered. */
+  /** Returns the state for the successor in a clean handover, after all admitted I/O has completed. */
   toHandOver(): AnsweredChanges[] {
     const changes: AnsweredChanges[] = [];
     for (const [node, window] of this.windows) {

@@ -1,7 +1,7 @@
 /**
- * The owner's side of forwarded I/O: sessions of other nodes' data processes. A session belongs to one connection and
- * one epoch of the volume. A node's newer session is accepted only when the store has finished what its older ones had
- * submitted.
+ * The owner's side of forwarded I/O: sessions from the data processes of other nodes. A session belongs to one
+ * connection and one epoch of the volume. A node's newer session is accepted only after the store has completed all I/O
+ * of its older sessions.
  */
 import {
   ArchipelagoError,
@@ -46,12 +46,12 @@ import {
   prepareCodec,
 } from './wire.ts';
 
-/** How long an attach waits for the volume to be served here before the sender is asked to look again. */
+/** How long an attach waits for the volume to be served here before the sender gets `MOVED`. */
 const SERVE_WAIT_MS = 800;
 
 class ForwardedIo extends VolumeIo {
   session: ForwardingSession | null = null;
-  /** Where the number of a change is remembered; null for what has none. */
+  /** The window that tracks this change's sequence number; null for I/O without one. */
   window: AnsweredWindow | null = null;
   responder: Responder | null = null;
   private readonly server: SessionServer;
@@ -65,12 +65,12 @@ class ForwardedIo extends VolumeIo {
     this.server.answered(this, error);
   }
 
-  /** Its node sends it again, through the next session. */
+  /** When the session has ended, the sender resends the I/O through its next session. */
   override isAbandoned(): boolean {
     return this.session?.over ?? true;
   }
 
-  /** A node sends its own clients' I/O again; nobody else does it for them. */
+  /** Only the sending node may resend the I/O of its clients. */
   override moved(): boolean {
     this.server.movedAway(this);
     return true;
@@ -83,11 +83,11 @@ class ForwardingSession {
   readonly peerId: string;
   readonly incarnation: number;
   readonly number: number;
-  /** Of the ownership under `epoch`. */
+  /** Belongs to the ownership under `epoch`. */
   readonly window: AnsweredWindow;
   clients: number;
   inFlight = 0;
-  /** Takes no more I/O. */
+  /** The session accepts no more I/O. */
   over = false;
   private idleWaiters: (() => void)[] = [];
 
@@ -115,7 +115,7 @@ class ForwardingSession {
   }
 }
 
-/** What the server needs of the directory of volumes. */
+/** The part of the volume directory that the server uses. */
 export interface VolumeLookup {
   volumeById(id: VolumeId): Volume | null;
 }
@@ -125,9 +125,9 @@ export class SessionServer implements Handler {
   private readonly log: Log;
   /** By peer and session number. */
   private readonly sessions = new Map<string, Map<number, ForwardingSession>>();
-  /** Sessions that are over, until the store is done with them. A restarted peer may use their numbers again. */
+  /** Ended sessions with store operations still in flight. A restarted peer may reuse their numbers. */
   private readonly ending = new Set<ForwardingSession>();
-  /** Requests for a session that wait in `attach`. */
+  /** Attach requests that are waiting in `attach`. */
   private readonly attaching = new Map<AttachMessage, Link>();
   private readonly idle: ForwardedIo[] = [];
 
@@ -137,8 +137,8 @@ export class SessionServer implements Handler {
   }
 
   /**
-   * Clients that other nodes have attached to a volume through sessions with this one. Sessions of an earlier ownership
-   * are never updated, and do not count.
+   * Returns the number of clients that other nodes have attached to a volume through sessions with this node. Sessions
+   * of an earlier ownership are never updated, and do not count.
    */
   clientsOf(volume: Volume): number {
     let clients = 0;
@@ -149,13 +149,13 @@ export class SessionServer implements Handler {
     return clients;
   }
 
-  /** The link to a peer went down: its sessions are over. */
+  /** Ends the sessions of a peer whose link went down. */
   linkDown(peerId: string): void {
     for (const session of this.sessions.get(peerId)?.values() ?? []) this.end(session);
   }
 
   message(_link: Link, type: number): void {
-    this.log.warn({ type }, 'a message of an unknown type was ignored');
+    this.log.warn({ type }, 'ignoring a message of an unknown type');
   }
 
   request(link: Link, type: number, metadata: Uint8Array, payload: Uint8Array, responder: Responder): void {
@@ -198,12 +198,12 @@ export class SessionServer implements Handler {
         const told = { nextPageSequence, answered: decodeAnswered(answered), placed };
         const taken =
           this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), told) ?? false;
-        // An owner that was told nothing could never serve.
+        // A new owner without the handover state could never serve the volume.
         responder.reply(taken ? DONE : MOVED, EMPTY);
         return;
       }
       default:
-        throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, {
+        throw new ArchipelagoError('unsupported-version', `this node does not support request type ${type}`, {
           hint: 'run the same version on all nodes',
         });
     }
@@ -214,7 +214,7 @@ export class SessionServer implements Handler {
     return (await volume?.preparations.prepare(message, decodeObjectNames(payload), volume.record)) ? DONE : MOVED;
   }
 
-  /** DONE when the session is open, MOVED when the volume is not served here under that epoch. */
+  /** Resolves to DONE when the session is open, or to MOVED if the volume is not served here under that epoch. */
   private async attach(link: Link, message: AttachMessage): Promise<number> {
     const volume = this.lookup.volumeById(message.volume as VolumeId);
     if (!volume) return MOVED;
@@ -228,17 +228,18 @@ export class SessionServer implements Handler {
     const older = [...this.ending].filter((session) => session.volume === volume && session.peerId === link.peerId);
     this.attaching.set(message, link);
     await Promise.all(older.map((session) => session.whenIdle()));
-    // Whatever the reason, the sender is told to look where the volume is now. It may have heard of this ownership
-    // before we have.
+    // After any failure the sender must look up the current owner. It may have seen this ownership in the registry
+    // before this node has.
     const served = await volume.own(SERVE_WAIT_MS, message.epoch as Epoch).catch(() => null);
-    // Anything may have happened in between; what counts is how things are now.
+    // The state may have changed during the wait, so check everything again.
     if (!this.attaching.delete(message)) return MOVED;
     const { ownership } = volume;
     if (!served || ownership?.epoch !== message.epoch || link.incarnation !== incarnation || !link.connected)
       return MOVED;
     for (const session of [...sessions.values()]) {
       if (session.volume !== volume) continue;
-      // Opened while this one waited: either the sender has given this attach up, or it never used that one.
+      // This session was opened during the wait: either the sender has abandoned this attach, or it never used that
+      // session.
       if (session.inFlight > 0 || (session.incarnation === incarnation && session.number > message.session))
         return MOVED;
       this.end(session);
@@ -251,8 +252,8 @@ export class SessionServer implements Handler {
   }
 
   /**
-   * The peer has no client of the volume left. That also ends earlier sessions, which it gave up when their attach
-   * timed out.
+   * Handles the detach of the peer's last client of the volume. This also ends earlier sessions, which the peer
+   * abandoned when their attach timed out.
    */
   private detach(link: Link, { volume, session: newest }: AttachMessage): void {
     for (const [waiting, { peerId }] of this.attaching) {
@@ -266,7 +267,7 @@ export class SessionServer implements Handler {
     }
   }
 
-  /** The session that a request names; null when the volume is not served under it here and now. */
+  /** Returns the session of a request, or null if the volume is not currently served here under that session. */
   private servedSession(link: Link, number: number): { session: ForwardingSession; served: ServedVolume } | null {
     const session = this.sessions.get(link.peerId)?.get(number);
     const served = session?.volume.served;
@@ -279,7 +280,7 @@ export class SessionServer implements Handler {
     return here ? { session, served } : null;
   }
 
-  /** False: the sender has to tell whoever is the owner then. */
+  /** Returns false if the sender must notify the current owner instead. */
   private firstWrite(link: Link, { session: number, livenessEpoch, attachedEpoch }: FirstWriteMessage): boolean {
     const session = this.servedSession(link, number)?.session;
     if (session === undefined) return false;
@@ -292,7 +293,9 @@ export class SessionServer implements Handler {
     return true;
   }
 
-  /** What was found counts for the session's clients because the volume answers it as it answers reads. */
+  /**
+   * The result is valid for the session's clients because the volume checks the ownership for it as it does for reads.
+   */
   private extents(
     link: Link,
     { session: number, offset, length, maxExtents }: ExtentsMessage,
@@ -306,7 +309,7 @@ export class SessionServer implements Handler {
     found.served.extents(offset, length, Math.min(maxExtents, MAX_EXTENTS)).then(
       (extents) => responder.reply(DONE, EMPTY, encodeExtents(extents)),
       (cause: unknown) => {
-        const { code, message, hint } = ArchipelagoError.from(cause, 'looking for data');
+        const { code, message, hint } = ArchipelagoError.from(cause, 'finding extents');
         if (code === 'stale-epoch') responder.reply(MOVED, EMPTY);
         else responder.reply(FAILED, errorCodec.encode({ code, message, hint: hint ?? '' }));
       },
@@ -324,14 +327,14 @@ export class SessionServer implements Handler {
     if (message.sequence !== 0) {
       window.heard(message.sequence - message.behind);
       if (!window.covers(message.sequence))
-        throw new ArchipelagoError('invalid-argument', `change ${message.sequence} was answered before`);
+        throw new ArchipelagoError('invalid-argument', `change ${message.sequence} was already acknowledged`);
       if (window.isUnderWay(message.sequence)) {
-        // No session sends a change twice, and a new one waits for what those before it have under way.
+        // No session sends a change twice, and a new session waits for the I/O in flight of earlier ones.
         responder.reply(MOVED, EMPTY);
         return;
       }
       if (window.isDone(message.sequence)) {
-        // Done by an earlier attempt. Since then somebody may have read it and have written over it.
+        // An earlier attempt completed. Since then a client may have read the data and overwritten it.
         responder.reply(DONE, EMPTY);
         return;
       }
@@ -363,17 +366,17 @@ export class SessionServer implements Handler {
       io.sequence = message.sequence;
       window.begin(message.sequence);
     }
-    // Read data is given to the link, so it gets memory of its own; net has made memory for what is to be written.
+    // The link takes ownership of read data, so a read needs its own buffer. For a write, `net` has allocated one.
     if (io.kind === IO_READ) io.data = Buffer.allocUnsafeSlow(io.length);
     else io.data = payload;
     session.inFlight++;
     served.submit(io);
   }
 
-  /** For a `ForwardedIo`. */
+  /** Called by a `ForwardedIo` when it completes. */
   answered(io: ForwardedIo, error: ArchipelagoError | null): void {
     const { session, responder } = io;
-    assert(session !== null && responder !== null, 'an I/O that is answered was forwarded');
+    assert(session !== null && responder !== null, 'a completed I/O was forwarded');
     if (error === null) io.window?.done(io.sequence);
     else io.window?.forget(io.sequence);
     if (error === null) responder.reply(DONE, EMPTY, io.kind === IO_READ ? io.data : undefined);
@@ -382,7 +385,7 @@ export class SessionServer implements Handler {
     this.release(io, session);
   }
 
-  /** For a `ForwardedIo`: it was submitted here under an epoch that has ended. */
+  /** Called by a `ForwardedIo` that was submitted here under an epoch that has ended. */
   movedAway(io: ForwardedIo): void {
     const { session, responder } = io;
     assert(session !== null && responder !== null, 'an I/O that moves was forwarded');
@@ -412,7 +415,7 @@ export class SessionServer implements Handler {
 
 function checkKind(kind: number): IoKind {
   if (kind !== IO_READ && kind !== IO_WRITE && kind !== IO_FLUSH && kind !== IO_ZERO) {
-    throw new ArchipelagoError('unsupported-version', `I/O kind ${kind} is not known here`, {
+    throw new ArchipelagoError('unsupported-version', `this node does not support I/O kind ${kind}`, {
       hint: 'run the same version on all nodes',
     });
   }

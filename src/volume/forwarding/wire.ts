@@ -1,9 +1,10 @@
 /**
- * What data processes say to each other. Frames are net's; this is their metadata, in protobuf, and the numbers of the
- * frame types.
+ * The protocol between data processes. `net` defines the frames; this file defines the frame types and their protobuf
+ * metadata.
  *
- * Wire version 1. A forwarded I/O names the session that its attach opened, so that the owner can refuse what belongs
- * to an older one. A change also has a number, so that one that is sent again is not done again (`sequences.ts`).
+ * Wire version 1. A forwarded I/O carries the session that its attach opened, so that the owner can reject I/O of an
+ * older session. A change also carries a sequence number, so that a resent change is not executed twice
+ * (`sequences.ts`).
  */
 import protobuf from 'protobufjs/light.js';
 import { assert, assertCounter, type Generation, readCounter, viewOf, writeCounter } from '../../base/index.ts';
@@ -11,31 +12,31 @@ import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
 import { type AnsweredChanges, SEQUENCE_WINDOW } from './sequences.ts';
 
-// Without Long, 64-bit fields decode to numbers, which hold all our counters exactly. It has to be done before types
-// are set up.
+// Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup
+// of any type.
 protobuf.util.Long = undefined as unknown as typeof protobuf.util.Long;
 protobuf.configure();
 
-/**
- * Frame types of requests on bulk links. The payload of a handover, and of what prepares it, is `encodeObjectNames`.
- */
+/** Frame types of requests on bulk links. The payload of `HAND_OVER` and `PREPARE` is `encodeObjectNames`. */
 export const ATTACH = 1;
 export const DETACH = 2;
 export const IO = 3;
 export const HAND_OVER = 4;
 /** The number of clients behind a session has changed; an `AttachMessage`. */
 export const CLIENTS = 5;
-/** Which parts of a range hold data, an `ExtentsMessage`; answered with `encodeExtents`. */
+/** Requests the allocated extents of a range; an `ExtentsMessage`. The response payload is `encodeExtents`. */
 export const EXTENTS = 6;
-/** What the next owner can be told and do before a handover; a `PrepareMessage`, and a payload as that one's. */
+/**
+ * State that the next owner can receive ahead of a handover; a `PrepareMessage`, with the same payload as a handover.
+ */
 export const PREPARE = 8;
 
 /** A client at the sender has written for the first time; a `FirstWriteMessage`. */
 export const FIRST_WRITE = 7;
 
-/** Statuses of replies. */
+/** Response statuses. */
 export const DONE = 0;
-/** Another owner, another epoch, or a session that is over: nothing was done, send it again where the volume is now. */
+/** The owner or epoch has changed, or the session has ended. Nothing was executed; resend to the current owner. */
 export const MOVED = 1;
 /** The I/O failed; the metadata is an `ErrorMessage`. */
 export const FAILED = 2;
@@ -46,7 +47,7 @@ export interface AttachMessage {
   session: number;
   /** Clients of the volume at the sender. */
   clients: number;
-  /** By what the sender's process names itself in all its sessions for the volume. */
+  /** Identifies the sender's process in all its sessions for the volume. */
   origin: number;
 }
 
@@ -56,9 +57,9 @@ export interface IoMessage {
   offset: number;
   length: number;
   fua: boolean;
-  /** Of a change; 0 for what may be done again. */
+  /** The sequence number of a change; 0 for I/O that is safe to repeat. */
   sequence: number;
-  /** How far below it the oldest number without an answer is. */
+  /** The distance from `sequence` down to the oldest unacknowledged number. */
   behind: number;
 }
 
@@ -71,7 +72,7 @@ export interface ExtentsMessage {
 
 export interface FirstWriteMessage {
   session: number;
-  /** Of the sender, which would own the volume under it. */
+  /** The sender's liveness epoch, under which it would own the volume. */
   livenessEpoch: number;
   /** The volume's epoch when the client attached. */
   attachedEpoch: number;
@@ -79,19 +80,19 @@ export interface FirstWriteMessage {
 
 export interface PrepareMessage {
   volume: number;
-  /** The epoch that the receiver will own the volume under. What it is told counts for that one only. */
+  /** The epoch under which the receiver will own the volume. The message is valid only for that epoch. */
   epoch: number;
-  /** Grows with each attempt of the owner. */
+  /** Increases with each attempt of the owner. */
   attempt: number;
-  /** Names that were told in this attempt before; the first message has none. */
+  /** Number of block object ids sent earlier in this attempt. The first message has no ids. */
   told: number;
 }
 
 export interface HandOverMessage extends PrepareMessage {
   nextPageSequence: number;
-  /** `encodeAnswered`. */
+  /** The result of `encodeCompleted`. */
   answered: Uint8Array;
-  /** An administrator wants the volume there. */
+  /** An administrator has placed the volume on the receiver. */
   placed: boolean;
 }
 
@@ -105,7 +106,7 @@ type FieldRule = 'uint64' | 'uint32' | 'bool' | 'string' | 'bytes';
 
 interface Codec<Message> {
   encode(message: Message): Uint8Array;
-  /** Throws on bytes that are no such message, or on a number that memory cannot hold. */
+  /** Throws on an invalid message, or on a number outside the safe integer range. */
   decode(bytes: Uint8Array): Message;
 }
 
@@ -171,7 +172,7 @@ export const errorCodec = codec<ErrorMessage>('Error', { code: 'string', message
 
 const NAME_BYTES = 16;
 
-/** The payload of a handover: unsynced objects as generation (8) and index (8), big-endian. */
+/** Encodes the payload of a handover: the ids of unsynced block objects as generation (8) and index (8), big-endian. */
 export function encodeObjectNames(names: readonly ObjectName[]): Uint8Array {
   const bytes = new Uint8Array(names.length * NAME_BYTES);
   const view = viewOf(bytes);
@@ -183,7 +184,7 @@ export function encodeObjectNames(names: readonly ObjectName[]): Uint8Array {
 }
 
 export function decodeObjectNames(bytes: Uint8Array): ObjectName[] {
-  assert(bytes.byteLength % NAME_BYTES === 0, 'object names have one length');
+  assert(bytes.byteLength % NAME_BYTES === 0, 'block object ids have a fixed length');
   const view = viewOf(bytes);
   const names: ObjectName[] = [];
   for (let at = 0; at < bytes.byteLength; at += NAME_BYTES)
@@ -194,14 +195,14 @@ export function decodeObjectNames(bytes: Uint8Array): ObjectName[] {
 const DONE_BYTES = SEQUENCE_WINDOW / 8;
 
 /**
- * For each node: its name as length (1) and UTF-8, origin (8), oldest (8), and a bit for each number from there on,
- * lowest bit first. Big-endian.
+ * Encodes, for each node: its name as length (1) and UTF-8, origin (8), oldest (8), and one bit for each sequence
+ * number from `oldest` on, lowest bit first. Big-endian.
  */
 export function encodeAnswered(changes: readonly AnsweredChanges[]): Uint8Array {
   return Buffer.concat(
     changes.map(({ node, origin, oldest, sequences }) => {
       const name = Buffer.from(node);
-      assert(name.byteLength < 256, 'names of nodes are short');
+      assert(name.byteLength < 256, 'node names are short');
       const bytes = Buffer.alloc(1 + name.byteLength + 16 + DONE_BYTES);
       bytes[0] = name.byteLength;
       bytes.set(name, 1);
@@ -222,7 +223,7 @@ export function decodeAnswered(bytes: Uint8Array): AnsweredChanges[] {
   for (let at = 0; at < bytes.byteLength; ) {
     const nameEnd = at + 1 + (bytes[at] as number);
     const end = nameEnd + 16 + DONE_BYTES;
-    assert(end <= bytes.byteLength, 'what was answered is told whole');
+    assert(end <= bytes.byteLength, 'the deduplication state is complete');
     const bits = bytes.subarray(nameEnd + 16, end);
     const [origin, oldest] = [readCounter(view, nameEnd), readCounter(view, nameEnd + 8)];
     const sequences: number[] = [];
@@ -237,7 +238,7 @@ export function decodeAnswered(bytes: Uint8Array): AnsweredChanges[] {
 export const EXTENT_BYTES = 8;
 
 /**
- * The payload of an answer to `EXTENTS`: for each extent twice its length, plus one where it holds data (8),
+ * Encodes the payload of a response to `EXTENTS`: for each extent, twice its length, plus one if it is allocated (8),
  * big-endian.
  */
 export function encodeExtents(extents: readonly Extent[]): Uint8Array {
@@ -252,7 +253,7 @@ export function encodeExtents(extents: readonly Extent[]): Uint8Array {
 export function decodeExtents(bytes: Uint8Array): Extent[] {
   assert(
     bytes.byteLength > 0 && bytes.byteLength % EXTENT_BYTES === 0,
-    'extents have one length, and there is at least one',
+    'extents have a fixed length, and there is at least one',
   );
   const view = viewOf(bytes);
   const extents: Extent[] = [];
