@@ -1,21 +1,21 @@
 /**
- * Which parts of a volume hold data, exact to sub-blocks. What the map has nothing for is a hole; in the blocks that it
- * names, a sub-block is one when it reads as zeros, which is all that a hole promises and needs no record of what was
- * written. Data tells itself by its first bytes, so a full block costs a read of a few of them; only what begins with
- * zeros is read to its end.
+ * Finds the allocated extents of a volume, at sub-block granularity. A block without a map entry is a hole. Within a
+ * mapped block, a sub-block is a hole if it reads as zeros: that is all that a hole guarantees, and it needs no record
+ * of past writes. Data usually shows in the first bytes, so a full block costs only a few small reads. Only a sub-block
+ * that starts with zeros is read to its end.
  *
- * The reads are the volume's own, in order with all others. The last of them is answered only while the ownership still
- * holds, and that vouches for everything that was found before, errors included.
+ * The reads go through the volume, ordered with all other I/O. The last one completes only while the ownership still
+ * holds, which validates all earlier results, including errors.
  */
 import { ArchipelagoError, isZero } from '../../base/index.ts';
 import { END, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { type Extent, IO_READ, VolumeIo } from '../device.ts';
 
-/** Bytes of a sub-block that are looked at first. */
+/** Bytes of a sub-block that are read first. */
 const PROBE_BYTES = 4096;
-/** Looked at together; the memory of one call. */
+/** Bytes examined together, which bounds the memory of one call. */
 const WINDOW_BYTES = 1 << 20;
-/** Bytes in blocks with objects that one call looks through; its caller asks again for the rest. */
+/** Maximum bytes of mapped blocks that one call scans. The caller requests the rest with another call. */
 const LOOK_BYTES = 128 << 20;
 
 export interface ScannedVolume {
@@ -26,7 +26,7 @@ export interface ScannedVolume {
   submit(io: VolumeIo): void;
 }
 
-/** Not served here any more, or not now: whoever asked asks again where the volume is. */
+/** The volume is stopped or has moved, so the caller must retry at the current owner. */
 function notServedNow(): ArchipelagoError {
   return new ArchipelagoError('stale-epoch', 'the volume is not served here now');
 }
@@ -45,7 +45,7 @@ class Reads {
     if (--this.remaining === 0) this.ended?.();
   }
 
-  /** Resolves when all that has begun has ended. */
+  /** Resolves when all started reads have completed. */
   async all(): Promise<void> {
     if (this.remaining > 0) await new Promise<void>((resolve) => (this.ended = resolve));
     if (this.error) throw this.error;
@@ -65,7 +65,7 @@ class ScanIo extends VolumeIo {
     this.takesHoles = true;
   }
 
-  /** Once read. */
+  /** Valid once the read has completed. */
   get zero(): boolean {
     return this.hole || isZero(this.data);
   }
@@ -92,7 +92,7 @@ async function read(volume: ScannedVolume, pieces: readonly { offset: number; in
   return ios;
 }
 
-/** Collects runs, joining neighbours of one state. */
+/** Collects extents, joining adjacent ones with the same state. */
 class Extents {
   readonly list: { lengthBytes: number; allocated: boolean }[] = [];
   private readonly max: number;
@@ -101,7 +101,7 @@ class Extents {
     this.max = max;
   }
 
-  /** False when it is one more than are wanted. */
+  /** Returns false if the extent would exceed the maximum count. */
   add(lengthBytes: number, allocated: boolean): boolean {
     const last = this.list.at(-1);
     if (last?.allocated === allocated) last.lengthBytes += lengthBytes;
@@ -111,7 +111,7 @@ class Extents {
   }
 }
 
-/** See `Device.extents`. Rejects with `stale-epoch` when the volume is not served here any more. */
+/** See `Device.extents`. Rejects with `stale-epoch` if the volume is no longer served here. */
 export async function findExtents(
   volume: ScannedVolume,
   offsetBytes: number,
@@ -123,7 +123,7 @@ export async function findExtents(
   try {
     await scan(volume, offsetBytes, Math.min(offsetBytes + lengthBytes, volume.sizeBytes), found);
   } catch (error) {
-    // An owner that was paused may miss pages that its successor does without, and that were removed since.
+    // For an owner that was paused, pages may be missing because its successor superseded them and GC removed them.
     failure = error;
   }
   await read(volume, [{ offset: offsetBytes, into: new Uint8Array(1) }]);
@@ -152,7 +152,7 @@ async function scan(volume: ScannedVolume, offsetBytes: number, end: number, fou
   }
 }
 
-/** Adds what is in one window of a block. False when no more extents are wanted. */
+/** Adds the extents in one window of a block. Returns false once the maximum count is reached. */
 async function lookAt(volume: ScannedVolume, offset: number, window: Uint8Array, found: Extents): Promise<boolean> {
   const grainBytes = Math.min(WINDOW_BYTES, volume.blockSizeBytes / SUB_BLOCKS);
   const grains: { offset: number; bytes: Uint8Array }[] = [];

@@ -1,6 +1,6 @@
 /**
- * What a served volume has under way, and how that ends: with an answer as long as the lease holds, or given back when
- * the ownership is over. A drain waits here for the last of it.
+ * Tracks and completes the I/O in flight on a served volume. An I/O gets a response while the lease is valid, and is
+ * returned to its submitter when the ownership ends. A drain waits here for the last one.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
@@ -9,20 +9,20 @@ import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import { HeldAnswers } from './held-answers.ts';
 
-/** Null for a snapshot: nothing changes, and no lease is needed. */
+/** Null for a snapshot, which is immutable and needs no lease. */
 type Owned = { readonly map: OpenMap; readonly lease: ServingLease } | null;
 
 export class Answers {
-  /** Of I/O, the parts of a split one count as one; and of what else a drain waits for. */
+  /** I/O in flight, counting a split I/O once, plus the other operations that a drain waits for. */
   underWay = 0;
   admitting = true;
-  /** Told when an I/O has failed because the map can serve no more: only a takeover tells what the store holds. */
+  /** Called when an I/O fails because the map has stopped. Only a takeover can determine the state in the store. */
   onFailed: (() => void) | null = null;
   private readonly owned: Owned;
   private readonly meter: IoMeter | null;
   private readonly held: HeldAnswers | null;
   private drainWaiters: (() => void)[] = [];
-  /** Set when the ownership has ended: takes back what was submitted under it. */
+  /** Set when the ownership has ended; receives the I/O that was submitted under it. */
   private takeBack: ((io: VolumeIo) => void) | null = null;
 
   constructor(owned: Owned, meter: IoMeter | null) {
@@ -36,7 +36,7 @@ export class Answers {
     return this.takeBack !== null;
   }
 
-  /** From here on nothing is admitted; resolves when nothing is under way any more. */
+  /** Stops admitting I/O, and resolves when none is in flight. */
   drain(): Promise<void> {
     this.admitting = false;
     return new Promise((resolve) => {
@@ -45,23 +45,23 @@ export class Answers {
     });
   }
 
-  /** Nothing is answered any more: `takeBack` gets each I/O when the store is done with it. */
+  /** Stops responding. `takeBack` receives each I/O once the store has completed it. */
   revoke(takeBack: (io: VolumeIo) => void): void {
     this.takeBack = takeBack;
   }
 
-  /** What waits for a lease need not wait for one any more. */
+  /** Releases the responses that are waiting for a lease. */
   releaseHeld(): void {
     this.held?.release();
   }
 
-  /** Something that was under way has ended, and nobody is told. */
+  /** Ends an operation that has no response. */
   ended(): void {
     this.underWay--;
     this.tellDrained();
   }
 
-  /** The store is done with a whole I/O. */
+  /** Called when the store has completed a whole I/O. */
   finish(io: VolumeIo, error: ArchipelagoError | null): void {
     if (io.fua && error === null && io.kind !== IO_READ) this.answerDurable(io);
     else this.answer(io, error);
@@ -82,7 +82,10 @@ export class Answers {
     );
   }
 
-  /** The last step before a client hears anything: after the store has answered, the lease must still hold. */
+  /**
+   * The last step before the client gets a response: the lease must still be valid after the store has completed the
+   * I/O.
+   */
   answer(io: VolumeIo, error: ArchipelagoError | null): void {
     if (this.held !== null && !this.takeBack && !this.owned?.lease.valid) this.held.hold(io, error);
     else this.end(io, error);
@@ -91,14 +94,14 @@ export class Answers {
   private end(io: VolumeIo, error: ArchipelagoError | null): void {
     this.underWay--;
     if (this.takeBack) {
-      // What was found here does not hold for whoever serves it next.
+      // This result is not valid for the next owner.
       io.hole = false;
       this.takeBack(io);
     } else {
       io.done(error);
     }
-    // After the answer: an ownership that ends takes back what has none, and a flush that has failed must not succeed
-    // at the next owner.
+    // Must follow the response: an ending ownership returns unacknowledged I/O, and a failed flush must not succeed at
+    // the next owner.
     if (error !== null && this.owned?.map.failed) this.onFailed?.();
     this.tellDrained();
   }

@@ -1,7 +1,6 @@
 /**
- * What an open volume remembers of a block it uses: the map's entry, handles to its objects, and which of its
- * operations are under way. Operations that overlap, one of them changing something, run one after the other in the
- * order of their submission.
+ * The state of a block that an open volume uses: its map entry, handles to its block objects, and its operations in
+ * flight. Overlapping operations run in submission order if at least one of them changes data.
  */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { BlockObject, WritableBlockObject } from '../../blocker/index.ts';
@@ -11,7 +10,7 @@ import { IoQueue } from '../io-queue.ts';
 import type { Presence } from './layers.ts';
 import type { BlockMerge } from './merge.ts';
 
-/** An operation on one block that the store has not answered yet. */
+/** An operation on one block that the store has not completed yet. */
 export interface BlockTask {
   readonly startBytes: number;
   readonly endBytes: number;
@@ -20,44 +19,41 @@ export interface BlockTask {
 
 export class Block {
   readonly index: number;
-  /** Set when the own object holds only some sub-blocks. */
+  /** Set if the block's own object holds only some sub-blocks. */
   layered: LayeredEntry | null = null;
   /** The block's own object; null while the entry is absent. */
   object: BlockObject | null = null;
   base: BlockObject | null = null;
-  /** The same as `object` when its generation is live: it may be written in place. */
+  /** Equals `object` if its generation is live, which allows writes in place. */
   writable: WritableBlockObject | null = null;
-  /**
-   * Sub-blocks of a plain block that are known to be zeros, since they were zeroed here: when they are all, the block
-   * goes.
-   */
+  /** The sub-blocks of a plain block that this process has zeroed. Once all are zeroed, the block is dropped. */
   zeroed: Presence | null = null;
-  /** Got a sub-block of its own since the merge last came by. */
+  /** A sub-block was copied on write since the last merge scan. */
   freshlyLayered = false;
-  /** What a merge has copied; dropped when a change has failed, since that may lie over it. */
+  /** The progress of a merge. Discarded when a change fails, because that change may have overwritten copied data. */
   merge: BlockMerge | null = null;
-  /** Why it could not be claimed: it is forgotten. */
+  /** The error that prevented fencing. The block is then evicted. */
   claimError: ArchipelagoError | null = null;
-  /** The entry is being loaded or changed, or the object claimed: everything else waits. */
+  /** The entry is being loaded or changed, or the block object is being fenced. All other I/O waits. */
   exclusive = false;
-  /** What is queued is being started. */
+  /** Queued I/O is being started. */
   running = false;
-  /** Looked at by the clean-up: a block that was not used since the last round goes. */
+  /** Reference bit: a block that was not used since the last eviction pass is evicted. */
   used = true;
   private readonly tasks: BlockTask[] = [];
-  /** I/O that waits for what came before it. */
+  /** I/O that waits for earlier I/O. */
   readonly queue = new IoQueue();
 
   constructor(index: number) {
     this.index = index;
   }
 
-  /** What is told of a store's error: a missing object that the map mentions is damage, never zeros. */
+  /** Translates a store error for the client. A missing block object that the map references is damage, never zeros. */
   describe(error: ArchipelagoError | null): ArchipelagoError | null {
     if (error?.code !== 'not-found') return error;
     return new ArchipelagoError(
       'corrupt',
-      `block ${this.index}: the map names an object that is missing: ${error.message}`,
+      `block ${this.index}: the map refers to a block object that is missing: ${error.message}`,
       { cause: error },
     );
   }
@@ -66,13 +62,13 @@ export class Block {
     return !this.exclusive && this.tasks.length === 0 && this.queue.empty;
   }
 
-  /** True when `io`, at `start` within the block, has to wait for what came before it. */
+  /** Returns true if `io`, at offset `start` in the block, must wait for earlier I/O. */
   mustWait(io: VolumeIo, start: number): boolean {
     if (this.exclusive || !this.queue.empty) return true;
     return this.conflicts(start, start + io.length, io.kind !== IO_READ);
   }
 
-  /** True when an operation under way overlaps the range and one of the two changes something. */
+  /** Returns true if an operation in flight overlaps the range and at least one of the two changes data. */
   conflicts(start: number, end: number, changes: boolean): boolean {
     for (const task of this.tasks) {
       if ((changes || task.changes) && task.startBytes < end && start < task.endBytes) return true;
@@ -80,7 +76,7 @@ export class Block {
     return false;
   }
 
-  /** True when no operation is under way, so that the entry may change. */
+  /** True if no operation is in flight, so the entry may change. */
   get quiet(): boolean {
     return !this.exclusive && this.tasks.length === 0;
   }
@@ -91,7 +87,7 @@ export class Block {
 
   end(task: BlockTask): void {
     const at = this.tasks.indexOf(task);
-    assert(at >= 0, 'an operation that ends had begun');
+    assert(at >= 0, 'an operation that ends was started');
     const last = this.tasks.pop() as BlockTask;
     if (last !== task) this.tasks[at] = last;
   }

@@ -1,28 +1,29 @@
 /**
- * Which blocks were claimed under the present ownership, and a walk that claims the others in the background: what an
- * owner before may still be writing, block after block, until nothing of the kind is left. Only then a snapshot may be
- * taken. The walk stops with the admission of I/O and goes on with it, at the next owner as well: a handover passes on
- * what is unclean.
+ * Tracks the blocks that were fenced under the current ownership, and fences the rest in the background: every block
+ * that a previous owner may still be writing, until none is left. Only then may a snapshot be taken. The scan pauses
+ * and resumes with the admission of I/O. It also continues at the next owner, because a handover passes on the unclean
+ * generations.
  *
- * It is one more client of the volume: a read of no bytes makes the block known, and that claims it first. So the order
- * with the guest's I/O, the drain and the loss of the ownership are the volume's own.
+ * The scan acts as another client of the volume: a zero-length read loads the block, which fences it first. The
+ * volume's normal I/O path therefore handles ordering with guest I/O, drains and the loss of the ownership.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
 import { END, LAYERED, MISSING, type OpenMap, type PagedTree } from '../../mapper/index.ts';
 import { IO_READ, VolumeIo } from '../device.ts';
 
-/** Claims at a time, and while somebody waits for all of them. */
+/** Concurrent fence operations: normally, and while a caller waits for the scan to finish. */
 const PARALLEL = 2;
 const HURRIED_PARALLEL = 16;
 /**
- * Rests at least so long between claims, and at least as long as they took: a guest has half of the disk for itself.
+ * The minimum pause between batches. The pause is also at least as long as the batch took, which leaves half of the
+ * disk time to the guest.
  */
 const REST_MS = 10;
-/** Before a claim that failed, on a full disk say, is tried again. */
+/** Delay before a failed fence is retried, for example on a full disk. */
 const RETRY_MS = 5000;
-/** Claimed blocks that are remembered, beside those that the walk has passed. */
+/** Maximum number of fenced blocks that are tracked ahead of the scan. */
 const MAX_AHEAD = 65_536;
-/** Entries looked at in one turn. */
+/** Entries examined in one step. */
 const LOOKS = 512;
 
 export interface WalkedVolume {
@@ -59,7 +60,7 @@ class ClaimIo extends VolumeIo {
 }
 
 function movedAway(): ArchipelagoError {
-  return new ArchipelagoError('stale-epoch', 'the volume has got another owner', { hint: 'try again' });
+  return new ArchipelagoError('stale-epoch', 'the volume has a new owner', { hint: 'try again' });
 }
 
 interface Waiter {
@@ -70,9 +71,12 @@ interface Waiter {
 export class Claims {
   private readonly volume: WalkedVolume;
   private readonly options: ClaimOptions;
-  /** Claimed by use, ahead of the walk. One that is forgotten is claimed once more, which harms nobody. */
+  /**
+   * Blocks ahead of the scan that were fenced on first use. A block dropped from this set is fenced again, which is
+   * harmless.
+   */
   private readonly ahead = new Set<number>();
-  /** All below are claimed. */
+  /** All blocks below this index are fenced. */
   private position = 0;
   private running = false;
   private ended = false;
@@ -93,14 +97,14 @@ export class Claims {
     this.ahead.add(index);
   }
 
-  /** I/O is admitted. */
+  /** Starts or resumes the scan when I/O is admitted. */
   go(): void {
     if (this.running || this.ended) return;
     this.running = true;
     void this.run();
   }
 
-  /** The ownership has ended. */
+  /** Stops the scan when the ownership has ended. */
   end(): void {
     this.ended = true;
     this.rest?.wake();
@@ -108,7 +112,8 @@ export class Claims {
   }
 
   /**
-   * Hurries, and resolves when nothing is unclean any more. Rejects when a claim fails, or the ownership ends first.
+   * Speeds up the scan, and resolves when no generation is unclean. Rejects if fencing fails or the ownership ends
+   * first.
    */
   finish(): Promise<void> {
     if (!this.volume.map.hasUnclean) return Promise.resolve();
@@ -128,11 +133,11 @@ export class Claims {
         const claims = await this.step();
         if (claims > 0) restMs = Math.max(REST_MS, options.clock.nowMs() - beganMs);
       } catch (error) {
-        const failure = ArchipelagoError.from(error, 'claiming');
+        const failure = ArchipelagoError.from(error, 'fencing');
         if (failure.code === 'stale-epoch' && (this.ended || !volume.admits)) break;
         options.log.warn(
           { code: failure.code, error: failure.message, block: this.position },
-          'a claim failed; it is tried again',
+          'fencing a block failed; retrying',
         );
         this.tell(failure);
         restMs = RETRY_MS;
@@ -141,11 +146,11 @@ export class Claims {
     }
     this.running = false;
     if (!volume.map.hasUnclean) this.tell(null);
-    // Admitted again while the last step was ending.
+    // I/O was admitted again while the last step was ending.
     else if (volume.admits && !this.ended) this.go();
   }
 
-  /** Claims the next few, or records that there are none left. Returns how many. */
+  /** Fences the next batch, or records that no block is left. Returns the size of the batch. */
   private async step(): Promise<number> {
     const { volume } = this;
     const most = this.waiters.length > 0 ? HURRIED_PARALLEL : PARALLEL;
@@ -170,7 +175,7 @@ export class Claims {
     const { map, pages } = this.volume;
     if (this.has(index)) return false;
     const generation = pages.generationOf(index);
-    // Evicted since: the claim loads it again, and claims nothing where nothing is to be claimed.
+    // The page was evicted. The fence I/O reloads it, and fences the block only if necessary.
     if (generation === MISSING) return true;
     return map.isUnclean(
       generation === LAYERED ? pages.layered(index).generation : (generation as Parameters<OpenMap['isUnclean']>[0]),
@@ -188,9 +193,9 @@ export class Claims {
     return new Promise((resolve) => {
       const ended = (error: ArchipelagoError | null): void => {
         if (error?.code === 'corrupt') {
-          // It is lost whether it is claimed or not, and whoever reads it is told; it must not keep everything else
-          // from a snapshot.
-          options.log.error({ block: index, error: error.message }, 'a block that should be claimed is damaged');
+          // The block is lost whether or not it is fenced, and reads of it fail. It must not prevent snapshots of the
+          // rest of the volume.
+          options.log.error({ block: index, error: error.message }, 'cannot fence a damaged block');
           resolve(null);
         } else resolve(error);
       };
@@ -207,7 +212,7 @@ export class Claims {
     }
   }
 
-  /** At least a turn, so that a walk over what is in memory does not keep everything else waiting. */
+  /** Waits for at least one event loop iteration, so that a scan over cached pages does not block other work. */
   private pause(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {

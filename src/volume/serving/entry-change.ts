@@ -1,8 +1,8 @@
 /**
- * Changes of a block that change its map entry: the first write to an empty block, writes to what a snapshot shares,
- * and zeros over a whole block. The block is exclusive meanwhile. The order is always: data into the store, record into
- * the journal, then the answer; so the death of this process loses no write that was answered, and one that was not
- * answered leaves an object that no map mentions.
+ * Block changes that modify the map entry: the first write to an empty block, writes to a block shared with a snapshot,
+ * and zeroing a whole block. The block is held exclusively meanwhile. The order is always: write the data to the store,
+ * append the journal record, acknowledge. A crash of this process therefore loses no acknowledged write, and an
+ * unacknowledged one leaves a block object that no map references.
  */
 import { ArchipelagoError, assert, concatBytes, EMPTY, isZero } from '../../base/index.ts';
 import { type BlockObject, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
@@ -10,24 +10,27 @@ import { type LayeredEntry, type MapChange, type OpenMap, SUB_BLOCKS } from '../
 import type { Block } from './block.ts';
 import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, readComposed, withSubBlocks } from './layers.ts';
 
-/** What to do to a range of one block, in bytes from the block's start. */
+/** A change to a range of one block, in bytes from the start of the block. */
 export interface BlockChange {
   readonly start: number;
   readonly length: number;
-  /** Null: zeros. */
+  /** Null means zeros. */
   readonly data: Uint8Array | null;
 }
 
-/** What a change needs of the volume. */
+/** The part of the volume that a change uses. */
 export interface ChangingVolume {
   readonly owned: { readonly map: OpenMap } | null;
   readonly blockSizeBytes: number;
-  /** True when zeros over the range leave nothing else in the block. */
+  /** Returns true if zeroing the range leaves no data in the block. */
   emptiesBlock(block: Block, start: number, length: number): boolean;
 }
 
 export async function changeEntry(volume: ChangingVolume, block: Block, change: BlockChange): Promise<void> {
-  assert(volume.owned !== null && block.exclusive, 'an entry is changed by its owner, with the block to itself');
+  assert(
+    volume.owned !== null && block.exclusive,
+    'an entry is changed by the owner, with exclusive access to the block',
+  );
   const { map } = volume.owned;
   if (map.failed) throw map.failed;
   if (block.object === null) {
@@ -42,7 +45,7 @@ export async function changeEntry(volume: ChangingVolume, block: Block, change: 
   }
 }
 
-/** Makes an object of the block's name in the present naming generation, with its first data. */
+/** Creates the block's object in the current naming generation, with its initial data. */
 async function createObject(
   map: OpenMap,
   index: number,
@@ -70,8 +73,8 @@ async function createOrReuse(
     await storeCall((waiter) => object.create(start, data, waiter));
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.code !== 'exists') throw error;
-    // A first write that failed half-way, or a block dropped since: the name is this owner's alone, and nothing refers
-    // to what it holds.
+    // The object is left from a failed first write, or from a block that was dropped since. Only this owner uses the
+    // id, and nothing references the content.
     await storeCall((waiter) => object.zero(0, blockSizeBytes, waiter));
     await storeCall((waiter) => object.write(start, data, waiter));
   }
@@ -110,26 +113,25 @@ async function firstWrite(
 }
 
 /**
- * Zeros over the whole block: the entry goes. An object of our own is emptied at once, which is a change in place and
- * gives the room back.
+ * Zeroes a whole block by dropping its entry. A live block object is emptied at once, in place, which frees its space.
  */
 async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Promise<void> {
   const { writable } = block;
   if (writable !== null) {
     await storeCall((waiter) => writable.zero(0, blockSizeBytes, waiter));
-    // The own object reads as zeros now; a layered entry would still show its base.
+    // The block's own object now reads as zeros, but a partial entry would still expose its base.
   }
   await map.recordChange({ kind: 'absent', index: block.index });
   setPlain(block, null);
 }
 
 /**
- * A layered block that is shared again is copied whole, so that depth never exceeds one. Sub-blocks of zeros are left
- * out.
+ * Copies the whole of a partial block that is shared again, so that the copy-on-write depth never exceeds one. Skips
+ * sub-blocks of zeros.
  */
 async function copyWhole(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
   const { object, base, layered } = block;
-  assert(object !== null && base !== null && layered !== null, 'a layered block has both objects');
+  assert(object !== null && base !== null && layered !== null, 'a partial block has both objects');
   const bytes = new Uint8Array(blockSizeBytes);
   await readComposed(object, base, layered, 0, bytes, blockSizeBytes);
   if (change.data) bytes.set(change.data, change.start);
@@ -151,7 +153,7 @@ async function copyWhole(map: OpenMap, block: Block, change: BlockChange, blockS
   setPlain(block, created);
 }
 
-/** The runs of pieces that are not all zeros. */
+/** Returns the runs of pieces that are not all zeros. */
 export function dataRuns(bytes: Uint8Array, pieceBytes: number): { start: number; data: Uint8Array }[] {
   const runs: { start: number; data: Uint8Array }[] = [];
   let start = -1;
@@ -168,7 +170,7 @@ export function dataRuns(bytes: Uint8Array, pieceBytes: number): { start: number
 }
 
 /**
- * Makes whole sub-blocks the block's own, in its own object, made where there is none yet, and adds them to the
+ * Copy-on-write: writes whole sub-blocks to the block's own object, creating it if necessary, and adds them to the
  * presence bitmap.
  */
 async function addLayer(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
@@ -179,7 +181,7 @@ async function addLayer(map: OpenMap, block: Block, change: BlockChange, blockSi
   const end = change.start + change.length;
   const first = Math.floor(change.start / subBlockBytes);
   const last = Math.floor((end - 1) / subBlockBytes);
-  // The edges of sub-blocks that are not our own yet come from the base.
+  // Read the unwritten edges of newly copied sub-blocks from the base.
   const head = await readEdge(base, hasSubBlock(present, first) ? change.start : first * subBlockBytes, change.start);
   const tail = await readEdge(base, end, hasSubBlock(present, last) ? end : (last + 1) * subBlockBytes);
   const own = await putWithEdges(map, block, change, head, tail, blockSizeBytes);
@@ -197,8 +199,8 @@ async function readEdge(base: BlockObject, from: number, to: number): Promise<Ui
 }
 
 /**
- * Data is written in one piece with its edges. Zeros are a hole between them; what lies there of a change that failed
- * goes.
+ * Writes data together with its edges in one operation. Zeros become a hole between the edges, which also clears any
+ * remains of a failed change.
  */
 async function putWithEdges(
   map: OpenMap,

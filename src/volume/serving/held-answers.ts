@@ -1,6 +1,6 @@
 /**
- * What the store has done while there was no lease: answered when there is one again, or failed when that takes too
- * long.
+ * Holds the responses to I/O that the store completed while the lease was expired. They are sent once the lease is
+ * extended; if that takes too long, the I/O fails.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
@@ -10,7 +10,7 @@ type Answer = (io: VolumeIo, error: ArchipelagoError | null) => void;
 
 export class HeldAnswers {
   private readonly lease: ServingLease;
-  /** Looks at the lease again. */
+  /** Checks the lease again. */
   private readonly again: Answer;
   private readonly end: Answer;
   private held: { io: VolumeIo; error: ArchipelagoError | null }[] = [];
@@ -26,7 +26,7 @@ export class HeldAnswers {
     this.held.push({ io, error });
   }
 
-  /** Also when the ownership is gone, and nothing of this is answered any more. */
+  /** Also called when the ownership has ended, in which case the I/O is returned without a response. */
   release(): void {
     const { held } = this;
     this.held = [];
@@ -36,7 +36,7 @@ export class HeldAnswers {
   private fail(): void {
     const { held } = this;
     this.held = [];
-    const hint = 'see `archipelago cluster status`; it may have been done all the same';
+    const hint = 'see `archipelago cluster status`; the request may have been executed anyway';
     for (const { io } of held)
       this.end(io, new ArchipelagoError('unavailable', 'this node has had no lease for too long', { hint }));
   }

@@ -1,6 +1,6 @@
 /**
- * Arithmetic of sub-blocks, and reading of layered blocks: an own object that holds some sub-blocks over a base that
- * holds the rest.
+ * Sub-block arithmetic, and reads of partial copy-on-write blocks. The block's own object holds some sub-blocks, and
+ * its base holds the rest.
  */
 import { assert } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
@@ -16,7 +16,7 @@ export function hasSubBlock(presence: Presence, subBlock: number): boolean {
   return ((word >>> (subBlock & 31)) & 1) === 1;
 }
 
-/** True when the own object holds the whole range. */
+/** Returns true if the block's own object holds the whole range. */
 export function isPresent(presence: Presence, start: number, length: number, blockSizeBytes: number): boolean {
   const subBlockBytes = blockSizeBytes / SUB_BLOCKS;
   const last = Math.floor((start + length - 1) / subBlockBytes);
@@ -26,7 +26,7 @@ export function isPresent(presence: Presence, start: number, length: number, blo
   return true;
 }
 
-/** The presence with sub-blocks `first` to `last` added. */
+/** Returns the set with sub-blocks `first` to `last` (inclusive) added. */
 export function withSubBlocks(presence: Presence, first: number, last: number): Presence {
   let { presenceLow, presenceHigh } = presence;
   for (let subBlock = first; subBlock <= last; subBlock++) {
@@ -36,7 +36,7 @@ export function withSubBlocks(presence: Presence, first: number, last: number): 
   return { presenceLow: presenceLow >>> 0, presenceHigh: presenceHigh >>> 0 };
 }
 
-/** The set without sub-blocks `first` to `last`. */
+/** Returns the set without sub-blocks `first` to `last` (inclusive). */
 function withoutSubBlocks(presence: Presence, first: number, last: number): Presence {
   const { presenceLow, presenceHigh } = withSubBlocks(NO_SUB_BLOCKS, first, last);
   return {
@@ -50,8 +50,8 @@ export function isComplete(presence: Presence): boolean {
 }
 
 /**
- * A plain block's zeroed sub-blocks with those that zeros from `start` on cover whole. Null: none are known. `end` is
- * the end of the block, or of the volume within it.
+ * Adds the sub-blocks that the zeroed range covers completely to a plain block's `zeroed` set, which is null if none
+ * are known. `end` is the end of the block, or the end of the volume if that is inside the block.
  */
 export function withZeroed(
   zeroed: Presence | null,
@@ -62,7 +62,7 @@ export function withZeroed(
 ): Presence {
   const stop = start + length;
   const subBlocks = Math.ceil(end / subBlockBytes);
-  // What is behind the end of the volume was never written.
+  // Sub-blocks beyond the end of the volume were never written.
   const known = zeroed ?? withSubBlocks(NO_SUB_BLOCKS, subBlocks, SUB_BLOCKS - 1);
   return withSubBlocks(
     known,
@@ -71,12 +71,14 @@ export function withZeroed(
   );
 }
 
-/** The zeroed sub-blocks without those that a write touches. */
+/** Returns the zeroed sub-blocks without those that a write touches. */
 export function withoutWritten(zeroed: Presence, start: number, length: number, subBlockBytes: number): Presence {
   return withoutSubBlocks(zeroed, Math.floor(start / subBlockBytes), Math.floor((start + length - 1) / subBlockBytes));
 }
 
-/** Fills `into` with the block's bytes from `start` on, each run of sub-blocks from the object that holds it. */
+/**
+ * Fills `into` with the block's bytes from `start` on, reading each run of sub-blocks from the object that holds it.
+ */
 export async function readComposed(
   own: BlockObject,
   base: BlockObject,

@@ -1,11 +1,11 @@
 /**
- * How fast layered blocks are merged: so many bytes a second for all volumes of a process. Time that nobody used is not
- * saved up.
+ * Limits the merging of partial blocks to a number of bytes per second, for all volumes of a process together. Unused
+ * time does not accumulate.
  */
 import { type Clock, pause } from '../../base/index.ts';
 import type { MergePace } from './merge.ts';
 
-/** Between two walks over a map's layered blocks; one that gets no new sub-block for this long is merged. */
+/** Pause between two scans of a map's partial blocks. A block that gains no sub-block for this long is merged. */
 const PAUSE_MS = 10_000;
 
 export class ClockedMergePace implements MergePace {

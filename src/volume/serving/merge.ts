@@ -1,13 +1,13 @@
 /**
- * Completes layered blocks in the background: copies what a block's own object lacks from its base, and then records
- * the entry as plain, so that the base may go. A clone becomes independent of its origin in the blocks that it has
- * written; those that it never wrote it shares for good, and that costs nothing.
+ * Completes partial copy-on-write blocks in the background: copies the missing sub-blocks from the base into the
+ * block's own object, then records the entry as plain, so that GC can free the base. A clone thus becomes independent
+ * of its parent for the blocks that it has written. It shares the other blocks permanently, at no cost.
  *
- * No block is merged at its first write: a walk over the map's layered entries comes by again and again as long as
- * there are any, and takes a block that got no new sub-block since it came by before, or has half of them. A copy is
- * made a few sub-blocks at a time, each with the block to itself; in between the guest goes on, and what it makes its
- * own is not copied any more, or overwrites what was. The copies of several blocks are made durable together, and only
- * then recorded: a plain entry never outlives the power without its data.
+ * A block is not merged at its first write. A scan repeats as long as the map has partial blocks, and picks a block
+ * that has gained no sub-block since the previous scan or already holds half of them. The copy proceeds a few
+ * sub-blocks at a time, each step with exclusive access to the block. Guest I/O continues between steps: a sub-block
+ * that the guest writes is no longer copied, or overwrites the copy. The copies of several blocks are synced together
+ * and only then recorded, so a plain entry never survives a power failure without its data.
  */
 import { AssertionFailure, assert } from '../../base/index.ts';
 import { storeCall } from '../../blocker/index.ts';
@@ -16,38 +16,38 @@ import type { Block } from './block.ts';
 import { dataRuns, setPlain } from './entry-change.ts';
 import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, withSubBlocks } from './layers.ts';
 
-/** How much of a block is copied while the guest waits for it: 256 KiB of the usual 4 MiB. */
+/** Sub-blocks copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
 const STEP_SUB_BLOCKS = 4;
 /** Blocks that share one sync. */
 const BATCH = 16;
-/** What reading a page of the map counts as. */
+/** The cost of reading one map page, for the rate limiter. */
 const PAGE_BYTES = 16 << 10;
 
-/** Paces the merges of all volumes of a process. */
+/** The rate limiter for the merges of all volumes of a process. */
 export interface MergePace {
-  /** Resolves when so many bytes may be copied. */
+  /** Resolves when the caller may copy this many bytes. */
   take(bytes: number): Promise<void>;
-  /** Resolves when it is time for the next walk. */
+  /** Resolves when the next scan is due. */
   pause(): Promise<void>;
 }
 
-/** The copy of one block: the sub-blocks that its own object has from the base, though the entry does not say so. */
+/** The progress of one block's merge: the sub-blocks copied from the base, which the entry does not show yet. */
 export interface BlockMerge {
   copied: Presence;
 }
 
-/** What a merge needs of the volume. */
+/** The part of the volume that a merge uses. */
 export interface MergedVolume {
   readonly map: OpenMap;
   readonly pages: PagedTree;
   readonly blockSizeBytes: number;
   readonly admits: boolean;
   readonly revoked: boolean;
-  /** The block, known from here on. Its page is loaded. */
+  /** Returns the block, adding it to the volume's cache. Its page must be loaded. */
   blockOf(index: number): Block;
   /**
-   * Runs `work` with the block to itself, as one of the volume's operations; false, and nothing is done, when that is
-   * not possible at once.
+   * Runs `work` as a volume operation with exclusive access to the block. Returns false without running it if that is
+   * not possible immediately.
    */
   withBlock(block: Block, work: () => Promise<void>): Promise<boolean>;
 }
@@ -66,7 +66,7 @@ export class Merger {
     this.pace = pace;
   }
 
-  /** There is, or may be, a layered block. */
+  /** Starts scanning, because there may be a partial block. */
   wanted(): void {
     this.again = true;
     if (this.running) return;
@@ -81,8 +81,7 @@ export class Merger {
       try {
         await this.walk();
       } catch (error) {
-        // A page that cannot be read, or a failed sync: the guest's own I/O is told of it, and the next walk tries
-        // again.
+        // An unreadable page or a failed sync. Guest I/O gets the error by itself, and the next scan retries.
         if (error instanceof AssertionFailure) throw error;
         this.again = true;
       }
@@ -97,8 +96,8 @@ export class Merger {
       index !== END && this.volume.admits;
       index = await this.nextLayered(index + 1)
     ) {
-      // One that cannot be read, or finds no room, does not keep the others; whoever uses it is told, and the next walk
-      // tries again.
+      // An unreadable block or a full store must not hold up the other blocks. I/O to the block gets the error by
+      // itself, and the next scan retries.
       const copy = await this.copy(index).catch((error: unknown) => {
         if (error instanceof AssertionFailure) throw error;
         return null;
@@ -106,8 +105,8 @@ export class Merger {
       if (copy !== null) copies.push(copy);
       if (copies.length === BATCH) await this.record(copies.splice(0));
     }
-    // Stopped for a snapshot's cut or a handover: what is still layered afterwards, and still ours, is found by the
-    // next walk.
+    // The volume was stopped for a snapshot point or a handover. The next scan finds the blocks that are still partial
+    // and live.
     if (!this.volume.admits) this.again = true;
     await this.record(copies);
   }
@@ -122,15 +121,15 @@ export class Merger {
     }
   }
 
-  /** Copies all that a block lacks. Null: it is not to be merged, or not now. */
+  /** Copies all sub-blocks that a block lacks. Returns null if the block should not be merged, or not yet. */
   private async copy(index: number): Promise<Copy | null> {
     const { volume } = this;
-    // Evicted between its arrival and this turn, or changed.
+    // The page was evicted right after it was loaded, or the entry has changed.
     if (volume.pages.generationOf(index) !== LAYERED) {
       this.again = true;
       return null;
     }
-    // Shared again: it is copied whole at its next write.
+    // The block is shared again, so its next write copies it whole.
     if (!volume.map.isLive(volume.pages.layered(index).generation)) return null;
     const block = volume.blockOf(index);
     const { layered } = block;
@@ -149,11 +148,11 @@ export class Merger {
     }
   }
 
-  /** Copies the next sub-blocks that are missing. The block is ours alone. */
+  /** Copies the next missing sub-blocks. The caller has exclusive access to the block. */
   private async copyStep(block: Block, merge: BlockMerge): Promise<void> {
     const { layered, base, writable } = block;
     if (block.merge !== merge || layered === null) return;
-    assert(base !== null && writable !== null, 'a layered block that is merged has a base, and an object of its own');
+    assert(base !== null && writable !== null, 'a partial block that is merged has a base and its own object');
     const subBlockBytes = this.volume.blockSizeBytes / SUB_BLOCKS;
     const run = missingRun(union(layered, merge.copied));
     if (run === null) return;
@@ -161,14 +160,14 @@ export class Merger {
     const bytes = new Uint8Array((run.last + 1) * subBlockBytes - start);
     await storeCall((waiter) => base.read(start, bytes, waiter));
     const runs = dataRuns(bytes, subBlockBytes);
-    // Zeros are not copied, but a change that failed may have left something in their place.
+    // Zeros are not copied, but a failed change may have left data in their place.
     if (runs[0]?.data.byteLength !== bytes.byteLength)
       await storeCall((waiter) => writable.zero(start, bytes.byteLength, waiter));
     for (const { start: at, data } of runs) await storeCall((waiter) => writable.write(start + at, data, waiter));
     merge.copied = withSubBlocks(merge.copied, run.first, run.last);
   }
 
-  /** Makes the copies durable, then records what is complete and was not disturbed meanwhile. */
+  /** Syncs the copies, then records the blocks whose merge was not invalidated meanwhile. */
   private async record(copies: readonly Copy[]): Promise<void> {
     const { map } = this.volume;
     if (copies.length === 0 || !this.volume.admits) return;
@@ -195,7 +194,7 @@ function isHalf(presence: Presence): boolean {
   return count >= SUB_BLOCKS / 2;
 }
 
-/** The first sub-blocks that are not in the set, neighbours, as many as make a step. */
+/** Returns the first run of sub-blocks that are not in the set, at most one step long. */
 function missingRun(presence: Presence): { first: number; last: number } | null {
   let first = 0;
   while (first < SUB_BLOCKS && hasSubBlock(presence, first)) first++;

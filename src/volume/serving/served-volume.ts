@@ -1,10 +1,9 @@
 /**
- * A volume or snapshot served by this process: splits I/O into blocks, keeps overlapping operations in order, reads and
- * writes objects.
+ * A volume or snapshot that this process serves: splits I/O into blocks, orders overlapping operations, and reads and
+ * writes block objects.
  *
- * The common cases, a read or an overwrite of up to one block whose object is open, take no promise, closure or
- * allocation. Whatever changes a map entry happens once in a block's life and is written for reading
- * (`entry-change.ts`).
+ * The fast path, a read or overwrite within one block whose object is open, needs no promise, closure or allocation.
+ * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, isZero } from '../../base/index.ts';
 import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
@@ -23,19 +22,19 @@ import { type MergePace, Merger } from './merge.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 
-/** Blocks remembered for each volume; each holds up to two open objects. */
+/** Cached blocks per volume. Each holds up to two open block objects. */
 const MAX_BLOCKS = 4096;
 
 export interface ServedVolumeOptions {
   readonly blockStore: BlockStore;
   readonly pages: PagedTree;
-  /** Null for a snapshot: nothing changes, and no lease is needed. */
+  /** Null for a snapshot, which is immutable and needs no lease. */
   readonly owned: { readonly map: OpenMap; readonly epoch: Epoch; readonly lease: ServingLease } | null;
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
-  /** Of the process; null: layered blocks stay as they are. */
+  /** The process-wide rate limiter. Null disables the merging of partial blocks. */
   readonly mergePace?: MergePace | null;
-  /** For claims in the background, and for what waits for room; without it nothing waits. */
+  /** Needed for background fencing and for waiting for free space. Without it, no I/O waits for free space. */
   readonly claims?: ClaimOptions;
   readonly meter?: IoMeter | null;
 }
@@ -50,11 +49,11 @@ export class ServedVolume implements SplitOwner {
   private readonly blocks = new Map<number, Block>();
   private readonly merger: Merger | null;
   /**
-   * Null when no owner before can be writing any more. It is this ownership's: what was claimed under an earlier one
-   * says nothing.
+   * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
+   * count.
    */
   private readonly claims: Claims | null;
-  /** Null where a change that finds no room may have been done in part: that is told at once. */
+  /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
   private readonly room: WaitingForRoom | null;
   private readonly idleTasks: StoreTask[] = [];
   private readonly idleSplits: Split[] = [];
@@ -73,7 +72,7 @@ export class ServedVolume implements SplitOwner {
     this.merger = options.owned && options.mergePace ? new Merger(this, options.mergePace) : null;
     assert(
       !options.owned?.map.hasUnclean || options.claims !== undefined,
-      'what an owner before may be writing is claimed',
+      'blocks that a previous owner may be writing are fenced',
     );
     this.claims = options.owned?.map.hasUnclean && options.claims ? new Claims(this, options.claims) : null;
     this.claims?.go();
@@ -81,7 +80,10 @@ export class ServedVolume implements SplitOwner {
       options.owned?.map.store.isExact && options.claims ? new WaitingForRoom(this, options.claims.clock) : null;
   }
 
-  /** Takes an I/O within the volume's bounds, and only while `admits`: otherwise the caller keeps it. */
+  /**
+   * Accepts an I/O within the volume's bounds. Call only while `admits` is true; otherwise the caller must hold the
+   * I/O.
+   */
   submit(io: VolumeIo): void {
     assert(this.answers.admitting, 'I/O is submitted only while the volume admits it');
     this.answers.underWay++;
@@ -95,31 +97,31 @@ export class ServedVolume implements SplitOwner {
     else (this.idleSplits.pop() ?? new Split(this)).start(io);
   }
 
-  /** Not once the map can serve no more: what comes before the volume is given up is for its next owner. */
+  /** Also false once the map has stopped: I/O that arrives before the volume is released is held for the next owner. */
   get admits(): boolean {
     return this.answers.admitting && !this.owned?.map.failed;
   }
 
-  /** Of the ownership; only of a volume. */
+  /** The ownership epoch. Snapshots have none. */
   get epoch(): Epoch {
     assert(this.owned !== null, 'a snapshot has no epoch');
     return this.owned.epoch;
   }
 
-  /** From here on nothing is admitted; resolves when all that was admitted has been answered. */
+  /** Stops admitting I/O, and resolves when all admitted I/O has completed. */
   stopAdmitting(): Promise<void> {
     this.room?.stop();
     return this.answers.drain();
   }
 
-  /** Told when an I/O has failed because the map can serve no more: only a takeover tells what the store holds. */
+  /** Called when an I/O fails because the map has stopped. Only a takeover can determine the state in the store. */
   set onFailed(failed: () => void) {
     this.answers.onFailed = failed;
   }
 
   /**
-   * Ends service for good, without an answer to what is under way: what was submitted under an epoch is answered only
-   * under that epoch. `takeBack` gets each such I/O when the store is done with it; resolves after the last.
+   * Stops serving permanently, without responding to I/O in flight: I/O submitted under an epoch is acknowledged only
+   * under that epoch. `takeBack` receives each such I/O once the store has completed it. Resolves after the last one.
    */
   async revoke(takeBack: (io: VolumeIo) => void): Promise<void> {
     this.answers.revoke(takeBack);
@@ -135,14 +137,14 @@ export class ServedVolume implements SplitOwner {
     this.room?.go();
   }
 
-  /** Resolves when nothing has to be claimed any more; until then no snapshot may be taken. */
+  /** Resolves when no block needs fencing. No snapshot may be taken before that. */
   async claimAll(): Promise<void> {
     await this.claims?.finish();
   }
 
-  /** One block's worth of I/O: a whole one or a part. */
+  /** Submits I/O within one block: a whole I/O, or a part of a split one. */
   submitToBlock(io: VolumeIo, index: number, start: number): void {
-    // Zeros are not stored as data. Smaller ones are not worth a look.
+    // Zeros are not stored as data. Writes smaller than a sub-block are not worth checking.
     if (io.kind === IO_WRITE && io.length >= this.subBlockBytes && isZero(io.data)) io.kind = IO_ZERO;
     let block = this.blocks.get(index);
     if (block === undefined) {
@@ -159,7 +161,7 @@ export class ServedVolume implements SplitOwner {
     else this.startOn(block, io, start);
   }
 
-  /** Starts an I/O that nothing before it conflicts with. */
+  /** Starts an I/O that conflicts with no earlier one. */
   private startOn(block: Block, io: VolumeIo, start: number): void {
     if (this.changesEntry(block, io, start)) {
       if (!block.quiet) {
@@ -186,7 +188,7 @@ export class ServedVolume implements SplitOwner {
       else if (object.read(start, io.data, task)) this.endTask(task, null);
       return;
     }
-    assert(writable !== null, 'what is changed in place is writable');
+    assert(writable !== null, 'an object that is changed in place is writable');
     if (io.kind === IO_WRITE) {
       if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
       if (writable.write(start, io.data, task)) this.endTask(task, null);
@@ -197,7 +199,7 @@ export class ServedVolume implements SplitOwner {
     }
   }
 
-  /** True when the map's entry changes with this I/O: first writes, new sub-blocks, and zeros over the whole block. */
+  /** Returns true if the I/O changes the map entry: a first write, new sub-blocks, or zeroing the whole block. */
   private changesEntry(block: Block, io: VolumeIo, start: number): boolean {
     if (io.kind === IO_READ) return false;
     if (block.object === null) return io.kind === IO_WRITE;
@@ -206,21 +208,21 @@ export class ServedVolume implements SplitOwner {
     return io.kind !== IO_WRITE && this.emptiesBlock(block, start, io.length);
   }
 
-  /** True when zeros over the range leave nothing else in the block: alone, or with what was zeroed before. */
+  /** Returns true if zeroing the range leaves no data in the block, counting the sub-blocks zeroed earlier. */
   emptiesBlock(block: Block, start: number, length: number): boolean {
     const end = this.endOfBlock(block.index);
     if (start === 0 && length >= end) return true;
     return block.zeroed !== null && isComplete(withZeroed(block.zeroed, start, length, this.subBlockBytes, end));
   }
 
-  /** Where the block ends, or the volume within it. */
+  /** Returns the length of the block, which is shorter at the end of the volume. */
   private endOfBlock(index: number): number {
     return Math.min(this.blockSizeBytes, this.sizeBytes - index * this.blockSizeBytes);
   }
 
   private readLayered(block: Block, io: VolumeIo, start: number, task: StoreTask): void {
     const { object, base, layered } = block;
-    assert(object !== null && base !== null && layered !== null, 'a layered block has both objects');
+    assert(object !== null && base !== null && layered !== null, 'a partial block has both objects');
     readComposed(object, base, layered, start, io.data, this.blockSizeBytes).then(
       () => this.endTask(task, null),
       (error: unknown) => this.endTask(task, ArchipelagoError.from(error, `block ${block.index}`)),
@@ -250,7 +252,7 @@ export class ServedVolume implements SplitOwner {
     return task;
   }
 
-  /** The store has answered an operation, at once or later. */
+  /** Called when the store has completed an operation, synchronously or later. */
   endTask(task: StoreTask, error: ArchipelagoError | null): void {
     const { block, io } = task;
     assert(block !== null && io !== null, 'a task that ends was taken');
@@ -259,15 +261,15 @@ export class ServedVolume implements SplitOwner {
     task.block = null;
     task.io = null;
     this.idleTasks.push(task);
-    // How much of it has become zeros is not known.
+    // It is unknown how much of the range was zeroed.
     if (error !== null && io.kind === IO_ZERO) block.zeroed = null;
     this.complete(io, error === null ? null : block.describe(error));
     if (!block.queue.empty) this.runQueue(block);
   }
 
   private runQueue(block: Block): void {
-    // Called from within, when what it has started ended at once: the loop below goes on by itself, however long the
-    // queue.
+    // A reentrant call from an I/O that completed synchronously. The outer loop continues, so a long queue causes no
+    // deep recursion.
     if (block.running) return;
     block.running = true;
     this.startQueued(block);
@@ -278,7 +280,7 @@ export class ServedVolume implements SplitOwner {
     for (let io = block.queue.first; io !== null && !block.exclusive; io = block.queue.first) {
       const start = io.offset - block.index * this.blockSizeBytes;
       if (block.conflicts(start, start + io.length, io.kind !== IO_READ)) return;
-      // A change of the entry needs the block for itself; it stays at the head until the others have ended.
+      // An entry change needs exclusive access, so it stays at the head until the other operations have ended.
       if (this.changesEntry(block, io, start) && !block.quiet) return;
       block.queue.shift();
       this.startOn(block, io, start);
@@ -308,7 +310,7 @@ export class ServedVolume implements SplitOwner {
   private loaded(block: Block): void {
     const generation = this.pages.generationOf(block.index);
     if (generation === MISSING) {
-      // Evicted again between its arrival and this turn.
+      // The page was evicted again right after it was loaded.
       this.load(block);
       return;
     }
@@ -340,15 +342,15 @@ export class ServedVolume implements SplitOwner {
   }
 
   /**
-   * Before anything else is done with the object: what an owner before has under way would land over it. A drain waits
-   * for this too.
+   * Fences the block object before any other use, because writes in flight from a previous owner could overwrite it. A
+   * drain waits for this too.
    */
   private claim(block: Block, writable: WritableBlockObject): void {
     block.exclusive = true;
     this.answers.underWay++;
     storeCall((waiter) => writable.claim(waiter)).then(
       () => this.claimEnded(block, null),
-      (error: unknown) => this.claimEnded(block, ArchipelagoError.from(error, `claiming block ${block.index}`)),
+      (error: unknown) => this.claimEnded(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
     );
   }
 
@@ -365,7 +367,7 @@ export class ServedVolume implements SplitOwner {
     this.answers.ended();
   }
 
-  /** Second chance: blocks used since the last round stay for one more. */
+  /** Second-chance eviction: blocks used since the last pass stay for one more. */
   private forgetUnused(): void {
     for (const [index, block] of this.blocks) {
       if (block.idle && !block.used) {
@@ -376,7 +378,7 @@ export class ServedVolume implements SplitOwner {
     }
   }
 
-  /** Answers a whole I/O, or passes the end of a part on. */
+  /** Completes a whole I/O, or reports the completion of a part to its split. */
   private complete(io: VolumeIo, error: ArchipelagoError | null): void {
     if ((error !== null || io.roomUntilMs !== 0) && this.room?.keeps(io, error)) {
       if (!io.part) this.answers.ended();
@@ -389,7 +391,7 @@ export class ServedVolume implements SplitOwner {
     this.answers.finish(io, error);
   }
 
-  // ---- for what has waited for room ----
+  // ---- I/O that has waited for free space ----
 
   resume(io: VolumeIo): void {
     if (io.isAbandoned()) this.refuse(io, abandonedError());
@@ -411,12 +413,12 @@ export class ServedVolume implements SplitOwner {
     this.answers.answer(io, error);
   }
 
-  /** What waits for room was admitted when its client might change the volume, and that may be over. */
+  /** Fails the I/O that waits for free space, because its client may have lost write access since it was admitted. */
   refuseWaiting(): void {
     this.room?.refuseAll();
   }
 
-  // ---- for the merge of layered blocks ----
+  // ---- merging of partial blocks ----
 
   get map(): OpenMap {
     assert(this.owned !== null, 'a snapshot is not merged');
@@ -428,19 +430,19 @@ export class ServedVolume implements SplitOwner {
     return this.answers.revoked;
   }
 
-  /** Layered blocks that were completed here. */
+  /** Number of partial blocks that were merged here. */
   get mergedBlocks(): number {
     return this.merger?.mergedBlocks ?? 0;
   }
 
-  /** A block whose page is loaded. */
+  /** Returns a block. Its page must be loaded. */
   blockOf(index: number): Block {
     return this.blocks.get(index) ?? this.remember(index, this.pages.generationOf(index));
   }
 
   /**
-   * Runs a short `work` with the block to itself, as an operation that a drain waits for. False: not at once, so it was
-   * not done.
+   * Runs a short `work` with exclusive access to the block, as an operation that a drain waits for. Returns false
+   * without running it if that is not possible immediately.
    */
   async withBlock(block: Block, work: () => Promise<void>): Promise<boolean> {
     const known = this.blocks.get(block.index) === block;
@@ -459,24 +461,24 @@ export class ServedVolume implements SplitOwner {
   }
 
   /**
-   * As `Device.extents`. Rejects with `stale-epoch` while nothing is admitted, and when the ownership ends meanwhile.
+   * Like `Device.extents`. Rejects with `stale-epoch` while I/O is not admitted, or if the ownership ends meanwhile.
    */
   extents(offsetBytes: number, lengthBytes: number, maxExtents: number): Promise<Extent[]> {
     return findExtents(this, offsetBytes, lengthBytes, maxExtents);
   }
 
-  /** Forgets every block's objects and entry. Only while nothing is in flight: after a cut, or at the end. */
+  /** Drops all cached blocks. Call only while no I/O is in flight: after a snapshot point, or when closing. */
   forgetBlocks(): void {
     for (const block of this.blocks.values()) {
-      assert(block.idle, 'blocks are forgotten only after a drain');
+      assert(block.idle, 'cached blocks are dropped only after a drain');
       block.releaseObjects();
     }
     this.blocks.clear();
   }
 
   /**
-   * Drops everything from `sizeBytes` on, after a shrink: whole blocks by one change, the rest of the last one by
-   * zeros. Only while drained.
+   * Drops all data from `sizeBytes` on, after a shrink: whole blocks with one record, and the tail of the last block by
+   * zeroing it. The volume must be drained.
    */
   async truncate(sizeBytes: number): Promise<void> {
     const { owned } = this;
@@ -492,7 +494,7 @@ export class ServedVolume implements SplitOwner {
     const index = firstGone - 1;
     await this.pages.load(index);
     const block = this.remember(index, this.pages.generationOf(index));
-    // It may have to be claimed first, which counts as under way.
+    // The block may have to be fenced first, which counts as in flight.
     await this.stopAdmitting();
     if (block.claimError !== null) throw block.claimError;
     if (block.object === null) return;

@@ -1,10 +1,10 @@
 /**
- * An I/O that touches more than one block, as parts that are served on their own. It is answered when the last part is.
+ * Splits an I/O that spans several blocks into parts that are served independently. It completes with its last part.
  */
 import { type ArchipelagoError, assert } from '../../base/index.ts';
 import { IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
 
-/** What serves the parts and takes the whole back. */
+/** The volume that serves the parts and receives the completed I/O. */
 export interface SplitOwner {
   readonly blockSizeBytes: number;
   submitToBlock(part: VolumeIo, index: number, start: number): void;
@@ -41,7 +41,8 @@ export class Split {
     const end = io.offset + io.length;
     this.io = io;
     this.error = null;
-    // One more than there are parts, so that parts that end at once do not end the whole before the last is submitted.
+    // Start with one extra count, so that parts that complete synchronously do not end the I/O before the last is
+    // submitted.
     this.remaining = 1;
     let used = 0;
     for (let at = io.offset; at < end; ) {

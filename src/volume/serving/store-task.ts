@@ -1,6 +1,6 @@
 /**
- * One object operation of a served volume that the store may answer later. Pooled: a volume has as many as it ever had
- * under way at once.
+ * A block object operation of a served volume, which the store may complete asynchronously. Tasks are pooled: a volume
+ * keeps as many as it ever had in flight at once.
  */
 import type { ArchipelagoError } from '../../base/index.ts';
 import type { StoreWaiter } from '../../blocker/index.ts';
@@ -14,7 +14,7 @@ export class StoreTask implements StoreWaiter, BlockTask {
   startBytes = 0;
   endBytes = 0;
   changes = false;
-  /** For the meter. */
+  /** Start time, for the meter. */
   beganMs = 0;
   private readonly volume: ServedVolume;
 
