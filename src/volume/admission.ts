@@ -1,6 +1,6 @@
 /**
- * Where the I/O of clients here goes now: to whoever serves the volume, or into a queue as long as nobody does. What an
- * owner of before has not answered comes back, and goes to the next one.
+ * Routes the I/O of local clients to the volume's owner, or holds it in a queue while no node serves the volume. I/O
+ * that a previous owner did not acknowledge returns here and is sent to the next owner.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -11,14 +11,14 @@ import type { SentSequences } from './forwarding/sequences.ts';
 import { HeldIo } from './held-io.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 
-/** What is known of the volume at any time. */
+/** The current state of the volume, as far as admission needs it. */
 export interface AdmittedVolume {
   readonly record: VolumeRecord;
   readonly removed: boolean;
   readonly ownership: Ownership | null;
-  /** There are nodes whose clients may not change it. */
+  /** The clients of some nodes may not change the volume. */
   readonly restricted: boolean;
-  /** For whoever has waited in vain. */
+  /** The error for I/O that timed out in the queue. */
   readonly whyNotServed: ArchipelagoError;
   changeRefusal(node: string): ArchipelagoError | null;
 }
@@ -30,9 +30,9 @@ export interface AdmissionOptions {
 }
 
 export class Admission {
-  /** Takes I/O now; null: it is held. */
+  /** The current destination of I/O; null while I/O is held. */
   target: ServedVolume | RemoteVolume | null = null;
-  /** Of the changes that are forwarded; null before the first session. */
+  /** The sequence numbers of forwarded changes; null before the first session. */
   sequences: SentSequences | null = null;
   private readonly volume: AdmittedVolume;
   private readonly node: string;
@@ -44,18 +44,18 @@ export class Admission {
     this.held = new HeldIo(clock, ioTimeoutMs, () => this.failHeld(volume.whyNotServed));
   }
 
-  /** Since when somebody waits; infinite while nobody does. */
+  /** The time since which I/O has been held; infinity if none is. */
   get heldSinceMs(): number {
     return this.held.sinceMs;
   }
 
-  /** Takes a new I/O of a client here, within bounds. */
+  /** Accepts a new I/O from a local client. It must be within the volume's bounds. */
   submit(io: VolumeIo): void {
     io.sequence = 0;
     this.pass(io);
   }
 
-  /** Also what was submitted before, and has no answer. */
+  /** Routes a new I/O, or an earlier one that is still unacknowledged. */
   private pass(io: VolumeIo): void {
     if (this.volume.restricted && changes(io.kind)) {
       const refusal = this.volume.changeRefusal(this.node);
@@ -69,7 +69,7 @@ export class Admission {
     else this.hold(io);
   }
 
-  /** What is held goes there first. */
+  /** Routes I/O to `target`, starting with the held I/O. */
   open(target: ServedVolume | RemoteVolume): void {
     this.target = target;
     this.held.stopTimer();
@@ -80,7 +80,7 @@ export class Admission {
     }
   }
 
-  /** Unless another one takes I/O by now. */
+  /** Stops routing I/O to `target`, unless another target has already replaced it. */
   close(target: ServedVolume | RemoteVolume): void {
     if (this.target === target) this.target = null;
   }
@@ -100,8 +100,8 @@ export class Admission {
   }
 
   /**
-   * What was forwarded and has no answer is served here now: the owner before may have done it, and have said so in its
-   * handover.
+   * Serves a forwarded, unacknowledged change locally. The previous owner may have completed it and reported that in
+   * the handover.
    */
   private passForwarded(io: VolumeIo): void {
     const { sequence } = io;
@@ -115,15 +115,15 @@ export class Admission {
     else this.held.push(io);
   }
 
-  /** What was under way when an ownership here ended. */
+  /** Requeues I/O that was in flight when a local ownership ended. */
   takeBackRevoked(io: VolumeIo): void {
     if (!io.moved()) this.hold(io);
   }
 
-  /** What was forwarded and has no answer. */
+  /** Requeues forwarded I/O that was not acknowledged. */
   takeBack(ios: readonly VolumeIo[]): void {
     this.held.putBack(ios);
-    // An old session may end only after the volume has found its new place.
+    // An old session may end after the new target is already open.
     if (this.target !== null && ios.length > 0) this.open(this.target);
   }
 

@@ -1,4 +1,4 @@
-/** Lets those who wait for a change of state look again. */
+/** A condition variable: wakes the callers that wait for a change of state. */
 import type { Clock } from '../base/index.ts';
 
 export class ChangeSignal {
@@ -10,12 +10,12 @@ export class ChangeSignal {
     this.clock = clock;
   }
 
-  /** Infinite while nobody waits. */
+  /** The time since which callers have been waiting; infinity if none is. */
   get sinceMs(): number {
     return this.waiters.size === 0 ? Number.POSITIVE_INFINITY : this.beganMs;
   }
 
-  /** Resolves at the next change, or when the time has come. */
+  /** Resolves at the next change or at the deadline. */
   next(deadlineMs: number): Promise<void> {
     return new Promise((resolve) => {
       const changed = (): void => {

@@ -1,4 +1,4 @@
-/** Verification: reads every page of a map and looks for every object that it names. Repairs nothing. */
+/** Verifies a map: reads every page, and checks that every referenced block object exists. Repairs nothing. */
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import { decodeHeader, PageWalk } from '../mapper/index.ts';
@@ -6,7 +6,7 @@ import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 
 export const MAX_PROBLEMS = 1000;
-/** Objects looked for at a time. */
+/** Concurrent existence checks. */
 const PARALLEL = 16;
 
 export interface CheckResult {
@@ -15,18 +15,18 @@ export interface CheckResult {
   readonly problems: string[];
 }
 
-/** What a map has to be held against. */
+/** A map and the constraints that it must satisfy. */
 export interface CheckedMap {
   readonly root: PageRef | null;
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
-  /** Generations that other volumes write, with the name of one that does. */
+  /** Generations that other volumes write, each with the name of one such volume. */
   readonly writtenElsewhere: ReadonlyMap<Generation, string>;
 }
 
 /**
- * Follows the map's root, whose pages and objects nobody changes or removes meanwhile. Memory grows with the objects of
- * one page.
+ * Checks the map from its root. Its pages and block objects must not be changed or removed meanwhile. Memory use is
+ * proportional to the block objects of one page.
  */
 export async function checkMap(store: BlockStore, map: CheckedMap): Promise<CheckResult> {
   const { root, sizeBytes, blockSizeBytes, writtenElsewhere } = map;
@@ -63,10 +63,10 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
 }
 
 /**
- * The generations whose objects the given volumes may change in place, as the registry and their headers say. A
- * generation has one writer: what any other map refers to is never among these. A header says more than holds when its
- * volume has made a snapshot since, but never of that snapshot's generations, because it is replaced before the
- * snapshot exists.
+ * Returns the generations whose block objects the given volumes may change in place, according to the registry and
+ * their headers. A generation has one writer, so no other map may reference these. A header may list too many
+ * generations if its volume has been snapshotted since, but never a generation of that snapshot, because the header is
+ * replaced before the snapshot exists.
  */
 export async function writtenGenerations(
   store: BlockStore,
@@ -82,7 +82,7 @@ export async function writtenGenerations(
     try {
       for (const generation of decodeHeader(bytes, log).header.liveGenerations) written.set(generation, name);
     } catch (error) {
-      // A check of that volume reports it.
+      // A check of that volume reports the damage.
       if (!(error instanceof ArchipelagoError)) throw error;
     }
   };

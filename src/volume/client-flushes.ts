@@ -1,27 +1,27 @@
 /**
- * The flushes of one client. When a disk did not take what it was given, the registry says so, and the next flush of
- * each client that was attached fails, whatever the store says by then: the kernel tells of a loss only once. A client
- * that attaches later is told only if nobody was before.
+ * The flushes of one client. When a disk loses writes, the registry records the loss, and the next flush of each client
+ * that was attached fails, whatever the store returns by then: the kernel reports a write-back error only once. A
+ * client that attaches later gets the error only if no client has received it yet.
  */
 import { ArchipelagoError, type Epoch } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import { IO_FLUSH, VolumeIo } from './device.ts';
 
-/** What they need of their volume. */
+/** The part of the volume that flushes use. */
 export interface FlushedVolume {
   readonly record: VolumeRecord;
   readonly admission: { submit(io: VolumeIo): void };
-  /** A flush has failed because of the loss that the record speaks of. */
+  /** Called when a flush has failed because of the loss in the record. */
   lossTold(lost: NonNullable<VolumeRecord['lostWrites']>): void;
 }
 
 export class ClientFlushes {
   private readonly volume: FlushedVolume;
-  /** Of losses up to this epoch it was told, or need not be. */
+  /** Losses up to this epoch were reported to the client, or need not be. */
   toldOf: Epoch;
   private readonly idle: ClientFlush[] = [];
 
-  /** `toldOf`: of a client that was attached before. */
+  /** `toldOf` is given for a client that reattaches. */
   constructor(volume: FlushedVolume, toldOf?: Epoch) {
     this.volume = volume;
     const { lostWrites } = volume.record;
@@ -35,8 +35,8 @@ export class ClientFlushes {
   }
 
   /**
-   * What the client is to hear. It is decided at the end: a flush may have waited for the very owner who found out. One
-   * that has failed for the loss itself has told of it.
+   * Returns the result for the client. It is determined on completion, because the flush may have waited for the owner
+   * that detected the loss. A flush that failed because of the loss itself counts as its report.
    */
   answer(error: ArchipelagoError | null): ArchipelagoError | null {
     const { record } = this.volume;
@@ -52,7 +52,7 @@ export class ClientFlushes {
     return lostError(record);
   }
 
-  /** May be used again. */
+  /** Returns a flush to the pool. */
   ended(flush: ClientFlush): void {
     this.idle.push(flush);
   }
@@ -61,14 +61,14 @@ export class ClientFlushes {
 function lostError({ name, lostWrites }: VolumeRecord): ArchipelagoError {
   return new ArchipelagoError(
     'io-error',
-    `the disk of the store did not take all that was written to volume '${name}' (${lostWrites?.noticedAt})`,
+    `the store's disk lost writes to volume '${name}' (${lostWrites?.noticedAt})`,
     {
-      hint: 'check the disk of the store, and the file system in the volume',
+      hint: "check the store's disk and the file system in the volume",
     },
   );
 }
 
-/** Stands in for a client's flush, and is used again. */
+/** A pooled proxy for a client's flush. */
 class ClientFlush extends VolumeIo {
   io: VolumeIo | null = null;
   private readonly client: ClientFlushes;

@@ -1,4 +1,4 @@
-/** What volumes need of the process that they live in. One function of `src/node` fills it. */
+/** The dependencies that volumes need from their process. One function in `src/node` provides them. */
 import type { Clock, Epoch, LivenessEpoch, Log, Turns } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import type { PageCache } from '../mapper/index.ts';
@@ -10,63 +10,63 @@ import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
 import type { MergePace } from './serving/merge.ts';
 
-/** The narrow way to the registry. */
+/** The interface through which volumes change the registry. */
 export interface RegistryPort {
   /**
-   * Resolves when the command was applied, after this process has been told of the records that it changed. It retries
-   * until the outcome is known, however long a quorum is away: who proposed a handover or a snapshot must not go on
-   * before. Rejects with the registry's refusal.
+   * Resolves when the command was applied and this process has received the records that it changed. Retries until the
+   * outcome is known, however long the quorum is unavailable, because the proposer of a handover or a snapshot must not
+   * continue before then. Rejects with the registry's error.
    */
   propose<Type extends Command['type']>(command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]>;
 }
 
-/** What the owner before says at last, when nothing changes any more. */
+/** The final message of the previous owner, sent once the volume no longer changes. */
 export interface LastWord {
   readonly nextPageSequence: number;
-  /** Changes of other nodes that were done, and that these may send again. */
+  /** Completed changes that other nodes may resend. */
   readonly answered: readonly AnsweredChanges[];
-  /** An administrator wants the volume here. */
+  /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
 }
 
-/** All that the owner before has told this process. It counts for one handover only. */
+/** All state that the previous owner has sent to this process. Valid for one handover only. */
 export interface HandOverState extends LastWord {
   readonly epoch: Epoch;
   readonly prepared: Preparation;
 }
 
-/** Of a volume that is served here as its owner. */
+/** The state of a volume that this process serves as its owner. */
 export interface Ownership {
   readonly epoch: Epoch;
   readonly sinceMs: number;
-  /** An administrator wanted the volume here. */
+  /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
-  /** Forwarded changes that were done under it, or are known to have been. */
+  /** Forwarded changes that completed under this ownership, or are known to have completed before it. */
   readonly answered: AnsweredWindows;
 }
 
 export interface VolumeContext {
   readonly node: string;
-  /** Of this process: acquisitions name it. */
+  /** The liveness epoch of this process, which every acquisition includes. */
   readonly livenessEpoch: () => LivenessEpoch;
   readonly registry: RegistryPort;
   /** The cluster's feature level, as far as this node has applied the registry's log. */
   readonly level: () => number;
   readonly blockStore: BlockStore;
-  /** All volumes of a node that died come at once. */
+  /** Staggers takeovers, because all volumes of a failed node need one at the same time. */
   readonly takeovers: Turns;
   readonly pageCache: PageCache;
-  /** Of the present liveness epoch: what is acquired now is answered for as long as this one holds. */
+  /** The lease of the current liveness epoch. A volume acquired now is served only while this lease is valid. */
   readonly lease: () => Lease;
   readonly bootId: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** The bulk link to another node's data process; null for a node that is not known. */
+  /** Returns the bulk link to another node's data process, or null for an unknown node. */
   readonly linkTo: (node: string) => Link | null;
-  /** Paces the merges of layered blocks; null: there are none. */
+  /** The rate limiter for merging partial blocks; null disables merging. */
   readonly mergePace: MergePace | null;
-  /** How long I/O is held while nobody can serve it, before it fails. */
+  /** How long I/O is held while no node can serve it, before it fails. */
   readonly ioTimeoutMs: number;
-  /** Without it nothing is counted. */
+  /** Without a meter, no I/O statistics are collected. */
   readonly meter?: IoMeter;
 }

@@ -1,39 +1,42 @@
 /**
- * What has to be done to one snapshot to make it what another one, or a volume, is: told from the maps alone, no data
- * is read.
+ * Computes the extents that differ between a snapshot and another snapshot or a volume. Uses only the maps and reads no
+ * data.
  */
 import { ArchipelagoError, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { type DiffStep, diffMaps, SUB_BLOCKS } from '../mapper/index.ts';
 
-/** Extents in one answer. */
+/** Maximum number of extents in one response. */
 const PAGE_EXTENTS = 1000;
 
 export interface DiffRequest {
   readonly from: PageRef | null;
   readonly to: PageRef | null;
-  /** Of the newer side. Where the older one is shorter it counts as zeros. */
+  /** The size of the newer side. If the older side is shorter, its missing part counts as zeros. */
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
-  /** In sub-blocks: where the answer before ended; 0 at first. */
+  /** The position at which the previous response ended, in sub-blocks; 0 for the first request. */
   readonly start: number;
 }
 
-/** A run of bytes that may differ. Those outside of all extents are equal. */
+/** A range of bytes that may differ. Bytes outside all extents are equal. */
 export interface DiffExtent {
   readonly offset: number;
   readonly length: number;
-  /** It reads as zeros on the newer side; else there is something to read. */
+  /** The range reads as zeros on the newer side. Otherwise the caller must read it. */
   readonly zero: boolean;
 }
 
 export interface DiffPage {
   readonly extents: DiffExtent[];
-  /** For the next request's `start`; null at the end. */
+  /** The `start` of the next request; null at the end. */
   readonly next: number | null;
 }
 
-/** The next extents, ascending, neighbours joined. Takes as much memory as the maps are high, however much differs. */
+/**
+ * Returns the next extents in ascending order, with adjacent ones joined. Memory use is proportional to the height of
+ * the maps, however much differs.
+ */
 export async function diffPage(
   store: BlockStore,
   { from, to, sizeBytes, blockSizeBytes, start }: DiffRequest,
@@ -48,7 +51,7 @@ export async function diffPage(
       continue;
     }
     const offset = value.first * subBlockBytes;
-    // What the older side had beyond is cut off with the size.
+    // Data of the older side beyond this point is removed by the change of size.
     if (offset >= sizeBytes) break;
     extents.push({ offset, length: Math.min(value.end * subBlockBytes, sizeBytes) - offset, zero: value.zero });
     if (extents.length === PAGE_EXTENTS) return { extents, next: value.end };
@@ -62,10 +65,10 @@ async function readPage(store: BlockStore, { page }: Extract<DiffStep, { kind: '
     return await store.readPage(page.generation, page.sequence);
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.code !== 'not-found') throw error;
-    // A snapshot's map stays; of a volume's, collection removes what the volume does not refer to any more.
-    throw new ArchipelagoError('unavailable', `the map of that moment is gone: ${error.message}`, {
+    // A snapshot's map is kept, but GC removes the pages that a volume no longer references.
+    throw new ArchipelagoError('unavailable', `the map being compared no longer exists: ${error.message}`, {
       cause: error,
-      hint: 'begin again, or compare with a snapshot; if it says so every time, see `archipelago volume check`',
+      hint: 'start again, or compare with a snapshot; if the error persists, run `archipelago volume check`',
     });
   }
 }

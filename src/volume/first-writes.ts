@@ -1,51 +1,49 @@
 /**
- * A volume follows its writer: the first write of a client moves the ownership to the client's node, unless a client at
- * the owner writes too. Reads and later writes never do, so two writers do not pull the volume to and fro, and where an
- * administrator has put it, it stays until a client attaches anew. The write itself does not wait for any of this; it
- * is forwarded meanwhile.
+ * A volume follows its writer: a client's first write moves the ownership to the client's node, unless a client on the
+ * owner also writes. Reads and later writes never move it, so two writers do not bounce the volume between nodes, and a
+ * volume that an administrator has placed stays until a client attaches again. The write itself does not wait for the
+ * move; it is forwarded meanwhile.
  */
 import { ArchipelagoError, type Clock, type Epoch, type LivenessEpoch, type Log, type Timer } from '../base/index.ts';
 import type { Ownership } from './context.ts';
 
-/** For this long after a change of owner nothing moves by itself. */
+/** Minimum time after a change of owner before the volume moves automatically. */
 export const MIN_STAY_MS = 1000;
 
-/** The owner, as a node that does not own the volume reaches it. */
+/** The owner, as another node reaches it. */
 interface OwnerElsewhere {
-  /** Resolves to false when the owner could not be asked: it has changed, or the way to it was lost. */
+  /** Resolves to false if the request failed, because the owner has changed or the link was lost. */
   askForOwnership(attachedEpoch: Epoch): Promise<boolean>;
 }
 
-/** The clients at one node that write, and what they make the node ask for. */
+/** Tracks the writing clients on one node, and requests the ownership for them. */
 export class WritingClients {
   private count = 0;
-  /** The volume's epoch when the client attached whose first write no owner has heard of yet. */
+  /** The attach epoch of the client whose first write no owner has confirmed yet. */
   private unheard: Epoch | null = null;
 
   get any(): boolean {
     return this.count > 0;
   }
 
-  /** A client's first write. `elsewhere`: this node is not the owner. */
+  /** Registers a client's first write. `elsewhere` is true if this node is not the owner. */
   began(attachedEpoch: Epoch, elsewhere: boolean): void {
     this.count++;
     if (elsewhere) this.unheard = attachedEpoch;
   }
 
-  /** A client that has written is gone. */
+  /** Called when a client that has written detaches. */
   ended(): void {
     this.count--;
     if (this.count === 0) this.unheard = null;
   }
 
-  /** There is nothing to ask for: this node is the owner. */
+  /** Cancels the pending request, because this node is the owner. */
   servedHere(): void {
     this.unheard = null;
   }
 
-  /**
-   * Tells the owner of a first write that it has not heard of. What is not heard is told to the next session's owner.
-   */
+  /** Notifies the owner of an unconfirmed first write. If that fails, the next session notifies its owner. */
   tell(owner: OwnerElsewhere): void {
     const { unheard } = this;
     if (unheard === null) return;
@@ -55,34 +53,34 @@ export class WritingClients {
   }
 }
 
-/** A node with a client that has begun to write. */
+/** A node with a client that has started to write. */
 export interface Writer {
   readonly node: string;
   readonly livenessEpoch: LivenessEpoch;
   /** The volume's epoch when the client attached. */
   readonly attachedEpoch: Epoch;
-  /** Whether the node has clients of the volume still, and forwards to this ownership. */
+  /** Returns true if the node still has clients of the volume and forwards to this ownership. */
   readonly present: () => boolean;
 }
 
-/** What the owner has to know and do about a volume. */
+/** The part of the volume that `FollowWriter` uses. */
 export interface MovableVolume {
-  /** Null when the volume is not served here as its owner. */
+  /** Null unless this process serves the volume as its owner. */
   readonly ownership: Pick<Ownership, 'epoch' | 'sinceMs' | 'placed'> | null;
-  /** Here. */
+  /** The writing clients on this node. */
   readonly writers: Pick<WritingClients, 'any'>;
-  /** Why clients of a node may not change it, or null. */
+  /** Returns the reason why a node's clients may not change the volume, or null. */
   changeRefusal(node: string): ArchipelagoError | null;
-  /** Refused under another epoch. */
+  /** Rejects if the volume's epoch is no longer `epoch`. */
   handOver(to: Writer, epoch: Epoch): Promise<unknown>;
 }
 
-/** The owner's side: gives a volume to a node whose client has begun to write. */
+/** The owner's side: hands a volume over to a node whose client has started to write. */
 export class FollowWriter {
   private readonly volume: MovableVolume;
   private readonly clock: Clock;
   private readonly log: Log;
-  /** Waits for the end of the stay. */
+  /** The writer that waits for `MIN_STAY_MS` to elapse. */
   private waiting: { writer: Writer; epoch: Epoch; timer: Timer } | null = null;
 
   constructor(volume: MovableVolume, clock: Clock, log: Log) {
@@ -92,8 +90,8 @@ export class FollowWriter {
   }
 
   /**
-   * Another node's client has written for the first time. Of several within one stay, the first that is still there
-   * gets the volume.
+   * Handles the first write of another node's client. If several arrive within the minimum stay, the first one that is
+   * still attached gets the volume.
    */
   wrote(writer: Writer): void {
     const { ownership } = this.volume;
@@ -112,7 +110,7 @@ export class FollowWriter {
     this.waiting = { writer, epoch, timer };
   }
 
-  /** An administrator wants the volume here, where it is. */
+  /** Cancels a pending move, because an administrator has placed the volume on this node. */
   stay(): void {
     this.waiting?.timer.cancel();
     this.waiting = null;
@@ -129,11 +127,11 @@ export class FollowWriter {
       return;
     if (ownership.placed && writer.attachedEpoch < epoch) return;
     this.volume.handOver(writer, epoch).then(
-      () => this.log.info({ to: writer.node }, 'moved to where it is written'),
+      () => this.log.info({ to: writer.node }, 'moved the volume to its writer'),
       (error: unknown) => {
-        // It stays, and goes on being forwarded to. Somebody else may have moved it, or the target has gone.
+        // The volume stays, and I/O is still forwarded. Another operation may have moved it, or the target has failed.
         const { code, message } = ArchipelagoError.from(error, 'following a writer');
-        this.log.info({ to: writer.node, code, error: message }, 'not moved to where it is written');
+        this.log.info({ to: writer.node, code, error: message }, 'could not move the volume to its writer');
       },
     );
   }

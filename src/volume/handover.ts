@@ -1,8 +1,8 @@
 /**
- * Giving a volume to another node. Guests wait from the moment at which nothing is admitted any more until the next
- * owner serves, so all that can be done before is: the journal is shortened, and the next owner loads the map and is
- * told what is unsynced. What it is told counts for this one attempt. What is left for the stop is to wait for the
- * store, to tell the rest, and one registry command.
+ * Hands a volume over to another node. Guest I/O pauses from the moment that admission stops until the next owner
+ * serves, so as much as possible happens earlier: the owner shortens the journal, and the next owner loads the map and
+ * receives the ids of the unsynced block objects. That state is valid for this attempt only. During the pause, the
+ * owner only waits for the store, sends the remaining ids and proposes one registry command.
  */
 import { ArchipelagoError, assert, type Epoch, type VolumeId } from '../base/index.ts';
 import type { ObjectName, UnsyncedWatch } from '../blocker/index.ts';
@@ -25,24 +25,25 @@ import type { Volume } from './volume.ts';
 /** How long an operation waits for the volume to be opened here. */
 const OPEN_TIMEOUT_MS = 10_000;
 /**
- * How long the link to the next owner may be down: both nodes may have started a moment ago, on a machine that is busy
- * with just that.
+ * How long the link to the next owner may be down. Both nodes may have just started, on a machine that is still busy.
  */
 const CONNECT_TIMEOUT_MS = 5_000;
-/** How long the next owner may take to take a message. */
+/** How long the next owner may take to acknowledge a message. */
 const TELL_TIMEOUT_MS = 2000;
-/** How long a finished handover waits to see the first I/O pass. */
+/** How long a finished handover waits for I/O to resume. */
 const SETTLE_TIMEOUT_MS = 5000;
-/** Names of unsynced objects in one message. */
+/** Ids of unsynced block objects per message. */
 const NAMES_A_MESSAGE = 4096;
-/** With more than that, a sync comes first: the next owner keeps them all in memory. */
+/**
+ * Above this many unsynced block objects the owner syncs first, because the next owner keeps all their ids in memory.
+ */
 const MOST_UNSYNCED = 1 << 18;
-/** When so few have become unsynced while the others were told, the rest is left for the stop. */
+/** If at most this many block objects became unsynced during a round, no further round is needed before the pause. */
 const FEW_NAMES = 256;
-/** How often what has become unsynced is told ahead; a guest may write faster than that. */
+/** Maximum rounds of sending ids ahead of the pause, because a guest may write faster than they are sent. */
 const MOST_ROUNDS = 8;
 
-/** Attempts of this process; no two have the same number. */
+/** The attempt counter of this process, which makes attempt numbers unique. */
 let attempts = 0;
 
 export interface HandOverResult {
@@ -52,15 +53,15 @@ export interface HandOverResult {
 }
 
 export interface HandOverTarget extends Pick<NodeRecord, 'name' | 'livenessEpoch'> {
-  /** For a handover that nobody asked for: the epoch under which it is a good idea. */
+  /** For an automatic handover: the only epoch under which it may proceed. */
   readonly onlyUnder?: Epoch;
-  /** Asked again before the stop: the reason may have gone while the next owner was told. */
+  /** Checked again before the pause, because the reason may have disappeared during the preparation. */
   readonly isWanted?: () => boolean;
 }
 
 /**
- * Gives the volume to a node, whose data process has to be reachable. Nothing is in the store's hands when the entry is
- * proposed.
+ * Hands the volume over to a node, whose data process must be reachable. No store operation is in flight when the
+ * registry command is proposed.
  */
 export function handOverVolume(context: VolumeContext, volume: Volume, to: HandOverTarget): Promise<HandOverResult> {
   return volume.exclusively(async () => {
@@ -69,7 +70,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       if (!placed && epoch !== to.onlyUnder)
         throw new ArchipelagoError('stale-epoch', 'the volume has moved meanwhile');
     };
-    // What has been given up while this waited for its turn is not taken back, only to be given away.
+    // Do not reacquire a volume that was released while this operation was queued, only to hand it over.
     expected(volume.record.owner?.epoch);
     const served = await volume.own(OPEN_TIMEOUT_MS);
     expected(served.epoch);
@@ -86,13 +87,13 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       throw notTaken(to.name, error);
     });
     const steps = new StepTimes(context);
-    assert(volume.ownership !== null, 'what is served here is owned');
+    assert(volume.ownership !== null, 'a volume served here is owned');
     const telling = new Telling(link, volume.record.id, served, volume.ownership.answered, placed);
     try {
       await telling.ahead();
       steps.ended('prepared');
       if (to.isWanted?.() === false)
-        throw new ArchipelagoError('stale-epoch', 'nobody needs the volume there any more');
+        throw new ArchipelagoError('stale-epoch', 'the target node no longer needs the volume');
       const record = await volume.whileStopped(served, () => pass(context, volume, served, to, telling, steps));
       await volume.whenAdmitting(SETTLE_TIMEOUT_MS);
       steps.ended('admitted');
@@ -108,7 +109,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
   });
 }
 
-/** With nothing admitted any more. */
+/** Completes the handover after admission has stopped. */
 async function pass(
   context: VolumeContext,
   volume: Volume,
@@ -136,15 +137,15 @@ async function pass(
   return record;
 }
 
-/** Tells the next owner what is unsynced, most of it while the volume is still served. */
+/** Sends the ids of the unsynced block objects to the next owner, most of them while the volume is still served. */
 class Telling {
-  /** Names told so far. */
+  /** Number of ids sent so far. */
   told = 0;
   private readonly link: Link;
   private readonly volume: VolumeId;
   private readonly served: ServedVolume;
   private readonly answered: AnsweredWindows;
-  /** Somebody has asked for it. */
+  /** An administrator requested the handover. */
   private readonly placed: boolean;
   private readonly attempt = ++attempts;
   private watch: UnsyncedWatch | null = null;
@@ -162,7 +163,7 @@ class Telling {
     return this.served.owned.map;
   }
 
-  /** What is said here names the epoch that the next owner will have. */
+  /** The epoch that the next owner will have, which every message includes. */
   private get epoch(): Epoch {
     return (this.served.epoch + 1) as Epoch;
   }
@@ -181,13 +182,16 @@ class Telling {
       names = this.watch.take();
     }
     await this.tellAll(names);
-    // The next owner reads the journal from the store, and must notice if that has lost flushed records.
+    // The next owner reads the journal from the store, and must detect if it has lost flushed records.
     await this.map.noteEnd();
-    // A fold that has begun meanwhile would keep the drain waiting.
+    // A checkpoint that has started meanwhile would delay the drain.
     await this.map.shortenJournal();
   }
 
-  /** Only after everything was drained: nothing becomes unsynced any more, and all that was admitted is answered. */
+  /**
+   * Sends the final message. Call only after the drain, when all admitted I/O has completed and nothing more can become
+   * unsynced.
+   */
   async finish(): Promise<void> {
     const names = this.watch?.take() ?? [];
     const rest = names.length % NAMES_A_MESSAGE;
@@ -231,11 +235,11 @@ class Telling {
   }
 }
 
-/** Whatever became of the message, no handover was proposed: the volume has not moved, and it may be tried again. */
+/** Whether or not the message arrived, no handover was proposed: the volume has not moved, and a retry is safe. */
 function notTaken(node: string, cause: unknown): unknown {
   if (cause instanceof ArchipelagoError && cause.code !== 'unavailable' && cause.code !== 'timeout') return cause;
   const why = cause instanceof ArchipelagoError ? `: ${cause.message}` : '';
-  return new ArchipelagoError('unavailable', `node ${node} did not take the handover${why}`, {
+  return new ArchipelagoError('unavailable', `node ${node} did not accept the handover${why}`, {
     cause,
     hint: 'see `archipelago cluster status`',
   });
@@ -262,7 +266,7 @@ class StepTimes {
     this.lastMs = nowMs;
   }
 
-  /** From the end of that step to the end of the last one. */
+  /** Returns the time from the end of that step to the end of the last one. */
   sinceMs(step: Step): number {
     return this.lastMs - (this.endedMs.get(step) ?? this.lastMs);
   }

@@ -1,4 +1,4 @@
-/** I/O that nobody serves now, in order, until somebody does or it has waited for too long. */
+/** Holds I/O in order while no node serves the volume, until one does or the timeout expires. */
 import type { Clock, Timer } from '../base/index.ts';
 import type { VolumeIo } from './device.ts';
 import { IoQueue } from './io-queue.ts';
@@ -17,7 +17,7 @@ export class HeldIo {
     this.waitedInVain = waitedInVain;
   }
 
-  /** Infinite while nothing is held. */
+  /** The time since which I/O has been held; infinity if none is. */
   get sinceMs(): number {
     return this.timer === null ? Number.POSITIVE_INFINITY : this.beganMs;
   }
@@ -27,14 +27,14 @@ export class HeldIo {
     this.startTimer();
   }
 
-  /** What came before everything that is held. */
+  /** Requeues I/O at the front, because it was submitted before all held I/O. */
   putBack(ios: readonly VolumeIo[]): void {
     if (ios.length === 0) return;
     this.queue.unshiftAll(ios);
     this.startTimer();
   }
 
-  /** Somebody serves again, and takes what is held. */
+  /** Called when the volume is served again, before the held I/O is dequeued. */
   stopTimer(): void {
     this.timer?.cancel();
     this.timer = null;

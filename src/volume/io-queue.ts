@@ -20,7 +20,7 @@ export class IoQueue {
     this.tail = io;
   }
 
-  /** Puts back what came before everything that is queued, keeping its order. */
+  /** Inserts I/O at the front of the queue, keeping its order. */
   unshiftAll(ios: readonly VolumeIo[]): void {
     for (let i = ios.length - 1; i >= 0; i--) {
       const io = ios[i] as VolumeIo;
@@ -30,7 +30,7 @@ export class IoQueue {
     }
   }
 
-  /** Takes the first, or null. */
+  /** Removes and returns the first I/O, or null. */
   shift(): VolumeIo | null {
     const io = this.head;
     if (io === null) return null;

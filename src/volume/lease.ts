@@ -1,6 +1,6 @@
 /**
- * Until when this process may answer for the volumes it owns. The control process moves the deadline; lateness only
- * shortens service.
+ * The deadline until which this process may acknowledge I/O for the volumes that it owns. The control process extends
+ * it. A late extension affects only availability.
  */
 import type { Clock, LivenessEpoch, Timer } from '../base/index.ts';
 
@@ -11,13 +11,13 @@ export class Lease {
   private waiting: ((extended: boolean) => void)[] = [];
   private timer: Timer | null = null;
 
-  /** `holdMs`: how long whoever needs the lease waits for its extension. */
+  /** `holdMs` is how long a caller waits for an extension. */
   constructor(clock: Clock, holdMs = Number.POSITIVE_INFINITY) {
     this.clock = clock;
     this.holdMs = holdMs;
   }
 
-  /** Extends the lease; an older deadline than the present one changes nothing. */
+  /** Extends the lease. A deadline earlier than the current one is ignored. */
   extend(deadlineMs: number): void {
     if (deadlineMs <= this.deadlineMs) return;
     this.deadlineMs = deadlineMs;
@@ -28,12 +28,12 @@ export class Lease {
     return this.deadlineMs;
   }
 
-  /** Asked after the store has answered and before a client hears of it. */
+  /** Must be checked after the store has completed an I/O and before the client gets the response. */
   get valid(): boolean {
     return this.deadlineMs === Number.POSITIVE_INFINITY || this.clock.nowMs() < this.deadlineMs;
   }
 
-  /** Calls back once: with true at the next extension, with false when that takes too long. */
+  /** Calls back once: with true at the next extension, or with false after `holdMs`. */
   whenExtended(callback: (extended: boolean) => void): void {
     this.waiting.push(callback);
     if (this.holdMs === Number.POSITIVE_INFINITY) return;
@@ -49,32 +49,34 @@ export class Lease {
   }
 }
 
-/** What whoever answers for a volume asks of a lease. */
+/** The lease interface that the serving path uses. */
 export interface ServingLease {
   readonly valid: boolean;
   whenExtended(callback: (extended: boolean) => void): void;
-  /** The ownership is to be given up. */
+  /** Called when the ownership is revoked. */
   revoke?(): void;
 }
 
 /**
- * The node's lease as it counts for one ownership. Once the ownership is revoked, only what was granted before counts:
- * the leader gives the volume to others when that is over, though this node goes on renewing its lease, and may hear of
- * it late.
+ * The node's lease as it applies to one ownership. After a revocation, only the time granted before it counts: the
+ * leader reassigns the volume when that time expires, although this node keeps renewing its lease and may receive the
+ * reassignment late.
  */
 export class OwnershipLease implements ServingLease {
   private readonly lease: Lease;
   private readonly clock: Clock;
   private lastMs = Number.POSITIVE_INFINITY;
 
-  /** One that begins revoked does not know which of the node's leases was granted before, so none counts. */
+  /**
+   * If the ownership is already revoked, it is unknown which leases were granted before the revocation, so none counts.
+   */
   constructor(lease: Lease, clock: Clock, isRevoked: boolean) {
     this.lease = lease;
     this.clock = clock;
     if (isRevoked) this.lastMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** To be called in the step in which this process hears of it. */
+  /** Must be called synchronously when this process receives the revocation. */
   revoke(): void {
     this.lastMs = Math.min(this.lastMs, this.lease.deadline);
   }
@@ -89,8 +91,8 @@ export class OwnershipLease implements ServingLease {
 }
 
 /**
- * The lease of this node, for one liveness epoch after the other. What is owned keeps the lease of the liveness epoch
- * that it was acquired under: that one is never extended again once the node has another, so what has expired stays so.
+ * The lease of this node across liveness epochs. An ownership keeps the lease of the liveness epoch under which it was
+ * acquired. That lease is never extended once the node has a new liveness epoch, so an expired ownership stays expired.
  */
 export class NodeLease {
   private readonly clock: Clock;
@@ -110,7 +112,7 @@ export class NodeLease {
     this.current = new Lease(this.clock, this.holdMs);
   }
 
-  /** A deadline for another liveness epoch than the present one counts for nothing that is owned now. */
+  /** Ignores a deadline for any liveness epoch other than the current one. */
   extend(livenessEpoch: LivenessEpoch, deadlineMs: number): void {
     if (livenessEpoch === this.livenessEpoch) this.current.extend(deadlineMs);
   }

@@ -1,13 +1,16 @@
-/** Whose clients may change a volume, as its record says. Anybody's may read it. */
+/** Decides from a volume's record which nodes' clients may change it. All clients may read it. */
 import { ArchipelagoError } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 
-/** True when there is a node whose clients may not. Cheap, for every I/O; then `changeRefusal` tells. */
+/**
+ * Returns true if the clients of some node may not change the volume. Cheap enough for every I/O; `changeRefusal` gives
+ * the details.
+ */
 export function isRestricted({ hold, fenced }: VolumeRecord): boolean {
   return fenced.length > 0 || (hold !== null && hold.mode !== 'shared');
 }
 
-/** Whether `node` has had the volume open ever since the opening of that number. */
+/** Returns true if `node` has had the volume open continuously since the opening with that number. */
 export function isOpenSince({ hold }: Pick<VolumeRecord, 'hold'>, node: string, opening: number): boolean {
   return hold?.holders.some((holder) => holder.node === node && holder.opening === opening) ?? false;
 }
@@ -22,7 +25,7 @@ export function refusesHostDevices({ labels, hold }: Pick<VolumeRecord, 'labels'
   return labels[REMOVING_LABEL] !== undefined && !hold?.holders.some((holder) => holder.node === node);
 }
 
-/** Why clients of `node` may not change the volume, or null. */
+/** Returns the reason why the clients of `node` may not change the volume, or null. */
 export function changeRefusal({ name, hold, fenced }: VolumeRecord, node: string): ArchipelagoError | null {
   if (fenced.includes(node)) {
     const hint = 'open it at that node to write to it again';

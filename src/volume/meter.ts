@@ -1,11 +1,11 @@
-/** Counts what the clients of this process ask for, and how long the store takes, without an object for a request. */
+/** Collects statistics of client I/O and store latency in this process, without allocating per request. */
 import { type Clock, type ErrorCode, type TimingFigures, Timings } from '../base/index.ts';
 import type { IoKind, VolumeIo } from './device.ts';
 
-/** By the number of the kind. */
+/** Indexed by I/O kind. */
 export const IO_NAMES = ['read', 'write', 'flush', 'zero'] as const;
 
-/** The codes that count as failures; by any other a client is refused what it must not ask for. */
+/** The error codes that count as failures. Any other code rejects an invalid request. */
 export const FAILURES = [
   'io-error',
   'corrupt',
@@ -15,21 +15,21 @@ export const FAILURES = [
   'internal',
 ] as const satisfies readonly ErrorCode[];
 
-/** By kind, as in `IO_NAMES`. */
+/** The arrays are indexed by kind, as in `IO_NAMES`. */
 export interface IoFigures {
   readonly io: readonly TimingFigures[];
   readonly bytes: readonly number[];
-  /** For each kind by code, as in `FAILURES`. */
+  /** Indexed by kind, then by code as in `FAILURES`. */
   readonly failures: readonly (readonly number[])[];
-  /** Requests that have no answer yet. */
+  /** Requests in flight. */
   readonly waiting: number;
-  /** How long the oldest of them has waited. */
+  /** The age of the oldest request in flight. */
   readonly oldestMs: number;
-  /** Of the store alone; a flush there is all that makes a client's flush durable. */
+  /** Store latency only. A flush here includes all work that makes a client's flush durable. */
   readonly store: readonly TimingFigures[];
 }
 
-/** In place of a moment. */
+/** The start time that marks a free slot. */
 const FREE = Number.POSITIVE_INFINITY;
 const FIRST_PLACES = 256;
 
@@ -39,11 +39,14 @@ export class IoMeter {
   private readonly store = new Timings(IO_NAMES.length);
   private readonly bytes = new Float64Array(IO_NAMES.length);
   private readonly failures = new Float64Array(IO_NAMES.length * FAILURES.length);
-  /** When each I/O under way was submitted, by its place; there are as many places as there ever were at a time. */
+  /** The submission time of each I/O in flight, by slot. The array grows to the peak number in flight. */
   private beganMs = new Float64Array(FIRST_PLACES).fill(FREE);
-  /** A device may make another kind of an I/O, and the client is not to be told of that. */
+  /**
+   * The original kind of each I/O, because a device may change it and the statistics must show what the client
+   * requested.
+   */
   private kinds = new Uint8Array(FIRST_PLACES);
-  /** The places that are free, as a stack. */
+  /** A stack of free slots. */
   private free = Uint32Array.from({ length: FIRST_PLACES }, (_, place) => place);
   private freePlaces = FIRST_PLACES;
 
@@ -55,7 +58,7 @@ export class IoMeter {
     return this.clock.nowMs();
   }
 
-  /** A client has submitted it; `ended` follows. */
+  /** Called when a client submits an I/O. A call of `ended` must follow. */
   began(io: VolumeIo): void {
     if (this.freePlaces === 0) this.grow();
     const place = this.free[--this.freePlaces]!;
@@ -65,7 +68,7 @@ export class IoMeter {
     io.meterPlace = place;
   }
 
-  /** `code`: why it failed, or null. */
+  /** `code` is the error code, or null on success. */
   ended(io: VolumeIo, code: ErrorCode | null): void {
     const place = io.meterPlace;
     const kind = this.kinds[place]!;
@@ -77,7 +80,7 @@ export class IoMeter {
     else if (!io.isAbandoned()) this.failed(kind, code);
   }
 
-  /** The store has done something of this kind that began at `beganMs`. */
+  /** Records a completed store operation that started at `beganMs`. */
   stored(kind: IoKind, beganMs: number): void {
     this.store.add(kind, this.clock.nowMs() - beganMs);
   }
@@ -101,7 +104,7 @@ export class IoMeter {
     if (at >= 0) this.failures[kind * FAILURES.length + at]!++;
   }
 
-  /** Called when every place is taken. */
+  /** Called when every slot is in use. */
   private grow(): void {
     const places = this.beganMs.length;
     const beganMs = new Float64Array(2 * places).fill(FREE);

@@ -1,6 +1,4 @@
-/**
- * Taking over what the store has of a volume, in the way in which this process has become its owner, and ending that.
- */
+/** Opens a volume's map after an acquisition or a handover, and closes it when the ownership ends. */
 import { ArchipelagoError, assert, type Epoch, type Log } from '../base/index.ts';
 import { OpenMap } from '../mapper/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -9,7 +7,7 @@ import type { HandOverState, VolumeContext } from './context.ts';
 import { openOwnedLog } from './owned-log.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 
-/** How long what was served may stay open while guests wait for the next owner. */
+/** How long the map of an ended ownership may stay open while guests wait for the next owner. */
 export const CLOSE_WITHIN_MS = 1000;
 
 export async function openMap(
@@ -43,7 +41,7 @@ export async function openMap(
     });
     if (takeover.lost && (await isNews(context, recordNow(), epoch, takeover.lost.epoch))) {
       await map.close();
-      throw new ArchipelagoError('unavailable', 'writes were lost, which all nodes have to know first');
+      throw new ArchipelagoError('unavailable', 'writes were lost, and the loss must reach all nodes first');
     }
     const openMs = Math.round((context.clock.nowMs() - beganMs) * 10) / 10;
     log.info({ epoch, clean, blocks: map.pages.blocks, openMs }, 'serving');
@@ -55,8 +53,8 @@ export async function openMap(
 }
 
 /**
- * Notes lost writes in the registry. When that is news, the ownership ends with it: no node forwards to the next one
- * before it knows, and so none passes on a flush that has to fail.
+ * Records lost writes in the registry. If the loss is new, also ends the ownership and returns true. Every node then
+ * sees the loss before it forwards to the next owner, so none acknowledges a flush that must fail.
  */
 async function isNews(
   { registry, clock }: VolumeContext,
@@ -69,7 +67,7 @@ async function isNews(
   try {
     await registry.propose<'noteLoss'>({ type: 'noteLoss', id, epoch, lostEpoch, noticedAt });
   } catch (error) {
-    // As long as there are nodes that do not know the command, only who asked is told.
+    // While some nodes do not support the command, only the client whose flush failed gets the error.
     if (error instanceof ArchipelagoError && error.code === 'conflict') return false;
     throw error;
   }
@@ -78,9 +76,9 @@ async function isNews(
 }
 
 /**
- * Closes what was served under an ownership that has ended; everything that was admitted was given back before. A map
- * with many objects open takes long to close, so guests look for the next owner first. What the map still does
- * meanwhile, it does under its own epoch.
+ * Closes the served volume of an ended ownership, after all admitted I/O was returned. A map with many open block
+ * objects is slow to close, so guests connect to the next owner first. Any remaining work of the map runs under its own
+ * epoch.
  */
 export class Closing {
   private readonly log: Log;
@@ -91,14 +89,14 @@ export class Closing {
     this.log = log;
   }
 
-  /** Closes it later: after `mayBegin`, which never rejects, or when somebody waits for the end. */
+  /** Schedules the close for when `mayBegin` resolves (it must not reject) or `end` is called. */
   begin(served: ServedVolume, mayBegin: Promise<unknown>): void {
-    assert(this.served === null, 'nothing is served before what was served is closed');
+    assert(this.served === null, 'the previous map is closed before the volume is served again');
     this.served = served;
     void mayBegin.then(() => this.end());
   }
 
-  /** Resolves when nothing is open any more. */
+  /** Closes the map now, and resolves when it is closed. */
   end(): Promise<void> {
     if (this.served !== null) this.closed = this.close(this.served);
     this.served = null;
@@ -111,7 +109,7 @@ export class Closing {
       await served.owned?.map.close();
       this.log.info({ epoch: served.epoch }, 'no longer serving');
     } catch (error) {
-      // It is never used again, and the store has ended it as far as it could.
+      // The map is never used again, and the store has closed it as far as possible.
       this.log.warn({ epoch: served.epoch, error: String(error) }, 'closing a map failed');
     }
   }

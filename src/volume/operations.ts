@@ -1,6 +1,7 @@
 /**
- * What an owner does to a whole volume: snapshot, release, resize, remove. One at a time for each volume. Each proposes
- * a command that names its epoch, and stays stopped for what depends on it until the outcome has been applied here.
+ * The owner's operations on a whole volume: snapshot, release, resize and remove. They run one at a time for each
+ * volume. Each proposes a command that includes its epoch. If I/O depends on the outcome, the volume stays stopped
+ * until the command has been applied on this node.
  */
 import { ArchipelagoError, type Epoch, pause, type VolumeId } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -12,7 +13,7 @@ import type { Volume } from './volume.ts';
 
 /** How long an operation waits for the volume to be opened here. */
 const OPEN_TIMEOUT_MS = 10_000;
-/** How long a client that has just gone may still be counted. */
+/** How long a client that has just detached may still be counted. */
 const LEAVING_MS = 1_000;
 const LOOK_MS = 20;
 
@@ -23,7 +24,8 @@ function mapOf(served: ServedVolume) {
 }
 
 /**
- * Consistent at the moment when everything that was admitted has been answered; I/O goes on while it is made durable.
+ * Takes a crash-consistent snapshot at the moment when all admitted I/O has completed. I/O continues while the snapshot
+ * is made durable.
  */
 export async function snapshotVolume(
   context: VolumeContext,
@@ -32,15 +34,15 @@ export async function snapshotVolume(
   volumeName?: string,
 ): Promise<VolumeRecord> {
   for (;;) {
-    // What an owner before has under way would land in the snapshot. A handover need not wait for this, so it is no
-    // part of the operation itself.
+    // Writes in flight from a previous owner would change the snapshot. Fencing runs outside the exclusive section, so
+    // that a handover need not wait for it.
     await (await volume.own(OPEN_TIMEOUT_MS)).claimAll();
     const record = await snapshotClaimed(context, volume, name, volumeName);
     if (record !== null) return record;
   }
 }
 
-/** Null when there is something to claim again, under a new ownership. */
+/** Resolves to null if a new ownership has blocks that must be fenced first. */
 function snapshotClaimed(
   context: VolumeContext,
   volume: Volume,
@@ -53,21 +55,22 @@ function snapshotClaimed(
     if (map.hasUnclean) return null;
     const { id } = volume.record;
     const { epoch } = served;
-    // After the cut every write needs room, also one over what is there: on a full store guests are better off without
-    // the snapshot.
+    // After the snapshot point even an overwrite needs free space, so on a full store guests are better off without the
+    // snapshot.
     await map.store.expectRoom?.(map.naming);
-    // Most of the work while I/O goes on, so that little is left for the cut; and while the registry is asked.
+    // Do most of the checkpoint while I/O continues and the registry command is in flight, so that little is left for
+    // the snapshot point.
     const prepared = map.shortenJournal();
     prepared.catch(() => {
-      // Thrown below, where the reservation is given up.
+      // Thrown below, where the reservation is canceled.
     });
     const generation = await context.registry.propose<'reserveGeneration'>({ type: 'reserveGeneration', id, epoch });
     try {
-      // The answer has brought all that the registry had before it: whoever asks for the volume of this name gets no
-      // other's.
+      // The response has brought this process up to date with the registry, so a request by name cannot snapshot a
+      // different volume.
       const called = volume.record.name;
       if (called !== (volumeName ?? called))
-        throw new ArchipelagoError('stale-epoch', `volume '${volumeName}' is called '${called}' now`);
+        throw new ArchipelagoError('stale-epoch', `volume '${volumeName}' was renamed to '${called}'`);
       await prepared;
       const cut = await volume.whileStopped(served, async () => {
         const taken = await map.cut(generation);
@@ -86,12 +89,12 @@ function snapshotClaimed(
         createdAt,
       });
     } catch (error) {
-      // Collection waits for snapshots that are under way; on a full disk, which is what may have failed this one, it
-      // would wait for ever.
+      // GC waits for snapshots in progress. Without the cancellation it would wait forever on a full disk, which may be
+      // the cause of this failure.
       await context.registry
         .propose<'cancelReservation'>({ type: 'cancelReservation', id, epoch, generation })
         .catch(() => {
-          // The ownership is gone, and the reservation with it.
+          // The ownership has ended, and the reservation with it.
         });
       throw error;
     }
@@ -99,8 +102,8 @@ function snapshotClaimed(
 }
 
 /**
- * Gives the volume up, with everything synced and folded, so that the next owner finds nothing to do. Not if `isWanted`
- * by then.
+ * Releases the volume, fully synced and checkpointed, so that the next owner has nothing to recover. Does nothing if
+ * `isWanted` returns true when the operation starts.
  */
 export function releaseVolume(context: VolumeContext, volume: Volume, isWanted = () => false): Promise<void> {
   return volume.exclusively(async () => {
@@ -119,11 +122,11 @@ export function releaseVolume(context: VolumeContext, volume: Volume, isWanted =
 export interface Resize {
   readonly sizeBytes: number;
   readonly shrink: boolean;
-  /** False: no client may be attached to what shrinks. Whoever does not say, as older nodes, does not care. */
+  /** If false, a volume with attached clients is not shrunk. Older nodes omit the field, which skips the check. */
   readonly force?: boolean;
 }
 
-/** `otherClients`: those at other nodes, which tell of a client that has gone a moment later. */
+/** `otherClients` counts the clients on other nodes, which report a detach with a short delay. */
 export function resizeVolume(
   context: VolumeContext,
   volume: Volume,
@@ -134,7 +137,7 @@ export function resizeVolume(
     const served = await volume.own(OPEN_TIMEOUT_MS);
     const { id } = volume.record;
     const { epoch } = served;
-    // An import shrinks what it has made, with its own client attached.
+    // An import shrinks the volume that it has created while its own client is attached.
     const refusesClients = force === false && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
     if (refusesClients) await whenLeft(context, () => volume.clients + otherClients());
     return volume.whileStopped(served, async () => {
@@ -144,7 +147,7 @@ export function resizeVolume(
           volume.clients + otherClients(),
           'with --force they get errors beyond the new end',
         );
-      // Growing over space that a shrink has not dropped yet would bring old data back.
+      // Growing over space that a shrink has not dropped yet would expose old data.
       await dropShrunkSpace(context, volume.record, served);
       await context.registry.propose<'resize'>({ type: 'resize', id, epoch, sizeBytes, shrink });
       await dropShrunkSpace(context, volume.record, served);
@@ -153,13 +156,13 @@ export function resizeVolume(
   });
 }
 
-/** What was known of a volume that is removed. */
+/** The last known statistics of a removed volume. */
 export interface RemovedVolume {
-  /** Null where its map was not open. */
+  /** Null if its map was not open. */
   readonly blocks: number | null;
 }
 
-/** Removes a volume that no client is attached to, here or through `otherClients` at other nodes. */
+/** Removes a volume that has no attached clients, either here or on other nodes (`otherClients`). */
 export function removeVolume(
   context: VolumeContext,
   volume: Volume,
@@ -173,35 +176,35 @@ export function removeVolume(
     };
     await whenLeft(context, () => volume.clients + otherClients());
     const served = await volume.own(OPEN_TIMEOUT_MS).catch((error: unknown) => {
-      // A volume that is damaged, or on a full store without a reserve, cannot be opened. It would stay for ever.
+      // A volume that is damaged, or on a full store without a reserve, cannot be opened, but must still be removable.
       if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
       throw error;
     });
     const blocks = served?.pages.blocks ?? null;
     await (served === null ? propose(volume.record.epoch) : volume.whileStopped(served, () => propose(served.epoch)));
-    // It is gone once the registry says so. A fold under way may take long to end, and what is left here if this
-    // process dies, collection removes.
+    // The volume is removed once the registry has applied the command. A checkpoint in progress may take long, and if
+    // this process dies first, GC removes the log.
     removeLogLater(context, logOf(volume.record), served).catch((error: unknown) => {
       context.log.warn(
         { error: String(error), volume: id },
-        'the log of a removed volume could not be removed; the next collection tries again',
+        'could not remove the log of a removed volume; the next garbage collection retries',
       );
     });
     return { blocks };
   });
 }
 
-/** Clients that have just gone may be counted for a moment more; others are not waited for. */
+/** Waits briefly for the client count to reach zero, because clients that have just detached may still be counted. */
 async function whenLeft({ clock }: VolumeContext, clients: () => number): Promise<void> {
   const deadlineMs = clock.nowMs() + LEAVING_MS;
   while (clients() > 0 && clock.nowMs() < deadlineMs) await pause(clock, LOOK_MS);
 }
 
-/** For what is done only while no client is attached. */
+/** Throws `in-use` if clients are attached. */
 export function refuseClients(
   { kind, name }: VolumeRecord,
   clients: number,
-  otherWay = '`archipelago volume disconnect` sends them away',
+  otherWay = '`archipelago volume disconnect` disconnects them',
 ): void {
   if (clients === 0) return;
   const hint = `detach them first; ${otherWay}`;

@@ -1,5 +1,6 @@
 /**
- * Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log true.
+ * Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log up to
+ * date.
  */
 import { ArchipelagoError, type Generation } from '../base/index.ts';
 import type { BlockStore, Takeover } from '../blocker/index.ts';
@@ -10,8 +11,8 @@ import type { VolumeContext } from './context.ts';
 type OpenedLog = Pick<OpenMap, 'fold' | 'flush' | 'noteEnd' | 'close'>;
 
 /**
- * `record` is of this ownership. A log with less than the record expects is `corrupt`. Closes the takeover's store on
- * failure.
+ * `record` must belong to this ownership. A log that holds less than the record expects is `corrupt`. Closes the
+ * takeover's store on failure.
  */
 export async function openOwnedLog<Options extends OpenLogOptions, Opened extends OpenedLog>(
   { registry, level, blockStore, clock }: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock'>,
@@ -42,10 +43,11 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
 }
 
 /**
- * Where the disk did not take the end of a journal, the page cache may have forgotten some of it and still have what
- * follows. That is no damage: what was flushed counts, as after a power failure. It is known for sure only once a sync
- * has failed; where one has, the log is read that way from the start, since a record may be there whose data is not.
- * Who has recorded anything since has read it so, and what that owner was answered counts like anything else.
+ * Opens a log that was taken over. If the disk failed to write the tail of a journal, the page cache may have dropped
+ * part of it and kept later parts. That is not damage: the flushed records are valid, as after a power failure. Only a
+ * failed sync proves this case. After one, the log is read that way from the start, because a record may be present
+ * without its data. An owner that has recorded anything since has already read it that way, and its acknowledged writes
+ * are valid like any others.
  */
 export async function openTaken<Options extends OpenLogOptions, Opened>(
   open: (options: Options) => Promise<Opened>,
@@ -57,7 +59,7 @@ export async function openTaken<Options extends OpenLogOptions, Opened>(
     return await open({ ...options, takeover: { ...takeover, isCacheLost } });
   } catch (error) {
     if (!(error instanceof ArchipelagoError && error.code === 'corrupt')) throw error;
-    // Both sync. The first also leaves the log in its place, where an operator can put back what it has lost.
+    // Both calls sync. `abandon` also leaves the log in place, so that an operator can restore its missing parts.
     await (takeover.store.abandon?.() ?? takeover.store.sync());
     throw error;
   }
@@ -79,7 +81,9 @@ async function recordCreation(log: OpenedLog, needsCheckpoint: boolean): Promise
   await log.noteEnd();
 }
 
-/** Whether the volume had an owner below level 4 that left no log, and no power failure explains that. */
+/**
+ * Returns true if the volume had an owner below feature level 4 that left no log, and no power failure explains that.
+ */
 function mayBeLostLog(record: VolumeRecord, { store, header, segments, from, isCacheLost }: Takeover): boolean {
   if (record.kind !== 'volume' || record.logEnd === null || ownersOfLog(record) < 2) return false;
   if (header !== null || segments.some(({ bytes }) => bytes.byteLength > 0)) return false;

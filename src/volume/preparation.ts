@@ -1,6 +1,7 @@
 /**
- * The other side of a handover (`handover.ts`): what the owner tells this node before it stops. It counts for one
- * attempt only; everything but the last word may be thrown away at any time, because that word is refused then.
+ * The receiving side of a handover (`handover.ts`): the state that the owner sends to this node before it stops. It is
+ * valid for one attempt only. Until the final message it may be discarded at any time, because that message is then
+ * rejected.
  */
 import type { Epoch, VolumeId } from '../base/index.ts';
 import { type BlockStore, type ObjectName, ObjectNames, type VolumeStore } from '../blocker/index.ts';
@@ -9,10 +10,10 @@ import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 
-/** The owner waits for pages at most so long: what is not loaded by then is loaded when it is used. */
+/** The maximum time that the owner waits for the preload. Remaining pages are loaded on demand. */
 const PRELOAD_MS = 1000;
 
-/** Which attempt a message belongs to, and how many names were told in it before. */
+/** Identifies the attempt of a message, and the number of ids sent earlier in that attempt. */
 export interface AttemptMessage {
   readonly volume: VolumeId;
   readonly epoch: Epoch;
@@ -24,7 +25,7 @@ export class Preparation {
   readonly epoch: Epoch;
   readonly names = new ObjectNames();
   private readonly blockStore: Pick<BlockStore, 'hold'>;
-  /** End what the store does for these names. */
+  /** Functions that release the store's holds on these block objects. */
   private held: (() => void)[] = [];
   private readonly attempt: number;
   private told = 0;
@@ -37,12 +38,12 @@ export class Preparation {
     this.attempt = attempt;
   }
 
-  /** An owner's attempts are numbered in their order; another owner has another epoch. */
+  /** An owner numbers its attempts in order, and a different owner has a different epoch. */
   isOlderThan({ epoch, attempt }: AttemptMessage): boolean {
     return this.epoch < epoch || (this.epoch === epoch && this.attempt < attempt);
   }
 
-  /** False when something is missing in between, or when it is of another attempt. */
+  /** Returns false if an earlier message is missing, or if this one belongs to another attempt. */
   add({ epoch, attempt, told }: AttemptMessage, names: readonly ObjectName[]): boolean {
     if (this.over || this.epoch !== epoch || this.attempt !== attempt || this.told !== told) return false;
     for (const name of names) this.names.add(name);
@@ -51,7 +52,7 @@ export class Preparation {
     return true;
   }
 
-  /** Resolves when most pages of the map are loaded, or that takes too long. */
+  /** Resolves when most pages of the map are loaded, or after `PRELOAD_MS`. */
   async preload({ blockStore, pageCache, clock }: VolumeContext, record: VolumeRecord): Promise<void> {
     const { sizeBytes, blockSizeBytes } = record;
     const log = logOf(record);
@@ -65,19 +66,19 @@ export class Preparation {
     });
   }
 
-  /** Takes no more names. */
+  /** Stops accepting ids. */
   end(): void {
     this.over = true;
   }
 
-  /** What was loaded; the caller's from then on. */
+  /** Transfers the preloaded tree to the caller. */
   takeTree(): PagedTree | null {
     const { tree } = this;
     this.tree = null;
     return tree;
   }
 
-  /** Gives the names to their next owner. */
+  /** Passes the unsynced block objects to the new owner's store. */
   adoptInto(store: Pick<VolumeStore, 'adoptUnsynced'>): void {
     const { held } = this;
     this.held = [];
@@ -94,7 +95,7 @@ export class Preparation {
   }
 }
 
-/** Of one volume: the attempt that is being prepared. */
+/** The handover attempt that is being prepared for one volume. */
 export class Preparations {
   private readonly context: VolumeContext;
   private current: Preparation | null = null;
@@ -104,8 +105,8 @@ export class Preparations {
   }
 
   /**
-   * The first message of an attempt has no names, and is answered when much of the map is loaded. False for what no
-   * handover can come of.
+   * Handles a `PREPARE` message. The first one of an attempt has no ids, and is acknowledged once much of the map is
+   * loaded. Returns false if the attempt cannot lead to a handover.
    */
   async prepare(message: AttemptMessage, names: readonly ObjectName[], record: VolumeRecord): Promise<boolean> {
     if (message.told > 0 || names.length > 0) return this.current?.add(message, names) ?? false;
@@ -114,13 +115,13 @@ export class Preparations {
     const preparation = new Preparation(message, this.context.blockStore);
     this.current = preparation;
     await preparation.preload(this.context, record).catch((error: unknown) => {
-      // It is only faster with them.
-      this.context.log.info({ volume: record.id, error: String(error) }, 'the map was not loaded ahead of a handover');
+      // The preload is only an optimization.
+      this.context.log.info({ volume: record.id, error: String(error) }, 'could not preload the map for a handover');
     });
     return this.current === preparation;
   }
 
-  /** Adds the last names; null when they are not of the attempt that was prepared. */
+  /** Adds the final ids. Returns null if they do not belong to the prepared attempt. */
   finish(message: AttemptMessage, names: readonly ObjectName[]): Preparation | null {
     const { current } = this;
     if (!current?.add(message, names)) return null;
@@ -129,7 +130,7 @@ export class Preparations {
     return current;
   }
 
-  /** Of what was prepared for these epochs nothing comes any more. */
+  /** Discards a preparation for an epoch up to `upTo`, which can no longer lead to a handover. */
   forget(upTo: Epoch): void {
     if (this.current === null || this.current.epoch > upTo) return;
     this.current.drop();

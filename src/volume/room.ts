@@ -1,38 +1,38 @@
 /**
- * Changes that a full store has refused, each as a whole. They wait for room, ten seconds at most, and their clients
- * are told `no-space` then: QEMU pauses a guest for that, which somebody has to continue.
+ * Holds changes that a full store has rejected atomically. They wait up to ten seconds for free space, and then fail
+ * with `no-space`. QEMU pauses the guest on that error, and an operator must resume it.
  *
- * What waits here is not in the store's hands and holds no block, so it keeps no read and no change of owner waiting.
- * What comes after it may be done before it, as with any two requests that are under way at a time; but once it was
- * answered, nothing of it is ever done.
+ * A waiting change has no store operation in flight and holds no block, so it delays neither reads nor a change of
+ * owner. Later I/O may overtake it, as with any two concurrent requests. Once its client has the error, no part of it
+ * is ever executed.
  */
 import { type ArchipelagoError, assert, type Clock, type Timer } from '../base/index.ts';
 import { abandonedError, type VolumeIo } from './device.ts';
 
 const WAIT_MS = 10_000;
-/** How often one of them, the oldest, asks for all. */
+/** The interval at which the oldest change is retried as a probe for all. */
 const ASK_MS = 500;
 
-/** Who had admitted them. */
+/** The volume that admitted the changes. */
 export interface RoomOwner {
-  /** Takes an I/O up again. */
+  /** Retries an I/O. */
   resume(io: VolumeIo): void;
-  /** Ends one that will not be done. */
+  /** Fails an I/O that will not be executed. */
   refuse(io: VolumeIo, error: ArchipelagoError): void;
 }
 
 interface Waiting {
   readonly io: VolumeIo;
-  /** What the store has said. */
+  /** The store's error. */
   readonly error: ArchipelagoError;
 }
 
 export class WaitingForRoom {
   private readonly owner: RoomOwner;
   private readonly clock: Clock;
-  /** The oldest first. */
+  /** Oldest first. */
   private waiting: Waiting[] = [];
-  /** Was taken up again, and has no answer yet. */
+  /** The probe: the I/O that was retried and has not completed yet. */
   private asking: VolumeIo | null = null;
   private timer: Timer | null = null;
   private stopped = false;
@@ -43,14 +43,17 @@ export class WaitingForRoom {
     this.clock = clock;
   }
 
-  /** Told how a change has ended. True when it waits here now; otherwise it is to be answered. */
+  /**
+   * Called with the result of a change. Returns true if the change now waits here; otherwise the caller must complete
+   * it.
+   */
   keeps(io: VolumeIo, error: ArchipelagoError | null): boolean {
     const hasAsked = io === this.asking;
     if (hasAsked) this.asking = null;
     const isRefused = error?.code === 'no-space';
     const nowMs = this.clock.nowMs();
     if (isRefused && io.roomUntilMs === 0) io.roomUntilMs = nowMs + WAIT_MS;
-    // A part keeps the rest of its I/O under way, and so whoever stops the volume.
+    // A waiting part keeps its whole I/O in flight, which would block a drain.
     if (!isRefused || this.ended || (io.part && this.stopped) || nowMs >= io.roomUntilMs) {
       io.roomUntilMs = 0;
       if (hasAsked && !isRefused) this.resumeAll();
@@ -62,7 +65,7 @@ export class WaitingForRoom {
     return true;
   }
 
-  /** Nothing is taken up until `go`. */
+  /** Suspends retries until `start`. */
   stop(): void {
     this.stopped = true;
     this.refuseWhere(({ io }) => io.part);
@@ -72,7 +75,7 @@ export class WaitingForRoom {
     this.stopped = false;
   }
 
-  /** Nobody waits for room any more: what is here is refused, and so is what comes. */
+  /** Fails the waiting changes, and lets no later change wait. */
   end(): void {
     this.ended = true;
     this.refuseAll();
@@ -108,7 +111,7 @@ export class WaitingForRoom {
     if (over.length === 0) return;
     this.waiting = this.waiting.filter((waiting) => !over.includes(waiting));
     for (const { io, error } of over) {
-      assert(io !== this.asking, 'what asks does not wait');
+      assert(io !== this.asking, 'the probe is not in the queue');
       io.roomUntilMs = 0;
       this.owner.refuse(io, io.isAbandoned() ? abandonedError() : error);
     }

@@ -1,10 +1,10 @@
-/** The second half of a shrink: what lay beyond the new end is dropped. */
+/** The second phase of a shrink: drops the data beyond the new end. */
 import { assert } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 
-/** A shrink whose blocks were not dropped yet is finished before anything else is done. */
+/** Finishes a shrink whose blocks were not dropped yet. Must run before anything else uses the volume. */
 export async function dropShrunkSpace(
   { registry }: VolumeContext,
   { id, zeroFromBytes }: VolumeRecord,

@@ -1,4 +1,4 @@
-/** Reads a snapshot from its first byte to its last, for whoever wants a file and not a disk. */
+/** Reads a snapshot sequentially, for callers that need a byte stream rather than a block device. */
 import { type ArchipelagoError, readAhead } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { type PageCache, PagedTree } from '../mapper/index.ts';
@@ -8,7 +8,7 @@ import { ServedVolume } from './serving/served-volume.ts';
 
 const PIECE_BYTES = 1 << 20;
 
-/** The bytes from `start` up to `end`, which is not among them. */
+/** Yields the bytes from `start` (inclusive) to `end` (exclusive). */
 export async function* readSnapshot(
   { root, sizeBytes, blockSizeBytes }: Pick<VolumeRecord, 'root' | 'sizeBytes' | 'blockSizeBytes'>,
   { blockStore, pageCache }: { blockStore: BlockStore; pageCache: PageCache },

@@ -1,6 +1,6 @@
 /**
- * What this process does with a volume, by what is set of it. In each state a session with an owner of before may still
- * be ending; until then it may be the target, and gives back what it gets.
+ * Derives the state of a volume in this process from its fields. In any state, a session with a previous owner may
+ * still be ending. Until it has ended it may be the target, and it returns the I/O that it receives.
  */
 import { assert } from '../base/index.ts';
 import type { RemoteVolume } from './forwarding/remote-volume.ts';
@@ -9,7 +9,7 @@ import type { ServedVolume } from './serving/served-volume.ts';
 /**
  * | state | `served` | `remote` | `target` | `stopped` |
  * |---|---|---|---|---|
- * | `idle`: nobody here needs it, or its owner is looked for | | | | |
+ * | `idle`: unused on this node, or waiting for an owner | | | | |
  * | `opened`: its map is open, and shrunk space is dropped before anything is served | set | | | |
  * | `serving`, as the owner | set | | `served` | |
  * | `stopped`, for maintenance | set | | | true |
@@ -21,17 +21,20 @@ export type VolumeState = 'idle' | 'opened' | 'serving' | 'stopped' | 'connectin
 export interface VolumeParts {
   readonly served: ServedVolume | null;
   readonly remote: RemoteVolume | null;
-  /** Who takes I/O now; null: it is held. */
+  /** The current destination of I/O; null while I/O is held. */
   readonly target: ServedVolume | RemoteVolume | null;
   readonly stopped: boolean;
 }
 
-/** Fails for parts that do not go together. */
+/** Asserts that the parts are consistent. */
 export function stateOf({ served, remote, target, stopped }: VolumeParts): VolumeState {
-  assert(target === null || target === served || target === remote, 'I/O goes to who is known to serve the volume');
+  assert(
+    target === null || target === served || target === remote,
+    'the target is the served volume or the current session',
+  );
   assert(
     !stopped || (served !== null && target !== served),
-    'only what is served here is stopped, and takes nothing then',
+    'only a locally served volume is stopped, and it then accepts no I/O',
   );
   if (stopped) return 'stopped';
   if (served !== null) return target === served ? 'serving' : 'opened';

@@ -1,7 +1,7 @@
-/** Runs one step at a time whenever something has changed, and again at a pace while it fails. */
+/** A reconciliation loop: runs one step at a time after each change, and retries a failed step with backoff. */
 import { ArchipelagoError, AssertionFailure, type Clock, type Timer } from '../base/index.ts';
 
-/** Pause before a step that failed is tried again; it doubles up to the second one. */
+/** The delay before a failed step is retried. It doubles up to the maximum. */
 const MIN_RETRY_MS = 20;
 export const MAX_RETRY_MS = 500;
 
@@ -14,14 +14,14 @@ export class Steps {
   private retryTimer: Timer | null = null;
   private retryMs = MIN_RETRY_MS;
 
-  /** `ended` is told of the outcome of each step. */
+  /** `ended` receives the outcome of each step. */
   constructor(clock: Clock, step: () => Promise<void>, ended: (error: ArchipelagoError | null) => void) {
     this.clock = clock;
     this.step = step;
     this.ended = ended;
   }
 
-  /** Another step is to be taken, after the one that runs. */
+  /** Requests another step, after the running one if there is one. */
   want(): void {
     this.changed = true;
     if (this.running) return;

@@ -1,7 +1,7 @@
 /**
- * A volume as this process sees it: serves it while this node owns it, passes I/O on to the owner otherwise, and holds
- * I/O in between. Events (a new registry record, a client, an ended session) only note that something changed; one step
- * at a time then brings what this process does in line with the record, so that no two changes interleave.
+ * A volume in this process. It serves I/O while this node is the owner, forwards I/O to the owner otherwise, and holds
+ * I/O in between. Events (a new registry record, a client, an ended session) only flag a change. One step at a time
+ * then reconciles this process with the record, so that no two transitions interleave.
  */
 import { ArchipelagoError, assert, type Epoch, type Log, OneAtATime } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
@@ -24,8 +24,8 @@ import { stateOf, type VolumeState } from './state.ts';
 import { MAX_RETRY_MS, Steps } from './steps.ts';
 
 /**
- * How long a command waits for a volume that lacks the space to open. Other takeovers return what they have used of the
- * reserve meanwhile.
+ * How long a command waits for a volume that lacks the free space to open. Meanwhile other takeovers return their share
+ * of the reserve.
  */
 const NO_SPACE_WAIT_MS = 5000;
 
@@ -33,11 +33,11 @@ export class Volume {
   record: VolumeRecord;
   /** Set when the registry has removed the volume. */
   removed = false;
-  /** There are nodes whose clients may not change it. */
+  /** The clients of some nodes may not change the volume. */
   restricted: boolean;
   /** Clients attached to this process. */
   clients = 0;
-  /** Of what is served here as the owner. */
+  /** Set while this process serves the volume as its owner. */
   ownership: Ownership | null = null;
   readonly writers = new WritingClients();
   readonly followWriter: FollowWriter;
@@ -45,20 +45,20 @@ export class Volume {
   private readonly context: VolumeContext;
   private readonly log: Log;
   private servedVolume: ServedVolume | null = null;
-  /** Of what was served here before. */
+  /** Closes the map of the previous local ownership. */
   private readonly closing: Closing;
   private remote: RemoteVolume | null = null;
-  /** The newest session, open or not, until its owner was told that no client is left here. */
+  /** The newest session, open or not. Kept until its owner is notified that no local client is left. */
   private lastSession: RemoteVolume | null = null;
   private acquired: (CommandValues['acquire'] & { epoch: Epoch }) | null = null;
-  /** Of a handover to this node that may come. */
+  /** The state of a possible handover to this node. */
   readonly preparations: Preparations;
   private handedOver: HandOverState | null = null;
   private readonly steps: Steps;
   private lastError: ArchipelagoError | null = null;
   /** The ownership under which the log was last found damaged. */
   private refusedEpoch: Epoch | null = null;
-  /** A maintenance operation has taken over admission; steps leave the served volume alone. */
+  /** A maintenance operation controls admission, so steps must not touch the served volume. */
   private suspended = false;
   private wanted = 0;
   private readonly operations = new OneAtATime();
@@ -77,7 +77,10 @@ export class Volume {
     this.followWriter = new FollowWriter(this, context.clock, this.log);
   }
 
-  /** A client here that attached under `attachedEpoch` writes for the first time. False: it is going to be refused. */
+  /**
+   * Handles the first write of a local client that attached under `attachedEpoch`. Returns false if the write will be
+   * rejected.
+   */
   clientWrites(attachedEpoch: Epoch): boolean {
     const { node } = this.context;
     if (this.changeRefusal(node) !== null) return false;
@@ -86,17 +89,17 @@ export class Volume {
     return true;
   }
 
-  /** A client here was told of lost writes. */
+  /** Records in the registry that lost writes were reported to a local client. */
   lossTold({ epoch: lostEpoch }: NonNullable<VolumeRecord['lostWrites']>): void {
     this.context.registry
       .propose<'lossTold'>({ type: 'lossTold', id: this.record.id, lostEpoch })
       .catch((error: unknown) => {
-        // Then the next client is told too.
-        this.log.warn({ error: String(error) }, 'not noted that a client was told of lost writes');
+        // The next client then gets the error too.
+        this.log.warn({ error: String(error) }, 'could not record that lost writes were reported to a client');
       });
   }
 
-  /** For `followWriter`. */
+  /** Called by `followWriter`. */
   handOver({ node: name, livenessEpoch, present }: Writer, epoch: Epoch): Promise<unknown> {
     return handOverVolume(this.context, this, {
       name,
@@ -120,7 +123,7 @@ export class Volume {
     });
   }
 
-  /** Why clients of `node` may not change the volume, or null. */
+  /** Returns the reason why the clients of `node` may not change the volume, or null. */
   changeRefusal(node: string): ArchipelagoError | null {
     return changeRefusal(this.record, node);
   }
@@ -133,7 +136,7 @@ export class Volume {
     if (this.restricted) this.servedVolume?.refuseWaiting();
     if (record.revoked) this.servedVolume?.owned?.lease.revoke?.();
     if (record.owner?.node !== this.context.node) this.forgetHandOver(record.epoch);
-    // A session that is still being opened with an owner of before need not be waited for: that one may be dead.
+    // Do not wait for a session that is still being opened with a previous owner, which may be dead.
     if (this.remote !== null && this.remote !== this.admission.target && this.remote.epoch !== record.owner?.epoch)
       this.remote.end();
     const takenAway = this.remote?.epoch === record.epoch && record.owner === null && !record.clean;
@@ -151,8 +154,8 @@ export class Volume {
   }
 
   /**
-   * Maintenance may be waiting for answers that a lost lease holds back: when the ownership is gone too, they will
-   * never be given.
+   * Maintenance may be waiting for responses that an expired lease holds back. If the ownership has ended too, they
+   * will never be sent.
    */
   private revokeSuspended(): void {
     const served = this.servedVolume;
@@ -162,13 +165,13 @@ export class Volume {
 
   clientsChanged(by: 1 | -1): void {
     this.clients += by;
-    assert(this.clients >= 0, 'no more clients leave than have come');
+    assert(this.clients >= 0, 'the client count is not negative');
     this.steps.want();
   }
 
   /**
-   * The last word of the owner before to its successor; the registry entry follows. False when it is not of the attempt
-   * that was prepared.
+   * Handles the previous owner's final handover message, which precedes the registry entry. Returns false if it does
+   * not belong to the prepared attempt.
    */
   receiveHandOver(message: AttemptMessage, names: readonly ObjectName[], told: LastWord): boolean {
     const prepared = this.preparations.finish(message, names);
@@ -179,8 +182,8 @@ export class Volume {
   }
 
   /**
-   * Makes this process the owner, if there is none, and resolves once it serves. Rejects when another node is the
-   * owner. `from`: what the record says of earlier epochs is out of date, as the caller knows from elsewhere.
+   * Acquires the volume if it has no owner, and resolves once this process serves it. Rejects if another node is the
+   * owner. Records with an epoch below `from` are ignored, because the caller has evidence that they are stale.
    */
   async own(timeoutMs: number, from = 0 as Epoch): Promise<ServedVolume> {
     const beganMs = this.context.clock.nowMs();
@@ -199,7 +202,7 @@ export class Volume {
             this.lastError ??
             new ArchipelagoError('timeout', `volume '${this.record.name}' could not be opened in time`)
           );
-        // Once: what fails is tried again at its own pace, and what goes on ends by itself.
+        // Request a step only once: a failed step is retried with backoff, and a running one ends by itself.
         if (!asked) this.steps.want();
         await this.signal.next(deadlineMs);
         if (this.hopeless) throw this.hopeless;
@@ -211,13 +214,13 @@ export class Volume {
     }
   }
 
-  /** Why no further attempt can succeed while the store is as it is, or null. */
+  /** The error that no retry can fix until the store is repaired, or null. */
   private get hopeless(): ArchipelagoError | null {
     const { lastError } = this;
     return lastError?.code === 'corrupt' || lastError?.code === 'unsupported-version' ? lastError : null;
   }
 
-  /** Whether the registry says that this process owns the volume under `epoch`. */
+  /** Returns true if this process owns the volume under `epoch`, according to the registry. */
   private owns(epoch: Epoch): boolean {
     const { owner } = this.record;
     return !this.removed && owner?.node === this.context.node && owner.epoch === epoch;
@@ -226,12 +229,12 @@ export class Volume {
   // ---- steps ----
 
   private stepEnded(error: ArchipelagoError | null): void {
-    // Once, however often it is tried: the volumes of a node that died are all tried at this pace.
+    // Log each error only once, because all volumes of a failed node are retried at this rate.
     const isNews = error !== null && error.message !== this.lastError?.message;
     this.lastError = error;
     if (this.hopeless) this.refusedEpoch = this.record.epoch;
     const { state } = this;
-    if (isNews) this.log.info({ state, code: error.code, error: error.message }, 'not served yet; trying again');
+    if (isNews) this.log.info({ state, code: error.code, error: error.message }, 'volume not served yet; retrying');
     this.signal.notify();
   }
 
@@ -241,8 +244,8 @@ export class Volume {
     const mine = !this.removed && owner?.node === this.context.node ? owner : null;
     if (this.servedVolume && this.servedVolume.epoch !== mine?.epoch) {
       await this.stopServing();
-      // That may have taken long, and the record is not what it was: an acquisition now could forget what was told for
-      // a handover to this node.
+      // That may have taken long, and the record may have changed. An acquisition now could discard the state of a
+      // handover to this node.
       this.steps.want();
       return;
     }
@@ -263,8 +266,8 @@ export class Volume {
   }
 
   /**
-   * Its store has failed in a way that only a takeover gets over. What has failed was answered so; what comes now is
-   * held for the next owner.
+   * Releases a volume after a store failure that only a takeover can recover from. The affected I/O has received its
+   * error, and new I/O is held for the next owner.
    */
   private async giveUpFailed(served: ServedVolume): Promise<void> {
     this.admission.close(served);
@@ -279,8 +282,8 @@ export class Volume {
   private async acquire(): Promise<void> {
     const { id, epoch } = this.record;
     const livenessEpoch = this.context.livenessEpoch();
-    // A handover under this epoch did not come about; what was told for it is out of date. For a later one it is not:
-    // this node may be behind.
+    // No handover under this epoch took place, so its state is stale. The state for a later epoch is kept, because this
+    // node may be behind.
     this.forgetHandOver((epoch + 1) as Epoch);
     const acquired = await this.context.registry.propose<'acquire'>({
       type: 'acquire',
@@ -301,15 +304,16 @@ export class Volume {
   }
 
   private async startServing(epoch: Epoch): Promise<void> {
-    // Each attempt copies and syncs the log, so a damaged one is tried again only when somebody needs the volume.
+    // Each attempt copies and syncs the log, so a damaged log is retried only when a client or command needs the
+    // volume.
     if (this.refusedEpoch === epoch && this.servedVolume === null && this.clients === 0 && this.wanted === 0) return;
-    // One that was opened and could not drop its shrunk space yet goes on from there: a log is never opened twice under
-    // one epoch.
+    // A volume that is open but could not drop its shrunk space yet resumes from there: a log is never opened twice
+    // under one epoch.
     this.servedVolume ??= await this.open(epoch);
     const served = this.servedVolume;
     if (this.admission.target === served) return;
     await dropShrunkSpace(this.context, this.record, served);
-    // Lost meanwhile, or stopped for maintenance: the next step gives it up, or admits I/O.
+    // The ownership was lost meanwhile, or maintenance has stopped the volume. The next step closes it or admits I/O.
     if (!this.owns(epoch) || this.suspended) return;
     served.resumeAdmitting();
     this.admit(served);
@@ -317,15 +321,16 @@ export class Volume {
 
   /** Opens the map under `epoch`. The result admits nothing yet. */
   private async open(epoch: Epoch): Promise<ServedVolume> {
-    // A store tells whether an owner before may still be writing, and knows of its own that they have ended once they
-    // are closed.
+    // The store reports whether a previous owner may still be writing, and counts its own earlier owners as ended only
+    // once they are closed.
     await this.closing.end();
-    // What an owner told counts for its handover alone: one that was aborted may name the epoch that was acquired after
-    // its death.
+    // Handover state is valid only for its own handover. An aborted handover may carry the same epoch that this node
+    // acquired after the owner died.
     const acquired = this.acquired?.epoch === epoch;
     const handedOver = !acquired && this.handedOver?.epoch === epoch ? this.handedOver : null;
     if (!handedOver && !acquired) {
-      // Owner by an entry whose answer did not arrive: asked again, it is answered the same.
+      // The acquisition was applied, but its response was lost. The command is idempotent, so repeating it returns the
+      // same result.
       const livenessEpoch = this.context.livenessEpoch();
       const again = {
         type: 'acquire',
@@ -363,13 +368,13 @@ export class Volume {
 
   private async stopServing(): Promise<void> {
     const served = this.servedVolume;
-    assert(served !== null, 'only what is served is stopped');
+    assert(served !== null, 'only a served volume is stopped');
     this.admission.close(served);
-    // What the store answers from here on is not told to anyone: it is sent again to the owner there is then.
+    // From here on, store results are not passed to clients. The I/O is resent to the next owner.
     await served.revoke((io) => this.admission.takeBackRevoked(io));
     this.servedVolume = null;
     this.ownership = null;
-    // Guests find the next owner first.
+    // Let guests connect to the next owner before the map is closed.
     this.closing.begin(served, this.whenAdmitting(CLOSE_WITHIN_MS));
   }
 
@@ -398,7 +403,7 @@ export class Volume {
         this.admission.close(remote);
         this.remote = null;
         this.admission.takeBack(unanswered);
-        // One that did not even open is a failed step, which is tried again after a pause.
+        // A session that never opened is a failed step, which is retried with backoff.
         if (opened) this.steps.want();
         else endedEarly();
       },
@@ -406,7 +411,7 @@ export class Volume {
     this.remote = remote;
     this.lastSession = remote;
     await Promise.race([remote.open(), ended]);
-    // The link may have gone in the very turn in which the answer came.
+    // The link may have gone down in the same event loop iteration in which the response arrived.
     if (this.remote !== remote) throw new ArchipelagoError('unavailable', `the link to node ${node} went down`);
     opened = true;
     this.admit(remote);
@@ -419,13 +424,13 @@ export class Volume {
     this.signal.notify();
   }
 
-  /** For whoever has waited in vain. */
+  /** The error for a client that has timed out waiting for the volume. */
   get whyNotServed(): ArchipelagoError {
     if (this.hopeless) return this.hopeless;
     const { owner, name } = this.record;
     const reason = this.lastError?.message ?? (owner ? `its owner is node ${owner.node}` : 'it has no owner');
     const hint = 'see `archipelago cluster status`';
-    return new ArchipelagoError('unavailable', `nobody could serve volume '${name}' in time: ${reason}`, {
+    return new ArchipelagoError('unavailable', `no node could serve volume '${name}' in time: ${reason}`, {
       hint,
       cause: this.lastError,
     });
@@ -433,20 +438,20 @@ export class Volume {
 
   // ---- for maintenance (`operations.ts`) ----
 
-  /** One maintenance operation at a time. */
+  /** Runs one maintenance operation at a time. */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.operations.run(work);
   }
 
   /**
-   * Runs `work` while the served volume is drained and admits nothing; I/O is held meanwhile. Afterwards it is served
-   * again, unless the registry has given it to someone else or removed it.
+   * Runs `work` while the served volume is drained, and holds new I/O meanwhile. Afterwards serving resumes, unless the
+   * registry has reassigned or removed the volume.
    */
   async whileStopped<Result>(served: ServedVolume, work: () => Promise<Result>): Promise<Result> {
-    assert(!this.suspended, 'one at a time stops a volume');
+    assert(!this.suspended, 'only one operation at a time stops a volume');
     this.expectOwned(served);
     this.suspended = true;
-    // What was opened and is not served yet may have shrunk space to drop first.
+    // A volume that is open but not served yet may have shrunk space to drop first.
     const wasServed = this.admission.target === served;
     this.admission.target = null;
     try {
@@ -468,12 +473,15 @@ export class Volume {
 
   private expectOwned(served: ServedVolume): void {
     if (this.servedVolume === served && this.owns(served.epoch)) return;
-    throw new ArchipelagoError('stale-epoch', `volume '${this.record.name}' has got another owner meanwhile`, {
+    throw new ArchipelagoError('stale-epoch', `volume '${this.record.name}' has a new owner`, {
       hint: 'try again',
     });
   }
 
-  /** Resolves when I/O is admitted again, here or by forwarding, or nobody needs that; false when it took too long. */
+  /**
+   * Resolves to true when I/O is admitted again, locally or by forwarding, or when no client needs that. Resolves to
+   * false on timeout or a permanent error.
+   */
   async whenAdmitting(timeoutMs: number): Promise<boolean> {
     const deadlineMs = this.context.clock.nowMs() + timeoutMs;
     while (this.admission.target === null && this.clients > 0 && !this.removed) {
@@ -484,7 +492,7 @@ export class Volume {
     return true;
   }
 
-  /** Asked of whoever serves the volume, and again wherever it has moved meanwhile. */
+  /** Requests the extents from the volume's owner, and retries if the volume moves meanwhile. */
   async extents(offsetBytes: number, lengthBytes: number, maxExtents: number): Promise<Extent[]> {
     const deadlineMs = this.context.clock.nowMs() + this.context.ioTimeoutMs;
     for (;;) {
@@ -493,7 +501,7 @@ export class Volume {
         try {
           return await target.extents(offsetBytes, lengthBytes, maxExtents);
         } catch (error) {
-          const { code } = ArchipelagoError.from(error, 'looking for data');
+          const { code } = ArchipelagoError.from(error, 'finding extents');
           if (code !== 'stale-epoch' && code !== 'unavailable' && code !== 'timeout') throw error;
         }
       }
@@ -501,7 +509,7 @@ export class Volume {
       if (offsetBytes >= this.record.sizeBytes)
         throw new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk');
       if (this.hopeless || this.context.clock.nowMs() >= deadlineMs) throw this.whyNotServed;
-      // Where it has moved, or stopped for a moment, is told by a change; a link that lost the answer may tell nothing.
+      // A move or the end of a pause raises the signal, but a link that lost the response may not, so also poll.
       if (this.admission.target === target || this.admission.target === null)
         await this.signal.next(Math.min(deadlineMs, this.context.clock.nowMs() + MAX_RETRY_MS));
     }

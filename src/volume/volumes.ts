@@ -1,4 +1,4 @@
-/** All volumes and snapshots as this process knows them, and the devices that clients attach to. */
+/** The directory of all volumes and snapshots in this process, and the devices that clients attach to. */
 import { ArchipelagoError, type Epoch, nextTurn, type PageRef, type VolumeId, volumeIdIn } from '../base/index.ts';
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
@@ -39,11 +39,11 @@ import { Volume } from './volume.ts';
 const ATTACH_TIMEOUT_MS = 30_000;
 const HEADERS_A_TURN = 16;
 
-/** What the admin API shows of a volume that this process knows more about than the registry. */
+/** Volume statistics for the admin API that the registry does not have. */
 export interface VolumeStats {
   readonly id: VolumeId;
   readonly clients: number;
-  /** Null where the map is not open here, and -1 where nobody can tell. */
+  /** Null if the map is not open here; -1 if the count cannot be determined. */
   readonly blocks: number | null;
 }
 
@@ -51,7 +51,7 @@ export interface VolumeStats {
 interface OpenSnapshot {
   readonly served: ServedVolume;
   clients: number;
-  /** The registry has removed it, and its objects may go at any time. */
+  /** The registry has removed the snapshot, so GC may remove its block objects at any time. */
   removed: boolean;
 }
 
@@ -68,9 +68,9 @@ export class Volumes implements DeviceDirectory {
     this.sessions = new SessionServer({ volumeById: (id) => this.volumeById(id) }, context.log);
   }
 
-  // ---- what the registry says ----
+  // ---- registry updates ----
 
-  /** `missed`: what happened to it in between was not told. */
+  /** `missed` is true if intermediate updates of the record may have been skipped. */
   update(record: VolumeRecord, missed = false): void {
     const before = this.records.get(record.id);
     if (before && before.name !== record.name && this.idsByName.get(before.name) === record.id)
@@ -83,15 +83,15 @@ export class Volumes implements DeviceDirectory {
     if (record.revoked && record.owner?.node === this.context.node && !before?.revoked) this.consent(record.id);
   }
 
-  /** A lock of this node was broken: gives the volume up, so that nobody has to wait for the end of a lease. */
+  /** Releases a volume after this node's lock was broken, so that other nodes need not wait for the lease to expire. */
   private consent(id: VolumeId): void {
-    // What hinders it is no matter: once every lease is over that was granted before, the volume is taken away.
+    // A failure is harmless: the leader reassigns the volume once all earlier leases have expired.
     this.release(id).catch((error: unknown) =>
-      this.context.log.info({ volume: id, error: String(error) }, 'a revoked volume was not given up'),
+      this.context.log.info({ volume: id, error: String(error) }, 'could not release a revoked volume'),
     );
   }
 
-  /** As after a restart, or where the changes in between are not known any more: everything that the registry has. */
+  /** Replaces all records, after a restart or when the intermediate changes are no longer available. */
   replaceAll(records: readonly VolumeRecord[]): void {
     const ids = new Set(records.map(({ id }) => id));
     for (const id of [...this.records.keys()]) if (!ids.has(id)) this.remove(id);
@@ -106,16 +106,16 @@ export class Volumes implements DeviceDirectory {
     this.open.get(id)?.remove();
     this.open.delete(id);
     const snapshot = this.snapshots.get(id);
-    // A client that attached while it was being removed.
+    // A client attached while the snapshot was being removed.
     if (snapshot) snapshot.removed = true;
   }
 
-  /** All volumes, snapshots and tables, as this process was told. */
+  /** Returns the records of all volumes, snapshots and tables that this process has received. */
   allRecords(): VolumeRecord[] {
     return [...this.records.values()];
   }
 
-  /** Links tell when they go down, so that their sessions end. */
+  /** Ends a link's sessions whenever the link goes down. */
   watchLink(link: Link): void {
     link.onDown(() => this.sessions.linkDown(link.peerId));
   }
@@ -162,15 +162,15 @@ export class Volumes implements DeviceDirectory {
     return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, toldOf);
   }
 
-  /** Throws `not-found` where this node does not have the volume open since then; null is no condition. */
+  /** Throws `not-found` unless this node has had the volume open since `opening`. Null skips the check. */
   checkOpening(id: VolumeId, opening: number | null): void {
     const record = this.records.get(id);
     if (record === undefined || opening === null || isOpenSince(record, this.context.node, opening)) return;
     throw new ArchipelagoError(
       'not-found',
-      `node ${this.context.node} has closed volume '${record.name}' since this device was made`,
+      `node ${this.context.node} has closed volume '${record.name}' since this device was created`,
       {
-        hint: 'take the device away, and make another',
+        hint: 'remove the device and create a new one',
       },
     );
   }
@@ -242,9 +242,9 @@ export class Volumes implements DeviceDirectory {
     throw new ArchipelagoError('not-found', `volume ${id} does not exist`);
   }
 
-  // ---- what the control process asks for ----
+  // ---- requests from the control process ----
 
-  /** With `volumeName`: of a volume that is called so at a moment after the call; `stale-epoch` when it is not. */
+  /** With `volumeName`, fails with `stale-epoch` unless the volume has that name at some moment after the call. */
   async snapshot(id: VolumeId, name: string, volumeName?: string): Promise<VolumeRecord> {
     refuseDoubtful(this.volumeToChange(id).record);
     return this.briefly(id, (volume) => snapshotVolume(this.context, volume, name, volumeName));
@@ -254,7 +254,7 @@ export class Volumes implements DeviceDirectory {
     return handOverVolume(this.context, this.volumeToChange(id), to);
   }
 
-  /** Becomes the owner, if there is none. */
+  /** Acquires the volume if it has no owner. */
   async own(id: VolumeId): Promise<{ epoch: Epoch }> {
     const { epoch } = await this.volumeToChange(id).own(ATTACH_TIMEOUT_MS);
     return { epoch };
@@ -268,7 +268,7 @@ export class Volumes implements DeviceDirectory {
     const record = await this.briefly(id, (volume) =>
       resizeVolume(this.context, volume, resize, () => this.sessions.clientsOf(volume)),
     );
-    // Who asks again gets the same answer: it does not tell of an owner that is none any more.
+    // Return the current record, so that a retry gets the same response and it shows no former owner.
     return this.records.get(id) ?? record;
   }
 
@@ -296,22 +296,19 @@ export class Volumes implements DeviceDirectory {
     if (!this.records.has(id))
       throw new ArchipelagoError('not-found', `'${record.name}' was removed while it was checked`);
     if (record.kind === 'snapshot' || first.problems.length === 0) return first;
-    // Since the first look, collection may have removed what the volume no longer refers to. That is not in its map at
-    // the second look, and what is really missing is.
+    // During the first pass, GC may have removed block objects that the volume no longer references. Those are not in
+    // the map of the second pass, but objects that are really missing are.
     const second = await look();
     if (first.problems.length >= MAX_PROBLEMS) return second;
     const problems = new Set(second.problems);
     return { ...second, problems: first.problems.filter((problem) => problems.has(problem)) };
   }
 
-  /**
-   * Where the map of this moment begins. What is below stays as it is until collection finds that the volume does not
-   * need it any more.
-   */
+  /** Returns the root of the current map. Its tree stays intact until GC finds that the volume no longer needs it. */
   async root(id: VolumeId): Promise<PageRef | null> {
     const record = this.records.get(id);
     if (record?.kind === 'snapshot') return record.root;
-    // A handover has to know of every fold, so they take turns.
+    // A handover must account for every checkpoint, so they are serialized.
     return this.briefly(id, (volume) =>
       volume.exclusively(async () => {
         const { owned } = await volume.own(ATTACH_TIMEOUT_MS);
@@ -320,7 +317,7 @@ export class Volumes implements DeviceDirectory {
     );
   }
 
-  /** Opens a volume for as long as `work` takes, where it was not open. */
+  /** Runs `work` on a volume. If the volume was not open, closes it again afterwards. */
   private async briefly<Result>(id: VolumeId, work: (volume: Volume) => Promise<Result>): Promise<Result> {
     const volume = this.volumeToChange(id);
     const isOpen = volume.served !== null;
@@ -336,8 +333,8 @@ export class Volumes implements DeviceDirectory {
     try {
       await releaseVolume(this.context, volume, isUsed);
     } catch (error) {
-      // What was asked for is done all the same.
-      this.context.log.info({ volume: volume.record.id, error: String(error) }, 'a volume that nobody uses stays open');
+      // The requested operation is unaffected.
+      this.context.log.info({ volume: volume.record.id, error: String(error) }, 'could not close an unused volume');
     }
   }
 
@@ -345,7 +342,9 @@ export class Volumes implements DeviceDirectory {
     return diffPage(this.context.blockStore, request);
   }
 
-  /** Blocks of volumes that nobody has open, by what their headers say: changes since the last fold are not counted. */
+  /**
+   * Returns the block counts of closed volumes from their headers. Changes since the last checkpoint are not counted.
+   */
   async storedBlocks(ids: readonly VolumeId[]): Promise<VolumeStats[]> {
     const stats: VolumeStats[] = [];
     const look = async (id: VolumeId) => {
@@ -356,20 +355,20 @@ export class Volumes implements DeviceDirectory {
         const header = await this.context.blockStore.readHeader(log);
         if (header) stats.push({ id, clients: 0, blocks: decodeHeader(header, log).header.root?.blocks ?? 0 });
       } catch (error) {
-        // One that is damaged hides none of the others.
+        // A damaged header must not hide the other volumes.
         this.context.log.warn({ volume: id, error: String(error) }, 'the header of a volume cannot be read');
         stats.push({ id, clients: 0, blocks: -1 });
       }
     };
     for (let at = 0; at < ids.length; at += HEADERS_A_TURN) {
       await Promise.all(ids.slice(at, at + HEADERS_A_TURN).map(look));
-      // Guests go on meanwhile.
+      // Let guest I/O run.
       await nextTurn();
     }
     return stats;
   }
 
-  /** Everything that has clients here or is open here, or what of these is. */
+  /** Returns statistics of the volumes and snapshots that are open or have clients here, optionally only of `ids`. */
   stats(ids: Iterable<VolumeId> = [...this.open.keys(), ...this.snapshots.keys()]): VolumeStats[] {
     const stats: VolumeStats[] = [];
     for (const id of ids) {
@@ -381,7 +380,7 @@ export class Volumes implements DeviceDirectory {
     return stats;
   }
 
-  /** Volumes that this process serves as their owner, with their clients on all nodes. */
+  /** Returns the volumes that this process serves as their owner, with their client counts across all nodes. */
   owned(): { id: VolumeId; clients: number }[] {
     const owned: { id: VolumeId; clients: number }[] = [];
     for (const [id, volume] of this.open) {
