@@ -58,7 +58,7 @@ export function decodeLog({ header, segments, isCacheLost }: StoredLog, { expect
     'corrupt',
     `log ${hex16(rules.volume)} ${isEmpty ? 'is missing from the store' : problem}`,
     {
-      hint: 'put its header and journal back into the store; see "Damaged map" in docs/guides/operating.md',
+      hint: 'put its header and journal back into the store; see "Damaged map" in docs/guides/disaster-recovery.md',
     },
   );
 }

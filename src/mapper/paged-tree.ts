@@ -153,6 +153,6 @@ function missingAsCorrupt(error: unknown): never {
   if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
   throw new ArchipelagoError('corrupt', `the map refers to a missing page: ${error.message}`, {
     cause: error,
-    hint: 'put the page back into the store; see "Damaged map" in docs/guides/operating.md',
+    hint: 'put the page back into the store; see "Damaged map" in docs/guides/disaster-recovery.md',
   });
 }
