@@ -10,7 +10,7 @@ afterEach(() => {
   expect(cluster.internalErrors).toEqual([]);
 });
 
-const lost = { code: 'io-error', message: expect.stringMatching(/did not take/) };
+const lost = { code: 'io-error', message: expect.stringMatching(/disk lost writes/) };
 
 function upgrade(of: Cluster): void {
   for (let level = 2; level <= LATEST_LEVEL; level++) of.apply({ type: 'raiseLevel', level });
