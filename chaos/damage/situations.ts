@@ -1,5 +1,5 @@
 /** What the owner does before and after an object is damaged. */
-import { NOTE_END_MS } from '../../src/mapper/noted-end.ts';
+import { NOTE_END_MS } from '../../src/mapper/durable-end.ts';
 import type { Trial } from './trial.ts';
 
 export interface Situation {

@@ -9,6 +9,7 @@ import { ArchipelagoError, assert, EMPTY, SharedRounds } from '../base/index.ts'
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
 import { FrameWriter, type JournalTail } from './core/journal.ts';
 import { changesGenerations, type GenerationChange } from './core/types.ts';
+import { needsRoom, splitByRoom } from './free-space.ts';
 import { OlderSegments } from './older-segments.ts';
 import {
   type Batch,
@@ -19,7 +20,6 @@ import {
   type OpenLogOptions,
   type RecordWaiter,
 } from './open-log-types.ts';
-import { needsRoom, splitByRoom } from './room.ts';
 
 /** The log whose changes the journal records. */
 export interface JournalUser<Change> {

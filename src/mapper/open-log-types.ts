@@ -2,11 +2,11 @@
 import type { ArchipelagoError, Epoch, Generation, Log, PageRef, VolumeId } from '../base/index.ts';
 import type { Takeover } from '../blocker/index.ts';
 import type { ExpectedLog } from '../registry/index.ts';
-import type { FoldedPage } from './core/fold.ts';
+import type { FoldedPage } from './core/checkpoint.ts';
 import type { FrameWriter } from './core/journal.ts';
 import type { Replay } from './core/replay.ts';
 import type { EntryChange, GenerationChange, NamesChange, VolumeHeader } from './core/types.ts';
-import type { EndRecorder } from './noted-end.ts';
+import type { EndRecorder } from './durable-end.ts';
 
 /** The output of one checkpoint. */
 export interface LogFold {

@@ -7,12 +7,12 @@
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, OneAtATime, type PageRef } from '../base/index.ts';
 import type { VolumeStore } from '../blocker/index.ts';
-import type { FoldedPage } from './core/fold.ts';
+import type { FoldedPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
 import { applyGenerations, isLive, isUnclean, type LiveState, NO_GENERATIONS } from './core/live.ts';
 import { changesGenerations, type GenerationChange, type LoggedChange } from './core/types.ts';
+import { NotedEnd } from './durable-end.ts';
 import { decodeLog } from './log-damage.ts';
-import { NotedEnd } from './noted-end.ts';
 import { OpenJournal } from './open-journal.ts';
 import type {
   ContentChange,

@@ -2,7 +2,7 @@
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
-import type { Fold } from './core/fold.ts';
+import type { Fold } from './core/checkpoint.ts';
 import { LEAF_FANOUT } from './core/leaf.ts';
 import { samePage } from './core/page.ts';
 import type { EntryChange, LayeredEntry } from './core/types.ts';

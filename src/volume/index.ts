@@ -21,6 +21,6 @@ export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, type IoFigures, IoMeter } from './meter.ts';
 export { type RemovedVolume, type Resize, refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';
-export { ClockedMergePace } from './serving/merge-pace.ts';
+export { ClockedMergePace } from './serving/merge-rate-limiter.ts';
 export { readSnapshot } from './snapshot-reader.ts';
 export { type VolumeStats, Volumes } from './volumes.ts';

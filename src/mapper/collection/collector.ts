@@ -57,15 +57,15 @@ import type { BlockStore, CollectedKind, ObjectName, VolumeLog } from '../../blo
 import { logEpochOf, logOf, openGenerationsOf, pendingReservation } from '../../registry/generations.ts';
 import { type BegunCycle, expectedLog, type Freed, type VolumeRecord } from '../../registry/index.ts';
 import { decodeHeader } from '../core/header.ts';
-import { journalMentions } from '../core/mentions.ts';
-import { type Name, NameSet } from '../core/name-set.ts';
+import { type Name, NameSet } from '../core/id-set.ts';
+import { journalMentions } from '../core/journal-references.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { PageWalk } from '../core/walk.ts';
+import type { ClosedLogs } from '../gc/closed-logs.ts';
+import { Pace } from '../gc/rate-limiter.ts';
 import { damageOf } from '../log-damage.ts';
 import { DAMAGE_HINT } from '../table/core/page.ts';
 import { TableWalk, visitNames } from '../table/core/walk.ts';
-import type { ClosedLogs } from './closed-logs.ts';
-import { Pace } from './pace.ts';
 
 /** How long the cycle waits for a new owner to take over its log, or for a snapshot in progress. */
 const WAIT_TIMEOUT_MS = 10 * 60_000;

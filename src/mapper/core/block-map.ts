@@ -3,14 +3,14 @@
  * are synchronous. A call that needs an unloaded page reports it; the caller reads the page, installs it and retries.
  */
 import { assert, type PageRef, unreachable } from '../../base/index.ts';
-import { ABSENT, END, LAYERED, MISSING, type MissingPage } from './answers.ts';
-import { type Fold, foldTree } from './fold.ts';
+import { type Fold, foldTree } from './checkpoint.ts';
 import { LEAF_FANOUT, Leaf } from './leaf.ts';
 import { CachedPage, LoadedPages, type PageHolder } from './loaded-pages.ts';
+import { ABSENT, END, LAYERED, MISSING, type MissingPage } from './lookup.ts';
 import { decodePage, expectPlace, expectRoot, INDEX_LIMIT, Inner, MAX_LEVEL, samePage, spanOf } from './page.ts';
 import type { EntryChange, LayeredEntry } from './types.ts';
 
-export { ABSENT, END, LAYERED, MISSING, type MissingPage } from './answers.ts';
+export { ABSENT, END, LAYERED, MISSING, type MissingPage } from './lookup.ts';
 
 export class BlockMap implements PageHolder {
   private readonly cache: LoadedPages;

@@ -4,8 +4,8 @@
  * causes a difference. Positions are in sub-blocks.
  */
 import { assert, type PageRef } from '../../base/index.ts';
-import type { MissingPage } from './answers.ts';
 import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
+import type { MissingPage } from './lookup.ts';
 import { decodePage, expectPlace, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
 import { SUB_BLOCKS } from './types.ts';
 

@@ -2,7 +2,7 @@
 import { assert, type Generation } from '../../base/index.ts';
 import type { BlockRun } from '../table/core/types.ts';
 import { BlockMap } from './block-map.ts';
-import type { Fold } from './fold.ts';
+import type { Fold } from './checkpoint.ts';
 import { FIRST_PAGE_SEQUENCE } from './live.ts';
 
 /**

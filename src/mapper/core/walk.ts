@@ -4,9 +4,9 @@
  * any order.
  */
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
-import type { MissingPage } from './answers.ts';
+import { NameSet } from './id-set.ts';
 import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
-import { NameSet } from './name-set.ts';
+import type { MissingPage } from './lookup.ts';
 import { decodePage, expectPlace, expectRoot } from './page.ts';
 
 export interface WalkVisitor {

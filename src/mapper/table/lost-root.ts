@@ -8,7 +8,7 @@ import { FIRST_PAGE_SEQUENCE } from '../core/live.ts';
 import { unlessCorrupt } from '../core/salvage.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { TablePage } from './core/page.ts';
-import { MOST_PAGES } from './table-fold.ts';
+import { MOST_PAGES } from './table-checkpoint.ts';
 
 /**
  * Yields the last page of each checkpoint that is newer than `header`, newest first. The last page of an interrupted

@@ -13,7 +13,7 @@ import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
 import { encodeNames, type NameChange } from './core/change.ts';
 import { DAMAGE_HINT } from './core/page.ts';
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
-import { NameTree } from './name-tree.ts';
+import { NameTree } from './key-tree.ts';
 import { sortChanges, type TableState } from './salvaged-log.ts';
 import { SIZES, TableContent, type TableSizes } from './table-content.ts';
 import type { Table } from './types.ts';

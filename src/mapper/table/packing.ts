@@ -1,6 +1,6 @@
 /** Packs sorted rows into pages of one level. */
 import type { PageRef } from '../../base/index.ts';
-import type { FoldedPage } from '../core/fold.ts';
+import type { FoldedPage } from '../core/checkpoint.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { encodePage, type Row, rowBytes } from './core/page.ts';
 

@@ -5,18 +5,18 @@
  */
 import { ArchipelagoError, crc32, type Generation, nextTurn, type PageRef } from '../../base/index.ts';
 import type { BlockStore, VolumeStore } from '../../blocker/index.ts';
-import type { FoldedPage } from '../core/fold.ts';
+import type { FoldedPage } from '../core/checkpoint.ts';
 import { encodeHeader } from '../core/header.ts';
 import { FIRST_PAGE_SEQUENCE } from '../core/live.ts';
 import { PageCache } from '../page-cache.ts';
 import type { ByteString } from './core/byte-string.ts';
 import type { NameChange } from './core/change.ts';
 import { encodePage, encodeRef, type Row, TablePage } from './core/page.ts';
-import { NameTree } from './name-tree.ts';
+import { NameTree } from './key-tree.ts';
 import type { TableState } from './salvaged-log.ts';
 import { StoredTable } from './stored-table.ts';
+import { TableFold } from './table-checkpoint.ts';
 import { SIZES } from './table-content.ts';
-import { TableFold } from './table-fold.ts';
 
 const CACHE_BYTES = 8 << 20;
 

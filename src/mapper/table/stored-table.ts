@@ -6,11 +6,11 @@ import { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell } from './core/cell.ts';
 import { decodeNames } from './core/change.ts';
-import { overlaid } from './core/overlaid.ts';
+import { overlaid } from './core/overlay.ts';
 import type { Row } from './core/page.ts';
 import { SortedMap } from './core/sorted-map.ts';
 import type { TableEntry } from './core/types.ts';
-import { NameTree, rowsOf } from './name-tree.ts';
+import { NameTree, rowsOf } from './key-tree.ts';
 
 const ROWS_A_TURN = 256;
 

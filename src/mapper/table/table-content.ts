@@ -4,10 +4,10 @@ import type { NamesChange } from '../core/types.ts';
 import type { ContentChange, LogContent, LogFold } from '../open-log-types.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { decodeNames, type NameChange } from './core/change.ts';
-import { overlaid } from './core/overlaid.ts';
+import { overlaid } from './core/overlay.ts';
 import { SortedMap } from './core/sorted-map.ts';
-import { type FoundLeaf, type NameTree, rowsOf } from './name-tree.ts';
-import { TableFold } from './table-fold.ts';
+import { type FoundLeaf, type NameTree, rowsOf } from './key-tree.ts';
+import { TableFold } from './table-checkpoint.ts';
 
 export interface TableSizes {
   readonly foldAfterBytes: number;

@@ -7,8 +7,8 @@ import type { BlockObject, WritableBlockObject } from '../../blocker/index.ts';
 import type { LayeredEntry } from '../../mapper/index.ts';
 import { IO_READ, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
-import type { Presence } from './layers.ts';
 import type { BlockMerge } from './merge.ts';
+import type { Presence } from './partial-blocks.ts';
 
 /** An operation on one block that the store has not completed yet. */
 export interface BlockTask {

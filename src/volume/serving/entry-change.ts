@@ -8,7 +8,14 @@ import { ArchipelagoError, assert, concatBytes, EMPTY, isZero } from '../../base
 import { type BlockObject, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { type LayeredEntry, type MapChange, type OpenMap, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
-import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, readComposed, withSubBlocks } from './layers.ts';
+import {
+  hasSubBlock,
+  isComplete,
+  NO_SUB_BLOCKS,
+  type Presence,
+  readComposed,
+  withSubBlocks,
+} from './partial-blocks.ts';
 
 /** A change to a range of one block, in bytes from the start of the block. */
 export interface BlockChange {

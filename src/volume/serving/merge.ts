@@ -14,7 +14,7 @@ import { storeCall } from '../../blocker/index.ts';
 import { END, LAYERED, MISSING, type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { dataRuns, setPlain } from './entry-change.ts';
-import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, withSubBlocks } from './layers.ts';
+import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, withSubBlocks } from './partial-blocks.ts';
 
 /** Sub-blocks copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
 const STEP_SUB_BLOCKS = 4;

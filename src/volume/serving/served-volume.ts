@@ -9,16 +9,16 @@ import { ArchipelagoError, assert, type Epoch, type Generation, isZero } from '.
 import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { LAYERED, MISSING, type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
+import { WaitingForRoom } from '../free-space.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
-import { WaitingForRoom } from '../room.ts';
 import { findExtents } from './allocation.ts';
-import { Answers } from './answers.ts';
 import { Block } from './block.ts';
-import { type ClaimOptions, Claims } from './claims.ts';
 import { changeEntry } from './entry-change.ts';
-import { isComplete, isPresent, readComposed, withoutWritten, withZeroed } from './layers.ts';
+import { type ClaimOptions, Claims } from './fencing.ts';
 import { type MergePace, Merger } from './merge.ts';
+import { isComplete, isPresent, readComposed, withoutWritten, withZeroed } from './partial-blocks.ts';
+import { Answers } from './responses.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 

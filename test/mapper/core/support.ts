@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { ArchipelagoError, type ErrorCode, type Generation, type PageRef } from '../../../src/base/index.ts';
 import { type BlockMap, END, LAYERED, MISSING, type MissingPage } from '../../../src/mapper/core/block-map.ts';
-import type { Fold } from '../../../src/mapper/core/fold.ts';
+import type { Fold } from '../../../src/mapper/core/checkpoint.ts';
 import type { EntryChange, LayeredEntry } from '../../../src/mapper/core/types.ts';
 
 export const generation = (value: number): Generation => value as Generation;

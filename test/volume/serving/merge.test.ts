@@ -16,7 +16,7 @@ import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/
 import { LAYERED, OpenMap, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
-import { ClockedMergePace } from '../../../src/volume/serving/merge-pace.ts';
+import { ClockedMergePace } from '../../../src/volume/serving/merge-rate-limiter.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 
 const BLOCK = 4 << 20;

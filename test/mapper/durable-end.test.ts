@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Host } from '../../chaos/sim/host.ts';
 import { Time } from '../../chaos/sim/model/cluster/time.ts';
 import { silentLog } from '../../src/base/index.ts';
-import { NOTE_END_MS, NotedEnd } from '../../src/mapper/noted-end.ts';
+import { NOTE_END_MS, NotedEnd } from '../../src/mapper/durable-end.ts';
 
 function start() {
   const time = new Time();

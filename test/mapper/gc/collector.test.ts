@@ -4,8 +4,8 @@
  */
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
-import { NAME_SET_MIN_BYTES } from '../../../src/mapper/core/name-set.ts';
-import { CollectionStory } from './story.ts';
+import { NAME_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
+import { CollectionStory } from '../collection/story.ts';
 
 /**
  * Volume `disk` with blocks 1, 2, 3 of generation 1, snapshot `base` of it, and block 2 written again under generation

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { SortedMap } from '../../../src/mapper/table/core/sorted-map.ts';
-import { NameTree } from '../../../src/mapper/table/name-tree.ts';
-import { TableFold } from '../../../src/mapper/table/table-fold.ts';
+import { NameTree } from '../../../src/mapper/table/key-tree.ts';
+import { TableFold } from '../../../src/mapper/table/table-checkpoint.ts';
 
 const NAMES = Array.from({ length: 2000 }, (_, place) => `photos/${place}\xe4`);
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Generation, Prng } from '../../../src/base/index.ts';
-import { NAME_SET_MIN_BYTES, type Name, NameSet } from '../../../src/mapper/core/name-set.ts';
+import { NAME_SET_MIN_BYTES, type Name, NameSet } from '../../../src/mapper/core/id-set.ts';
 
 const generationOf = (value: number) => value as Generation;
 const isBefore = (a: Name, b: Name) =>

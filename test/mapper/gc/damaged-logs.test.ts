@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Epoch, VolumeId } from '../../../src/base/index.ts';
 import type { VolumeLog } from '../../../src/blocker/index.ts';
 import { parseSegment } from '../../../src/mapper/core/segment.ts';
-import { CollectionStory } from './story.ts';
+import { CollectionStory } from '../collection/story.ts';
 
 /** An open volume with three unflushed records in its journal, and one object that is garbage. */
 async function openDisk(): Promise<{ story: CollectionStory; disk: VolumeId }> {

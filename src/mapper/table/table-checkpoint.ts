@@ -4,13 +4,13 @@
  * each after the previous one was consumed.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
-import type { FoldedPage } from '../core/fold.ts';
+import type { FoldedPage } from '../core/checkpoint.ts';
 import type { LogFold } from '../open-log-types.ts';
 import type { ByteString } from './core/byte-string.ts';
-import { overlaid } from './core/overlaid.ts';
+import { overlaid } from './core/overlay.ts';
 import { encodeRef, type Row, TablePage } from './core/page.ts';
 import type { SortedMap } from './core/sorted-map.ts';
-import type { NameTree } from './name-tree.ts';
+import type { NameTree } from './key-tree.ts';
 import { type Child, Packing, type PackingOptions } from './packing.ts';
 
 /** An upper bound on the pages of one checkpoint. Their sequence numbers are reserved before the count is known. */

@@ -7,7 +7,7 @@ import type { OpenMap } from '../../mapper/index.ts';
 import { IO_FLUSH, IO_READ, type VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
-import { HeldAnswers } from './held-answers.ts';
+import { HeldAnswers } from './held-responses.ts';
 
 /** Null for a snapshot, which is immutable and needs no lease. */
 type Owned = { readonly map: OpenMap; readonly lease: ServingLease } | null;
