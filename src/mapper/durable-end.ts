@@ -16,7 +16,7 @@ export interface EndRecorder {
 /** A flush is recorded within this time. */
 export const NOTE_END_MS = 10_000;
 
-export class NotedEnd {
+export class DurableEnd {
   private readonly recorder: EndRecorder | null;
   private readonly log: Log;
   private readonly turns = new OneAtATime();

@@ -1,13 +1,13 @@
 export { Collection, type CollectionProgress } from './collection/collector.ts';
-export { ABSENT, END, LAYERED, MISSING } from './core/block-map.ts';
+export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';
 export { decodeHeader } from './core/header.ts';
 export { newMap } from './core/new-map.ts';
-export { type LayeredEntry, type MapChange, SUB_BLOCKS } from './core/types.ts';
+export { type MapChange, type PartialEntry, SUB_BLOCKS } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';
 export { ClosedLogs } from './gc/closed-logs.ts';
 export { mayHaveGaps } from './log-damage.ts';
-export type { Cut, OpenLogOptions, RecordWaiter } from './open-log-types.ts';
+export type { OpenLogOptions, RecordWaiter, SnapshotPoint } from './open-log-types.ts';
 export { OpenMap, type OpenMapOptions } from './open-map.ts';
 export { PageCache } from './page-cache.ts';
 export { PagedTree } from './paged-tree.ts';

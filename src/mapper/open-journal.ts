@@ -9,16 +9,16 @@ import { ArchipelagoError, assert, EMPTY, SharedRounds } from '../base/index.ts'
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
 import { FrameWriter, type JournalTail } from './core/journal.ts';
 import { changesGenerations, type GenerationChange } from './core/types.ts';
-import { needsRoom, splitByRoom } from './free-space.ts';
+import { needsFreeSpace, splitByFreeSpace } from './free-space.ts';
 import { OlderSegments } from './older-segments.ts';
 import {
   type Batch,
   type ContentChange,
-  type FoundLog,
   type LogContent,
   newBatch,
   type OpenLogOptions,
   type RecordWaiter,
+  type RecoveredLog,
 } from './open-log-types.ts';
 
 /** The log whose changes the journal records. */
@@ -34,7 +34,7 @@ export interface JournalUser<Change> {
 
 type JournalRules = Pick<
   LogContent<ContentChange>,
-  'foldAfterBytes' | 'smallJournalBytes' | 'isOrdered' | 'isSelfContained'
+  'checkpointAfterBytes' | 'smallJournalBytes' | 'isOrdered' | 'isSelfContained'
 >;
 
 export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
@@ -72,7 +72,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
    * The earlier journal was read after the page cache was lost, so it is durable. The first frame must record that,
    * because the original sync markers may have been in the discarded frames.
    */
-  private owesMark: boolean;
+  private owesSyncMarker: boolean;
 
   private pending: Batch<Change> = newBatch();
   private appending: Batch<Change> | null = null;
@@ -90,7 +90,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
 
   constructor(
     options: OpenLogOptions,
-    { header, replay }: FoundLog,
+    { header, replay }: RecoveredLog,
     rules: JournalRules,
     user: JournalUser<Change | GenerationChange>,
   ) {
@@ -101,7 +101,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     this.older = new OlderSegments(options.takeover.segments, header.segment, rules.smallJournalBytes);
     this.tail = replay.tail;
     this.unmarkedBefore = replay.tail !== null;
-    this.owesMark = options.takeover.isCacheLost === true;
+    this.owesSyncMarker = options.takeover.isCacheLost === true;
     this.writer = this.newWriter(replay.nextSegment);
   }
 
@@ -154,8 +154,10 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     for (const change of batch.changes) writer.add(change);
     // A sync marker requested for an older segment is not written. `syncAndMark` detects that and requests another.
     const synced = this.rules.isSelfContained && this.syncedFrames > 0 ? this.syncedFrames : null;
-    const bytes = writer.finish(batch.mark?.writer === writer ? batch.mark.covered : this.owesMark ? 0 : synced);
-    if (this.store.appendJournal(writer.identity.segment, writer.start, bytes, this, !needsRoom(batch)))
+    const bytes = writer.finish(
+      batch.syncMarker?.writer === writer ? batch.syncMarker.covered : this.owesSyncMarker ? 0 : synced,
+    );
+    if (this.store.appendJournal(writer.identity.segment, writer.start, bytes, this, !needsFreeSpace(batch)))
       this.appended();
   }
 
@@ -166,9 +168,9 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   private takeBatch(): Batch<Change> {
     const batch = this.pending;
     this.pending = newBatch();
-    if (!this.isStoreFull || !needsRoom(batch)) return batch;
-    const [first, rest] = splitByRoom(batch);
-    if (first.changes.length === 0 && first.mark === null) return rest;
+    if (!this.isStoreFull || !needsFreeSpace(batch)) return batch;
+    const [first, rest] = splitByFreeSpace(batch);
+    if (first.changes.length === 0 && first.syncMarker === null) return rest;
     this.pending = rest;
     return first;
   }
@@ -182,10 +184,10 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   private appended(): void {
     const batch = this.appending;
     assert(batch !== null, 'the completed append was in flight');
-    this.owesMark = false;
+    this.owesSyncMarker = false;
     this.tail = this.writer.tail;
     this.appendedFrames = this.writer.frames;
-    if (this.isStoreFull && needsRoom(batch)) this.isStoreFull = false;
+    if (this.isStoreFull && needsFreeSpace(batch)) this.isStoreFull = false;
     if (batch.changes.length > 0) {
       this.lastRecordFrame = this.appendedFrames;
       this.recordTail = this.tail;
@@ -237,8 +239,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
         this.store.appendJournal(this.writer.identity.segment, this.writer.start, EMPTY, waiter, true),
       );
       this.beginSegment();
-    } catch (cutError) {
-      this.fail(ArchipelagoError.from(cutError, 'truncate the journal after a failed append'));
+    } catch (truncateError) {
+      this.fail(ArchipelagoError.from(truncateError, 'truncate the journal after a failed append'));
     }
     this.appendEnded(batch, 0, this.failure ?? error);
   }
@@ -253,20 +255,20 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       for (let i = from; i < batch.waiters.length; i++) batch.waiters[i]?.recorded(error);
       for (const waiter of following) waiter?.recorded(error);
     }
-    batch.mark?.waiter.recorded(error);
+    batch.syncMarker?.waiter.recorded(error);
     if (this.boundaryWaiters.length > 0) {
       const waiters = this.boundaryWaiters;
       this.boundaryWaiters = [];
       for (const waiter of waiters) waiter();
     }
-    if (this.pending.changes.length > 0 || this.pending.mark !== null) this.schedule();
-    if (this.writer.length > this.rules.foldAfterBytes) this.user.hasGrown();
+    if (this.pending.changes.length > 0 || this.pending.syncMarker !== null) this.schedule();
+    if (this.writer.length > this.rules.checkpointAfterBytes) this.user.hasGrown();
   }
 
   /** Removes the content changes from the pending batch, and returns their waiters. */
   private takeBackFollowing(): (RecordWaiter | null)[] {
-    const { changes, waiters, mark } = this.pending;
-    this.pending = { ...newBatch<Change>(), mark };
+    const { changes, waiters, syncMarker } = this.pending;
+    this.pending = { ...newBatch<Change>(), syncMarker };
     const following: (RecordWaiter | null)[] = [];
     changes.forEach((change, place) => {
       const waiter = waiters[place] ?? null;
@@ -304,11 +306,11 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       // The sync does not cover frames appended while it runs, so the marker records the current count.
       const covered = this.appendedFrames;
       const isUnmarked = this.lastRecordFrame > this.markedFrames || this.unmarkedBefore;
-      const needsMark = isUnmarked && !this.store.isExact && !this.rules.isSelfContained;
+      const needsSyncMarker = isUnmarked && !this.store.isExact && !this.rules.isSelfContained;
       await this.syncStore();
       if (writer === this.writer) this.syncedFrames = covered;
-      if (!needsMark) return;
-      await this.appendMark(writer, covered);
+      if (!needsSyncMarker) return;
+      await this.appendSyncMarker(writer, covered);
       if (writer !== this.writer) continue;
       await this.syncOrStop(() => this.store.syncJournal());
       // The marker's segment is no longer the current one, and may have later frames that the marker does not cover.
@@ -338,9 +340,13 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     }
   }
 
-  private appendMark(writer: FrameWriter, covered: number): Promise<void> {
+  private appendSyncMarker(writer: FrameWriter, covered: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.pending.mark = { writer, covered, waiter: { recorded: (error) => (error ? reject(error) : resolve()) } };
+      this.pending.syncMarker = {
+        writer,
+        covered,
+        waiter: { recorded: (error) => (error ? reject(error) : resolve()) },
+      };
       this.schedule();
     });
   }
@@ -364,12 +370,12 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       return step(this.writer.identity.segment);
     } finally {
       this.held = false;
-      if (this.pending.changes.length > 0 || this.pending.mark !== null) this.schedule();
+      if (this.pending.changes.length > 0 || this.pending.syncMarker !== null) this.schedule();
     }
   }
 
   /** Called when a header that needs nothing before `segment` is durable. */
-  folded(segment: number): void {
+  checkpointed(segment: number): void {
     if (this.writer.identity.segment === segment) this.unmarkedBefore = false;
     this.older.forget(segment);
   }

@@ -2,16 +2,16 @@
 import type { ArchipelagoError, Epoch, Generation, Log, PageRef, VolumeId } from '../base/index.ts';
 import type { Takeover } from '../blocker/index.ts';
 import type { ExpectedLog } from '../registry/index.ts';
-import type { FoldedPage } from './core/checkpoint.ts';
+import type { CheckpointPage } from './core/checkpoint.ts';
 import type { FrameWriter } from './core/journal.ts';
 import type { Replay } from './core/replay.ts';
-import type { EntryChange, GenerationChange, NamesChange, VolumeHeader } from './core/types.ts';
+import type { EntryChange, GenerationChange, KeysChange, VolumeHeader } from './core/types.ts';
 import type { EndRecorder } from './durable-end.ts';
 
 /** The output of one checkpoint. */
-export interface LogFold {
+export interface LogCheckpoint {
   /** Iterated again after a failure, and must then yield the same pages. */
-  readonly pages: Iterable<FoldedPage> | AsyncIterable<FoldedPage>;
+  readonly pages: Iterable<CheckpointPage> | AsyncIterable<CheckpointPage>;
   /** The new root of the content. Valid at the latest once `pages` has been iterated. */
   readonly root: PageRef | null;
   /** The first sequence number of the next checkpoint in the same generation. */
@@ -21,7 +21,7 @@ export interface LogFold {
 /** The data structure whose changes a log records, and into whose pages the journal is checkpointed. */
 export interface LogContent<Change extends ContentChange> {
   /** The journal size that triggers a checkpoint. Replay after a crash reads at most a small multiple of it. */
-  readonly foldAfterBytes: number;
+  readonly checkpointAfterBytes: number;
   /** A journal up to this size is not worth a checkpoint before a handover or a snapshot point. */
   readonly smallJournalBytes: number;
   /** Concurrent page writes during a checkpoint. */
@@ -39,12 +39,12 @@ export interface LogContent<Change extends ContentChange> {
   applyNow(change: Change): boolean;
   apply(change: Change): Promise<void>;
   /** Encodes the changes since the last checkpoint as new pages, with ids in `generation` from `firstSequence` on. */
-  fold(generation: Generation, firstSequence: number): LogFold;
+  checkpoint(generation: Generation, firstSequence: number): LogCheckpoint;
   /** Called when the pages of the checkpoint are in the store. */
-  written(fold: LogFold): void;
+  written(checkpoint: LogCheckpoint): void;
 }
 
-export type ContentChange = EntryChange | NamesChange;
+export type ContentChange = EntryChange | KeysChange;
 
 /** Notified once a change is in both the journal and the content. After an error it is in neither. */
 export interface RecordWaiter {
@@ -72,7 +72,7 @@ export interface OpenLogOptions {
 }
 
 /** The header and journal that a takeover found. */
-export interface FoundLog {
+export interface RecoveredLog {
   readonly header: VolumeHeader;
   readonly replay: Replay;
   /** The epoch of the last owner that recorded its ownership; null if there was none. */
@@ -80,14 +80,14 @@ export interface FoundLog {
 }
 
 /** The state of the log at a snapshot point. */
-export interface Cut {
+export interface SnapshotPoint {
   readonly root: PageRef | null;
   /** Resolves when the root, everything that it references and the header are durable. */
   readonly durable: Promise<void>;
 }
 
-export interface UnfinishedFold {
-  readonly fold: LogFold;
+export interface UnfinishedCheckpoint {
+  readonly checkpoint: LogCheckpoint;
   readonly header: Omit<VolumeHeader, 'root'>;
 }
 
@@ -95,17 +95,21 @@ export interface UnfinishedFold {
 export interface Batch<Change extends ContentChange = ContentChange> {
   readonly changes: (Change | GenerationChange)[];
   readonly waiters: (RecordWaiter | null)[];
-  mark: Mark | null;
+  syncMarker: SyncMarkerRequest | null;
 }
 
 /**
  * A request for a sync marker: the first `covered` frames of `writer`'s segment and all earlier segments were synced,
  * together with the data that they refer to.
  */
-export interface Mark {
+export interface SyncMarkerRequest {
   readonly writer: FrameWriter;
   readonly covered: number;
   readonly waiter: RecordWaiter;
 }
 
-export const newBatch = <Change extends ContentChange>(): Batch<Change> => ({ changes: [], waiters: [], mark: null });
+export const newBatch = <Change extends ContentChange>(): Batch<Change> => ({
+  changes: [],
+  waiters: [],
+  syncMarker: null,
+});

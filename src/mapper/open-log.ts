@@ -7,26 +7,26 @@
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, OneAtATime, type PageRef } from '../base/index.ts';
 import type { VolumeStore } from '../blocker/index.ts';
-import type { FoldedPage } from './core/checkpoint.ts';
+import type { CheckpointPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
 import { applyGenerations, isLive, isUnclean, type LiveState, NO_GENERATIONS } from './core/live.ts';
 import { changesGenerations, type GenerationChange, type LoggedChange } from './core/types.ts';
-import { NotedEnd } from './durable-end.ts';
+import { DurableEnd } from './durable-end.ts';
 import { decodeLog } from './log-damage.ts';
 import { OpenJournal } from './open-journal.ts';
 import type {
   ContentChange,
-  Cut,
-  FoundLog,
+  LogCheckpoint,
   LogContent,
-  LogFold,
   OpenLogOptions,
   RecordWaiter,
-  UnfinishedFold,
+  RecoveredLog,
+  SnapshotPoint,
+  UnfinishedCheckpoint,
 } from './open-log-types.ts';
 
 /** Decodes the log that a takeover found. Fails with `corrupt` rather than guess. */
-export function findLog(options: OpenLogOptions, isSelfContained = false): FoundLog {
+export function findLog(options: OpenLogOptions, isSelfContained = false): RecoveredLog {
   const { takeover, naming, volume, epoch, bootId, initialRoot, log } = options;
   // Only a volume with a checkpoint is handed over.
   const expected = takeover.header === null && !('generation' in naming) ? 'checkpoint' : (options.expected ?? null);
@@ -41,7 +41,7 @@ export function findLog(options: OpenLogOptions, isSelfContained = false): Found
   const header = stored?.header ?? { ...NO_GENERATIONS, root: initialRoot, segment: 0 };
   if (replay.torn || replay.droppedRecords > 0) {
     log.warn(
-      { cutAt: replay.cutAt, droppedRecords: replay.droppedRecords },
+      { cutAt: replay.tornAt, droppedRecords: replay.droppedRecords },
       'discarding the unflushed tail of the journal',
     );
   }
@@ -53,40 +53,40 @@ export class OpenLog<Change extends ContentChange> {
   private readonly options: OpenLogOptions;
   private readonly content: LogContent<Change>;
   private readonly journal: OpenJournal<Change>;
-  private readonly notedEnd: NotedEnd;
+  private readonly durableEnd: DurableEnd;
   private live: LiveState;
   /** Serializes checkpoints and snapshot points. */
   private readonly maintenance = new OneAtATime();
   /** A checkpoint whose pages or header are not written yet. The next attempt finishes it first. */
-  private unfinishedFold: UnfinishedFold | null = null;
+  private unfinishedCheckpoint: UnfinishedCheckpoint | null = null;
   /** The stored header needs no segments below this one. */
   private droppable: number | null = null;
   private hasHeader: boolean;
-  private foldWanted = false;
+  private checkpointWanted = false;
 
   /** `content` must match the header. Nothing may be recorded before `begin` has resolved. */
-  protected constructor(options: OpenLogOptions, found: FoundLog, content: LogContent<Change>) {
+  protected constructor(options: OpenLogOptions, found: RecoveredLog, content: LogContent<Change>) {
     this.options = options;
     this.content = content;
     this.store = options.takeover.store;
     this.hasHeader = options.takeover.header !== null;
     this.live = found.header;
-    this.notedEnd = new NotedEnd(options.ends ?? null, options.log);
+    this.durableEnd = new DurableEnd(options.ends ?? null, options.log);
     this.journal = new OpenJournal(options, found, content, {
       applyNow: (change) => this.applyNow(change),
       apply: (change) => this.apply(change),
-      hasGrown: () => this.scheduleFold(),
-      flushed: (end) => this.notedEnd.advance(end),
+      hasGrown: () => this.scheduleCheckpoint(),
+      flushed: (end) => this.durableEnd.advance(end),
     });
   }
 
   /** Replays the journal since the last checkpoint, and starts the ownership. */
-  protected async begin({ replay, recorded }: FoundLog): Promise<void> {
+  protected async begin({ replay, recorded }: RecoveredLog): Promise<void> {
     const { naming } = this.options;
     for (const change of replay.changes) await this.replay(change);
     if ('generation' in naming) await this.takeOver(naming.generation, recorded);
-    else this.goOn(naming.nextPageSequence);
-    if (!this.journal.isSmall) this.scheduleFold();
+    else this.continueFromHandOver(naming.nextPageSequence);
+    if (!this.journal.isSmall) this.scheduleCheckpoint();
   }
 
   /**
@@ -113,7 +113,7 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /** Continues from an owner that handed the volume over. This is recorded too, but nothing depends on the record. */
-  private goOn(nextPageSequence: number): void {
+  private continueFromHandOver(nextPageSequence: number): void {
     this.live = { ...this.live, nextPageSequence: Math.max(this.live.nextPageSequence, nextPageSequence) };
     this.record({ kind: 'naming', generation: this.live.namingGeneration, closeOthers: false }, null);
   }
@@ -136,8 +136,8 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /** Records that all block objects of unclean generations that the map references are fenced. */
-  recordClaimed(): Promise<void> {
-    return this.recordChange({ kind: 'claimed' });
+  recordFenced(): Promise<void> {
+    return this.recordChange({ kind: 'fenced' });
   }
 
   /** The generation in the ids of new block objects. */
@@ -176,7 +176,7 @@ export class OpenLog<Change extends ContentChange> {
    */
   private applyNow(change: Change | GenerationChange): boolean {
     if (!changesGenerations(change)) return this.content.applyNow(change);
-    if (change.kind === 'claimed') this.live = applyGenerations(this.live, change);
+    if (change.kind === 'fenced') this.live = applyGenerations(this.live, change);
     return true;
   }
 
@@ -205,12 +205,12 @@ export class OpenLog<Change extends ContentChange> {
 
   /** Resolves when the registry has recorded how far the log was flushed at the time of the call. */
   noteEnd(): Promise<void> {
-    return this.notedEnd.note();
+    return this.durableEnd.note();
   }
 
-  private scheduleFold(): void {
-    if (this.foldWanted || this.failed) return;
-    this.foldWanted = true;
+  private scheduleCheckpoint(): void {
+    if (this.checkpointWanted || this.failed) return;
+    this.checkpointWanted = true;
     this.fold().catch((error: unknown) => {
       this.options.log.warn(
         { error: String(error) },
@@ -225,13 +225,13 @@ export class OpenLog<Change extends ContentChange> {
    */
   fold(): Promise<PageRef | null> {
     return this.maintenance.run(async () => {
-      this.foldWanted = false;
-      await this.finishFold();
+      this.checkpointWanted = false;
+      await this.finishCheckpoint();
       const captured = await this.journal.betweenSegments((segment) => this.capture(segment, null));
-      this.unfinishedFold = captured;
-      await this.finishFold();
-      await this.dropFolded();
-      return captured.fold.root;
+      this.unfinishedCheckpoint = captured;
+      await this.finishCheckpoint();
+      await this.dropCheckpointed();
+      return captured.checkpoint.root;
     });
   }
 
@@ -241,7 +241,7 @@ export class OpenLog<Change extends ContentChange> {
    */
   async shortenJournal(): Promise<void> {
     await this.maintenance.end;
-    if (!this.journal.isSmall || this.unfinishedFold) await this.fold();
+    if (!this.journal.isSmall || this.unfinishedCheckpoint) await this.fold();
   }
 
   /** Like `shortenJournal`, but also ensures that a header exists, which the next owner requires after a handover. */
@@ -254,28 +254,28 @@ export class OpenLog<Change extends ContentChange> {
    * caller must have stopped admitting I/O and drained it, and may resume as soon as this resolves. The snapshot point
    * becomes `durable` later.
    */
-  cut(naming: Generation): Promise<Cut> {
+  createSnapshotPoint(naming: Generation): Promise<SnapshotPoint> {
     return new Promise((resolve, reject) => {
       this.maintenance
         .run(async () => {
-          await this.finishFold();
-          const fold = await this.journal.betweenSegments((segment) => this.capture(segment, naming));
-          this.unfinishedFold = fold;
-          const durable = this.finishFold();
-          resolve({ root: fold.fold.root, durable });
+          await this.finishCheckpoint();
+          const captured = await this.journal.betweenSegments((segment) => this.capture(segment, naming));
+          this.unfinishedCheckpoint = captured;
+          const durable = this.finishCheckpoint();
+          resolve({ root: captured.checkpoint.root, durable });
           // The caller gets the error through `durable`; here it only ends the serialized section.
           await durable.catch(() => undefined);
           // Nothing depends on this. If it fails, the next checkpoint removes the segments.
-          await this.dropFolded().catch(() => undefined);
+          await this.dropCheckpointed().catch(() => undefined);
         })
         .catch(reject);
     });
   }
 
   /** Atomically captures the pages and header for exactly the journal before `segment`. */
-  private capture(segment: number, naming: Generation | null): UnfinishedFold {
-    const fold = this.content.fold(this.live.namingGeneration, this.live.nextPageSequence);
-    this.live = { ...this.live, nextPageSequence: fold.nextSequence };
+  private capture(segment: number, naming: Generation | null): UnfinishedCheckpoint {
+    const checkpoint = this.content.checkpoint(this.live.namingGeneration, this.live.nextPageSequence);
+    this.live = { ...this.live, nextPageSequence: checkpoint.nextSequence };
     if (naming !== null) {
       assert(
         !this.hasUnclean,
@@ -285,34 +285,34 @@ export class OpenLog<Change extends ContentChange> {
       this.live = applyGenerations(this.live, change);
       this.record(change, null);
     }
-    return { fold, header: { ...this.live, segment } };
+    return { checkpoint, header: { ...this.live, segment } };
   }
 
-  private async finishFold(): Promise<void> {
-    if (!this.unfinishedFold) return;
+  private async finishCheckpoint(): Promise<void> {
+    if (!this.unfinishedCheckpoint) return;
     if (this.failed) throw this.failed;
-    const { fold, header } = this.unfinishedFold;
-    await this.writePages(fold.pages);
+    const { checkpoint, header } = this.unfinishedCheckpoint;
+    await this.writePages(checkpoint.pages);
     // The header must not survive a power failure unless its pages and the data of their entries do.
     const synced = this.journal.syncStore();
     const written = this.store.writeHeader(
-      encodeHeader(this.options.volume, this.options.epoch, { ...header, root: fold.root }),
+      encodeHeader(this.options.volume, this.options.epoch, { ...header, root: checkpoint.root }),
       synced,
     );
     // Either may fail first; wait until both have settled.
     for (const result of await Promise.allSettled([synced, written]))
       if (result.status === 'rejected') throw result.reason;
-    this.unfinishedFold = null;
-    this.content.written(fold);
-    this.journal.folded(header.segment);
+    this.unfinishedCheckpoint = null;
+    this.content.written(checkpoint);
+    this.journal.checkpointed(header.segment);
     this.droppable = header.segment;
     this.hasHeader = true;
   }
 
-  private async writePages(pages: LogFold['pages']): Promise<void> {
-    const write = (batch: readonly FoldedPage[]) =>
+  private async writePages(pages: LogCheckpoint['pages']): Promise<void> {
+    const write = (batch: readonly CheckpointPage[]) =>
       Promise.all(batch.map(({ generation, sequence, bytes }) => this.store.writePage(generation, sequence, bytes)));
-    let batch: FoldedPage[] = [];
+    let batch: CheckpointPage[] = [];
     for await (const page of pages) {
       batch.push(page);
       if (batch.length < this.content.pageWrites) continue;
@@ -323,7 +323,7 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /** Removes the checkpointed segments. Tries only once, because the next checkpoint also removes any that remain. */
-  private async dropFolded(): Promise<void> {
+  private async dropCheckpointed(): Promise<void> {
     const { droppable } = this;
     if (droppable === null) return;
     this.droppable = null;
@@ -346,7 +346,7 @@ export class OpenLog<Change extends ContentChange> {
   /** Closes the log without an implicit sync. */
   async close(): Promise<void> {
     await this.drain();
-    this.notedEnd.stop();
+    this.durableEnd.stop();
     await this.store.close();
   }
 }

@@ -2,7 +2,7 @@
 import type { BlockStore } from '../blocker/index.ts';
 import type { EntryChange } from './core/types.ts';
 import { findLog, OpenLog } from './open-log.ts';
-import type { FoundLog, OpenLogOptions } from './open-log-types.ts';
+import type { OpenLogOptions, RecoveredLog } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 import { type PagedTree, warmTree } from './paged-tree.ts';
 
@@ -17,7 +17,7 @@ export interface OpenMapOptions extends OpenLogOptions {
 export class OpenMap extends OpenLog<EntryChange> {
   readonly pages: PagedTree;
 
-  private constructor(options: OpenMapOptions, found: FoundLog) {
+  private constructor(options: OpenMapOptions, found: RecoveredLog) {
     const pages = warmTree(options, found.header.root);
     super(options, found, pages);
     this.pages = pages;

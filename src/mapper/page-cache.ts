@@ -18,7 +18,7 @@ export class PageCache {
   /** Encoded pages, least recently used first. */
   private readonly stored = new Map<string, Uint8Array>();
   private storedBytes = 0;
-  private readonly underWay = new Map<string, Promise<Uint8Array>>();
+  private readonly inFlight = new Map<string, Promise<Uint8Array>>();
 
   constructor(storedLimitBytes = STORED_BYTES) {
     this.storedLimit = storedLimitBytes;
@@ -41,7 +41,7 @@ export class PageCache {
       this.stored.set(key, known);
       return Promise.resolve(known);
     }
-    const under = this.underWay.get(key);
+    const under = this.inFlight.get(key);
     if (under !== undefined) return under;
     const read = store
       .readPage(ref.generation, ref.sequence)
@@ -50,8 +50,8 @@ export class PageCache {
         if (crc32(bytes) === ref.checksum) this.keep(key, bytes);
         return bytes;
       })
-      .finally(() => this.underWay.delete(key));
-    this.underWay.set(key, read);
+      .finally(() => this.inFlight.delete(key));
+    this.inFlight.set(key, read);
     return read;
   }
 

@@ -2,15 +2,15 @@
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
-import type { Fold } from './core/checkpoint.ts';
+import type { Checkpoint } from './core/checkpoint.ts';
 import { LEAF_FANOUT } from './core/leaf.ts';
 import { samePage } from './core/page.ts';
-import type { EntryChange, LayeredEntry } from './core/types.ts';
+import type { EntryChange, PartialEntry } from './core/types.ts';
 import type { ContentChange, LogContent } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 
 /** Covers a 2 TiB volume with 4 MiB blocks, in a few megabytes. */
-const MOST_PRELOADED = 512;
+const MAX_PRELOADED = 512;
 /** Concurrent page reads during a preload; few, so that other I/O is not delayed. */
 const PRELOADS = 2;
 
@@ -28,7 +28,7 @@ export function warmTree(
 }
 
 export class PagedTree implements LogContent<EntryChange> {
-  readonly foldAfterBytes = 1 << 20;
+  readonly checkpointAfterBytes = 1 << 20;
   /** A few hundred changes. A snapshot point checkpoints them itself, and the next owner can replay them. */
   readonly smallJournalBytes = 16 << 10;
   readonly pageWrites = 8;
@@ -63,7 +63,7 @@ export class PagedTree implements LogContent<EntryChange> {
    * Loads the pages for the first `blocks` blocks, up to `MAX_PRELOADED` leaves. Stops early if a page cannot be read.
    */
   async preload(blocks: number): Promise<void> {
-    const leaves = Math.min(Math.ceil(blocks / LEAF_FANOUT), MOST_PRELOADED);
+    const leaves = Math.min(Math.ceil(blocks / LEAF_FANOUT), MAX_PRELOADED);
     let next = 0;
     const work = async (): Promise<void> => {
       while (next < leaves) await this.load(next++ * LEAF_FANOUT);
@@ -81,8 +81,8 @@ export class PagedTree implements LogContent<EntryChange> {
     return this.tree.generationOf(index);
   }
 
-  layered(index: number): LayeredEntry {
-    return this.tree.layered(index);
+  partial(index: number): PartialEntry {
+    return this.tree.partial(index);
   }
 
   /** Loads the pages on the path to `index`. Fails with `corrupt` if a page is damaged or missing. */
@@ -100,17 +100,17 @@ export class PagedTree implements LogContent<EntryChange> {
   }
 
   /** Returns the next partial block at or after `index`, `END`, or `MISSING` (then call `loadNextPartial` first). */
-  nextLayered(index: number): number {
-    return this.tree.nextLayered(index);
+  nextPartial(index: number): number {
+    return this.tree.nextPartial(index);
   }
 
   /** Loads one page on the path to the next partial block. */
-  async loadNextLayered(index: number): Promise<void> {
-    if (this.tree.nextLayered(index) === MISSING) await this.loadPage(this.tree.nextMissing(index, true));
+  async loadNextPartial(index: number): Promise<void> {
+    if (this.tree.nextPartial(index) === MISSING) await this.loadPage(this.tree.nextMissing(index, true));
   }
 
   takes(change: ContentChange): change is EntryChange {
-    return change.kind !== 'names';
+    return change.kind !== 'keys';
   }
 
   /** Returns false if a page is not loaded; the caller then uses `apply`. */
@@ -118,12 +118,12 @@ export class PagedTree implements LogContent<EntryChange> {
     return this.tree.apply(change) === null;
   }
 
-  fold(generation: Generation, firstSequence: number): Fold {
-    return this.tree.fold(generation, firstSequence);
+  checkpoint(generation: Generation, firstSequence: number): Checkpoint {
+    return this.tree.checkpoint(generation, firstSequence);
   }
 
-  written(fold: Fold): void {
-    this.tree.written(fold);
+  written(checkpoint: Checkpoint): void {
+    this.tree.written(checkpoint);
   }
 
   /** Applies a change, loading the pages that it needs. */

@@ -27,7 +27,7 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
   for (const change of replay.changes) {
     if (change.kind === 'absent') blocks.set(change.index, []);
     else if (change.kind === 'plain') blocks.set(change.index, [change.generation]);
-    else if (change.kind === 'layered') blocks.set(change.index, [change.generation, change.base]);
+    else if (change.kind === 'partial') blocks.set(change.index, [change.generation, change.base]);
     else if (change.kind === 'truncate') {
       droppedFrom = Math.min(droppedFrom, change.index);
       for (const index of blocks.keys()) if (index >= change.index) blocks.delete(index);
@@ -35,7 +35,7 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
   }
   return {
     checkpoint: checkpoint?.header ?? null,
-    isOfTable: replay.changes.some(({ kind }) => kind === 'names'),
+    isOfTable: replay.changes.some(({ kind }) => kind === 'keys'),
     blocks,
     droppedFrom,
   };

@@ -38,7 +38,7 @@ export class ClientFlushes {
    * Returns the result for the client. It is determined on completion, because the flush may have waited for the owner
    * that detected the loss. A flush that failed because of the loss itself counts as its report.
    */
-  answer(error: ArchipelagoError | null): ArchipelagoError | null {
+  resultFor(error: ArchipelagoError | null): ArchipelagoError | null {
     const { record } = this.volume;
     const { lostWrites } = record;
     if (error !== null) {
@@ -83,7 +83,7 @@ class ClientFlush extends VolumeIo {
     const { io } = this;
     this.io = null;
     this.client.ended(this);
-    io?.done(this.client.answer(error));
+    io?.done(this.client.resultFor(error));
   }
 
   override isAbandoned(): boolean {

@@ -4,11 +4,11 @@ import type { BlockStore } from '../blocker/index.ts';
 import type { PageCache } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import type { Command, CommandValues } from '../registry/index.ts';
-import type { AnsweredChanges, AnsweredWindows } from './forwarding/sequences.ts';
+import type { CompletedChanges, DedupWindows } from './forwarding/sequences.ts';
 import type { Lease } from './lease.ts';
 import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
-import type { MergePace } from './serving/merge.ts';
+import type { MergeRateLimiter } from './serving/merge.ts';
 
 /** The interface through which volumes change the registry. */
 export interface RegistryPort {
@@ -21,16 +21,16 @@ export interface RegistryPort {
 }
 
 /** The final message of the previous owner, sent once the volume no longer changes. */
-export interface LastWord {
+export interface FinalHandOverState {
   readonly nextPageSequence: number;
   /** Completed changes that other nodes may resend. */
-  readonly answered: readonly AnsweredChanges[];
+  readonly answered: readonly CompletedChanges[];
   /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
 }
 
 /** All state that the previous owner has sent to this process. Valid for one handover only. */
-export interface HandOverState extends LastWord {
+export interface HandOverState extends FinalHandOverState {
   readonly epoch: Epoch;
   readonly prepared: Preparation;
 }
@@ -42,7 +42,7 @@ export interface Ownership {
   /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
   /** Forwarded changes that completed under this ownership, or are known to have completed before it. */
-  readonly answered: AnsweredWindows;
+  readonly answered: DedupWindows;
 }
 
 export interface VolumeContext {
@@ -64,7 +64,7 @@ export interface VolumeContext {
   /** Returns the bulk link to another node's data process, or null for an unknown node. */
   readonly linkTo: (node: string) => Link | null;
   /** The rate limiter for merging partial blocks; null disables merging. */
-  readonly mergePace: MergePace | null;
+  readonly mergePace: MergeRateLimiter | null;
   /** How long I/O is held while no node can serve it, before it fails. */
   readonly ioTimeoutMs: number;
   /** Without a meter, no I/O statistics are collected. */

@@ -47,7 +47,7 @@ export abstract class VolumeIo {
   /** For the device: this is one block's part of a larger I/O. */
   part = false;
   /** For the device: the deadline of a change that waits for free space in the store; otherwise 0. */
-  roomUntilMs = 0;
+  spaceDeadlineMs = 0;
   /** For the device: the sequence number of a forwarded, unacknowledged change; otherwise 0. */
   sequence = 0;
   /**
@@ -56,7 +56,7 @@ export abstract class VolumeIo {
    */
   meter: IoMeter | null = null;
   /** For the meter: the slot of this I/O. */
-  meterPlace = 0;
+  meterSlot = 0;
 
   /**
    * Called exactly once for each submission, possibly before `submit` returns, and in any order relative to other I/O.

@@ -11,16 +11,16 @@ import type { Ownership } from './context.ts';
 export const MIN_STAY_MS = 1000;
 
 /** The owner, as another node reaches it. */
-interface OwnerElsewhere {
+interface RemoteOwner {
   /** Resolves to false if the request failed, because the owner has changed or the link was lost. */
-  askForOwnership(attachedEpoch: Epoch): Promise<boolean>;
+  requestOwnership(attachedEpoch: Epoch): Promise<boolean>;
 }
 
 /** Tracks the writing clients on one node, and requests the ownership for them. */
 export class WritingClients {
   private count = 0;
   /** The attach epoch of the client whose first write no owner has confirmed yet. */
-  private unheard: Epoch | null = null;
+  private unconfirmed: Epoch | null = null;
 
   get any(): boolean {
     return this.count > 0;
@@ -29,26 +29,26 @@ export class WritingClients {
   /** Registers a client's first write. `elsewhere` is true if this node is not the owner. */
   began(attachedEpoch: Epoch, elsewhere: boolean): void {
     this.count++;
-    if (elsewhere) this.unheard = attachedEpoch;
+    if (elsewhere) this.unconfirmed = attachedEpoch;
   }
 
   /** Called when a client that has written detaches. */
   ended(): void {
     this.count--;
-    if (this.count === 0) this.unheard = null;
+    if (this.count === 0) this.unconfirmed = null;
   }
 
   /** Cancels the pending request, because this node is the owner. */
   servedHere(): void {
-    this.unheard = null;
+    this.unconfirmed = null;
   }
 
   /** Notifies the owner of an unconfirmed first write. If that fails, the next session notifies its owner. */
-  tell(owner: OwnerElsewhere): void {
-    const { unheard } = this;
-    if (unheard === null) return;
-    void owner.askForOwnership(unheard).then((heard) => {
-      if (heard && this.unheard === unheard) this.unheard = null;
+  notify(owner: RemoteOwner): void {
+    const { unconfirmed } = this;
+    if (unconfirmed === null) return;
+    void owner.requestOwnership(unconfirmed).then((confirmed) => {
+      if (confirmed && this.unconfirmed === unconfirmed) this.unconfirmed = null;
     });
   }
 }

@@ -11,10 +11,10 @@ import { abandonedError, type VolumeIo } from './device.ts';
 
 const WAIT_MS = 10_000;
 /** The interval at which the oldest change is retried as a probe for all. */
-const ASK_MS = 500;
+const PROBE_MS = 500;
 
 /** The volume that admitted the changes. */
-export interface RoomOwner {
+export interface FreeSpaceQueueOwner {
   /** Retries an I/O. */
   resume(io: VolumeIo): void;
   /** Fails an I/O that will not be executed. */
@@ -27,18 +27,18 @@ interface Waiting {
   readonly error: ArchipelagoError;
 }
 
-export class WaitingForRoom {
-  private readonly owner: RoomOwner;
+export class FreeSpaceQueue {
+  private readonly owner: FreeSpaceQueueOwner;
   private readonly clock: Clock;
   /** Oldest first. */
   private waiting: Waiting[] = [];
   /** The probe: the I/O that was retried and has not completed yet. */
-  private asking: VolumeIo | null = null;
+  private probe: VolumeIo | null = null;
   private timer: Timer | null = null;
   private stopped = false;
   private ended = false;
 
-  constructor(owner: RoomOwner, clock: Clock) {
+  constructor(owner: FreeSpaceQueueOwner, clock: Clock) {
     this.owner = owner;
     this.clock = clock;
   }
@@ -47,21 +47,21 @@ export class WaitingForRoom {
    * Called with the result of a change. Returns true if the change now waits here; otherwise the caller must complete
    * it.
    */
-  keeps(io: VolumeIo, error: ArchipelagoError | null): boolean {
-    const hasAsked = io === this.asking;
-    if (hasAsked) this.asking = null;
+  holds(io: VolumeIo, error: ArchipelagoError | null): boolean {
+    const wasProbe = io === this.probe;
+    if (wasProbe) this.probe = null;
     const isRefused = error?.code === 'no-space';
     const nowMs = this.clock.nowMs();
-    if (isRefused && io.roomUntilMs === 0) io.roomUntilMs = nowMs + WAIT_MS;
+    if (isRefused && io.spaceDeadlineMs === 0) io.spaceDeadlineMs = nowMs + WAIT_MS;
     // A waiting part keeps its whole I/O in flight, which would block a drain.
-    if (!isRefused || this.ended || (io.part && this.stopped) || nowMs >= io.roomUntilMs) {
-      io.roomUntilMs = 0;
-      if (hasAsked && !isRefused) this.resumeAll();
+    if (!isRefused || this.ended || (io.part && this.stopped) || nowMs >= io.spaceDeadlineMs) {
+      io.spaceDeadlineMs = 0;
+      if (wasProbe && !isRefused) this.resumeAll();
       return false;
     }
-    if (hasAsked) this.waiting.unshift({ io, error });
+    if (wasProbe) this.waiting.unshift({ io, error });
     else this.waiting.push({ io, error });
-    this.timer ??= this.clock.setTimer(ASK_MS, () => this.look());
+    this.timer ??= this.clock.setTimer(PROBE_MS, () => this.poll());
     return true;
   }
 
@@ -71,7 +71,7 @@ export class WaitingForRoom {
     this.refuseWhere(({ io }) => io.part);
   }
 
-  go(): void {
+  start(): void {
     this.stopped = false;
   }
 
@@ -85,18 +85,18 @@ export class WaitingForRoom {
     this.refuseWhere(() => true);
   }
 
-  private look(): void {
+  private poll(): void {
     this.timer = null;
     const nowMs = this.clock.nowMs();
-    this.refuseWhere(({ io }) => nowMs >= io.roomUntilMs || io.isAbandoned());
-    if (!this.stopped && this.asking === null) {
+    this.refuseWhere(({ io }) => nowMs >= io.spaceDeadlineMs || io.isAbandoned());
+    if (!this.stopped && this.probe === null) {
       const first = this.waiting.shift();
       if (first !== undefined) {
-        this.asking = first.io;
+        this.probe = first.io;
         this.owner.resume(first.io);
       }
     }
-    if (this.waiting.length > 0) this.timer ??= this.clock.setTimer(ASK_MS, () => this.look());
+    if (this.waiting.length > 0) this.timer ??= this.clock.setTimer(PROBE_MS, () => this.poll());
   }
 
   private resumeAll(): void {
@@ -111,8 +111,8 @@ export class WaitingForRoom {
     if (over.length === 0) return;
     this.waiting = this.waiting.filter((waiting) => !over.includes(waiting));
     for (const { io, error } of over) {
-      assert(io !== this.asking, 'the probe is not in the queue');
-      io.roomUntilMs = 0;
+      assert(io !== this.probe, 'the probe is not in the queue');
+      io.spaceDeadlineMs = 0;
       this.owner.refuse(io, io.isAbandoned() ? abandonedError() : error);
     }
   }

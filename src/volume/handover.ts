@@ -9,10 +9,10 @@ import type { ObjectName, UnsyncedWatch } from '../blocker/index.ts';
 import type { Link } from '../net/index.ts';
 import type { NodeRecord, VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
-import type { AnsweredWindows } from './forwarding/sequences.ts';
+import type { DedupWindows } from './forwarding/sequences.ts';
 import {
   DONE,
-  encodeAnswered,
+  encodeCompleted,
   encodeObjectNames,
   HAND_OVER,
   handOverCodec,
@@ -29,19 +29,19 @@ const OPEN_TIMEOUT_MS = 10_000;
  */
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long the next owner may take to acknowledge a message. */
-const TELL_TIMEOUT_MS = 2000;
+const SEND_TIMEOUT_MS = 2000;
 /** How long a finished handover waits for I/O to resume. */
 const SETTLE_TIMEOUT_MS = 5000;
 /** Ids of unsynced block objects per message. */
-const NAMES_A_MESSAGE = 4096;
+const IDS_PER_MESSAGE = 4096;
 /**
  * Above this many unsynced block objects the owner syncs first, because the next owner keeps all their ids in memory.
  */
-const MOST_UNSYNCED = 1 << 18;
+const MAX_UNSYNCED = 1 << 18;
 /** If at most this many block objects became unsynced during a round, no further round is needed before the pause. */
-const FEW_NAMES = 256;
+const FEW_IDS = 256;
 /** Maximum rounds of sending ids ahead of the pause, because a guest may write faster than they are sent. */
-const MOST_ROUNDS = 8;
+const MAX_ROUNDS = 8;
 
 /** The attempt counter of this process, which makes attempt numbers unique. */
 let attempts = 0;
@@ -84,27 +84,27 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
         hint: 'see `archipelago cluster status`',
       });
     await link.waitUp(CONNECT_TIMEOUT_MS).catch((error: unknown) => {
-      throw notTaken(to.name, error);
+      throw notAcceptedError(to.name, error);
     });
     const steps = new StepTimes(context);
     assert(volume.ownership !== null, 'a volume served here is owned');
-    const telling = new Telling(link, volume.record.id, served, volume.ownership.answered, placed);
+    const sender = new HandOverSender(link, volume.record.id, served, volume.ownership.answered, placed);
     try {
-      await telling.ahead();
+      await sender.sendAhead();
       steps.ended('prepared');
       if (to.isWanted?.() === false)
         throw new ArchipelagoError('stale-epoch', 'the target node no longer needs the volume');
-      const record = await volume.whileStopped(served, () => pass(context, volume, served, to, telling, steps));
+      const record = await volume.whileStopped(served, () => pass(context, volume, served, to, sender, steps));
       await volume.whenAdmitting(SETTLE_TIMEOUT_MS);
       steps.ended('admitted');
       const pauseMs = steps.sinceMs('prepared');
       context.log.info(
-        { volume: record.id, to: to.name, epoch: record.epoch, unsynced: telling.told, ...steps.tookMs },
+        { volume: record.id, to: to.name, epoch: record.epoch, unsynced: sender.told, ...steps.tookMs },
         'handed over',
       );
       return { epoch: record.epoch, pauseMs };
     } finally {
-      telling.end();
+      sender.end();
     }
   });
 }
@@ -115,7 +115,7 @@ async function pass(
   volume: Volume,
   served: ServedVolume,
   to: HandOverTarget,
-  telling: Telling,
+  sender: HandOverSender,
   steps: StepTimes,
 ): Promise<VolumeRecord> {
   assert(served.owned !== null, 'a snapshot is not handed over');
@@ -123,7 +123,7 @@ async function pass(
   await map.drain();
   if (map.failed) throw map.failed;
   steps.ended('drained');
-  await telling.finish();
+  await sender.finish();
   steps.ended('told');
   const { id } = volume.record;
   const record = await context.registry.propose<'handOver'>({
@@ -138,19 +138,19 @@ async function pass(
 }
 
 /** Sends the ids of the unsynced block objects to the next owner, most of them while the volume is still served. */
-class Telling {
+class HandOverSender {
   /** Number of ids sent so far. */
   told = 0;
   private readonly link: Link;
   private readonly volume: VolumeId;
   private readonly served: ServedVolume;
-  private readonly answered: AnsweredWindows;
+  private readonly answered: DedupWindows;
   /** An administrator requested the handover. */
   private readonly placed: boolean;
   private readonly attempt = ++attempts;
   private watch: UnsyncedWatch | null = null;
 
-  constructor(link: Link, volume: VolumeId, served: ServedVolume, answered: AnsweredWindows, placed: boolean) {
+  constructor(link: Link, volume: VolumeId, served: ServedVolume, answered: DedupWindows, placed: boolean) {
     this.link = link;
     this.placed = placed;
     this.volume = volume;
@@ -168,20 +168,20 @@ class Telling {
     return (this.served.epoch + 1) as Epoch;
   }
 
-  async ahead(): Promise<void> {
+  async sendAhead(): Promise<void> {
     await this.map.prepareHandOver();
-    await this.tell([]);
+    await this.send([]);
     this.watch = this.map.store.watchUnsynced();
     let names = this.watch.take();
-    if (names.length > MOST_UNSYNCED) {
+    if (names.length > MAX_UNSYNCED) {
       await this.map.flush();
       names = this.watch.take();
     }
-    for (let round = 1; round < MOST_ROUNDS && names.length > FEW_NAMES; round++) {
-      await this.tellAll(names);
+    for (let round = 1; round < MAX_ROUNDS && names.length > FEW_IDS; round++) {
+      await this.sendAll(names);
       names = this.watch.take();
     }
-    await this.tellAll(names);
+    await this.sendAll(names);
     // The next owner reads the journal from the store, and must detect if it has lost flushed records.
     await this.map.noteEnd();
     // A checkpoint that has started meanwhile would delay the drain.
@@ -194,15 +194,15 @@ class Telling {
    */
   async finish(): Promise<void> {
     const names = this.watch?.take() ?? [];
-    const rest = names.length % NAMES_A_MESSAGE;
-    await this.tellAll(names.slice(0, names.length - rest));
+    const rest = names.length % IDS_PER_MESSAGE;
+    await this.sendAll(names.slice(0, names.length - rest));
     const message = handOverCodec.encode({
       volume: this.volume,
       epoch: this.epoch,
       attempt: this.attempt,
       told: this.told,
       nextPageSequence: this.map.pageSequence,
-      answered: encodeAnswered(this.answered.toHandOver()),
+      answered: encodeCompleted(this.answered.toHandOver()),
       placed: this.placed,
     });
     await this.call(HAND_OVER, message, names.slice(names.length - rest));
@@ -212,11 +212,11 @@ class Telling {
     this.watch?.close();
   }
 
-  private async tellAll(names: readonly ObjectName[]): Promise<void> {
-    for (let at = 0; at < names.length; at += NAMES_A_MESSAGE) await this.tell(names.slice(at, at + NAMES_A_MESSAGE));
+  private async sendAll(names: readonly ObjectName[]): Promise<void> {
+    for (let at = 0; at < names.length; at += IDS_PER_MESSAGE) await this.send(names.slice(at, at + IDS_PER_MESSAGE));
   }
 
-  private tell(names: readonly ObjectName[]): Promise<void> {
+  private send(names: readonly ObjectName[]): Promise<void> {
     return this.call(
       PREPARE,
       prepareCodec.encode({ volume: this.volume, epoch: this.epoch, attempt: this.attempt, told: this.told }),
@@ -226,17 +226,17 @@ class Telling {
 
   private async call(type: number, message: Uint8Array, names: readonly ObjectName[]): Promise<void> {
     const reply = await this.link
-      .call(type, message, encodeObjectNames(names), { timeoutMs: TELL_TIMEOUT_MS })
+      .call(type, message, encodeObjectNames(names), { timeoutMs: SEND_TIMEOUT_MS })
       .catch((error: unknown) => {
-        throw notTaken(this.link.name, error);
+        throw notAcceptedError(this.link.name, error);
       });
-    if (reply.status !== DONE) throw notTaken(this.link.name, null);
+    if (reply.status !== DONE) throw notAcceptedError(this.link.name, null);
     this.told += names.length;
   }
 }
 
 /** Whether or not the message arrived, no handover was proposed: the volume has not moved, and a retry is safe. */
-function notTaken(node: string, cause: unknown): unknown {
+function notAcceptedError(node: string, cause: unknown): unknown {
   if (cause instanceof ArchipelagoError && cause.code !== 'unavailable' && cause.code !== 'timeout') return cause;
   const why = cause instanceof ArchipelagoError ? `: ${cause.message}` : '';
   return new ArchipelagoError('unavailable', `node ${node} did not accept the handover${why}`, {

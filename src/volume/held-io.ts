@@ -7,14 +7,14 @@ export class HeldIo {
   private readonly queue = new IoQueue();
   private readonly clock: Clock;
   private readonly timeoutMs: number;
-  private readonly waitedInVain: () => void;
+  private readonly onTimeout: () => void;
   private timer: Timer | null = null;
   private beganMs = 0;
 
-  constructor(clock: Clock, timeoutMs: number, waitedInVain: () => void) {
+  constructor(clock: Clock, timeoutMs: number, onTimeout: () => void) {
     this.clock = clock;
     this.timeoutMs = timeoutMs;
-    this.waitedInVain = waitedInVain;
+    this.onTimeout = onTimeout;
   }
 
   /** The time since which I/O has been held; infinity if none is. */
@@ -49,7 +49,7 @@ export class HeldIo {
     this.beganMs = this.clock.nowMs();
     this.timer = this.clock.setTimer(this.timeoutMs, () => {
       this.timer = null;
-      this.waitedInVain();
+      this.onTimeout();
     });
   }
 }

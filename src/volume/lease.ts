@@ -21,7 +21,7 @@ export class Lease {
   extend(deadlineMs: number): void {
     if (deadlineMs <= this.deadlineMs) return;
     this.deadlineMs = deadlineMs;
-    this.tellWaiting(true);
+    this.notifyWaiting(true);
   }
 
   get deadline(): number {
@@ -37,10 +37,10 @@ export class Lease {
   whenExtended(callback: (extended: boolean) => void): void {
     this.waiting.push(callback);
     if (this.holdMs === Number.POSITIVE_INFINITY) return;
-    this.timer ??= this.clock.setTimer(this.holdMs, () => this.tellWaiting(false));
+    this.timer ??= this.clock.setTimer(this.holdMs, () => this.notifyWaiting(false));
   }
 
-  private tellWaiting(extended: boolean): void {
+  private notifyWaiting(extended: boolean): void {
     this.timer?.cancel();
     this.timer = null;
     const { waiting } = this;

@@ -31,7 +31,7 @@ export interface IoFigures {
 
 /** The start time that marks a free slot. */
 const FREE = Number.POSITIVE_INFINITY;
-const FIRST_PLACES = 256;
+const INITIAL_SLOTS = 256;
 
 export class IoMeter {
   private readonly clock: Clock;
@@ -40,15 +40,15 @@ export class IoMeter {
   private readonly bytes = new Float64Array(IO_NAMES.length);
   private readonly failures = new Float64Array(IO_NAMES.length * FAILURES.length);
   /** The submission time of each I/O in flight, by slot. The array grows to the peak number in flight. */
-  private beganMs = new Float64Array(FIRST_PLACES).fill(FREE);
+  private beganMs = new Float64Array(INITIAL_SLOTS).fill(FREE);
   /**
    * The original kind of each I/O, because a device may change it and the statistics must show what the client
    * requested.
    */
-  private kinds = new Uint8Array(FIRST_PLACES);
+  private kinds = new Uint8Array(INITIAL_SLOTS);
   /** A stack of free slots. */
-  private free = Uint32Array.from({ length: FIRST_PLACES }, (_, place) => place);
-  private freePlaces = FIRST_PLACES;
+  private free = Uint32Array.from({ length: INITIAL_SLOTS }, (_, slot) => slot);
+  private freeSlots = INITIAL_SLOTS;
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -60,21 +60,21 @@ export class IoMeter {
 
   /** Called when a client submits an I/O. A call of `ended` must follow. */
   began(io: VolumeIo): void {
-    if (this.freePlaces === 0) this.grow();
-    const place = this.free[--this.freePlaces]!;
-    this.beganMs[place] = this.clock.nowMs();
-    this.kinds[place] = io.kind;
+    if (this.freeSlots === 0) this.grow();
+    const slot = this.free[--this.freeSlots]!;
+    this.beganMs[slot] = this.clock.nowMs();
+    this.kinds[slot] = io.kind;
     io.meter = this;
-    io.meterPlace = place;
+    io.meterSlot = slot;
   }
 
   /** `code` is the error code, or null on success. */
   ended(io: VolumeIo, code: ErrorCode | null): void {
-    const place = io.meterPlace;
-    const kind = this.kinds[place]!;
-    this.io.add(kind, this.clock.nowMs() - this.beganMs[place]!);
-    this.beganMs[place] = FREE;
-    this.free[this.freePlaces++] = place;
+    const slot = io.meterSlot;
+    const kind = this.kinds[slot]!;
+    this.io.add(kind, this.clock.nowMs() - this.beganMs[slot]!);
+    this.beganMs[slot] = FREE;
+    this.free[this.freeSlots++] = slot;
     io.meter = null;
     if (code === null) this.bytes[kind]! += io.length;
     else if (!io.isAbandoned()) this.failed(kind, code);
@@ -93,7 +93,7 @@ export class IoMeter {
       failures: IO_NAMES.map((_, kind) => [
         ...this.failures.subarray(kind * FAILURES.length, (kind + 1) * FAILURES.length),
       ]),
-      waiting: this.beganMs.length - this.freePlaces,
+      waiting: this.beganMs.length - this.freeSlots,
       oldestMs: oldest === FREE ? 0 : this.clock.nowMs() - oldest,
       store: this.store.figures(),
     };
@@ -106,14 +106,14 @@ export class IoMeter {
 
   /** Called when every slot is in use. */
   private grow(): void {
-    const places = this.beganMs.length;
-    const beganMs = new Float64Array(2 * places).fill(FREE);
+    const slots = this.beganMs.length;
+    const beganMs = new Float64Array(2 * slots).fill(FREE);
     beganMs.set(this.beganMs);
-    const kinds = new Uint8Array(2 * places);
+    const kinds = new Uint8Array(2 * slots);
     kinds.set(this.kinds);
     this.beganMs = beganMs;
     this.kinds = kinds;
-    this.free = Uint32Array.from({ length: 2 * places }, (_, at) => places + at);
-    this.freePlaces = places;
+    this.free = Uint32Array.from({ length: 2 * slots }, (_, at) => slots + at);
+    this.freeSlots = slots;
   }
 }

@@ -39,7 +39,7 @@ export async function openMap(
       cache: context.pageCache,
       log,
     });
-    if (takeover.lost && (await isNews(context, recordNow(), epoch, takeover.lost.epoch))) {
+    if (takeover.lost && (await recordLoss(context, recordNow(), epoch, takeover.lost.epoch))) {
       await map.close();
       throw new ArchipelagoError('unavailable', 'writes were lost, and the loss must reach all nodes first');
     }
@@ -56,7 +56,7 @@ export async function openMap(
  * Records lost writes in the registry. If the loss is new, also ends the ownership and returns true. Every node then
  * sees the loss before it forwards to the next owner, so none acknowledges a flush that must fail.
  */
-async function isNews(
+async function recordLoss(
   { registry, clock }: VolumeContext,
   { id, lostWrites }: VolumeRecord,
   epoch: Epoch,

@@ -15,7 +15,7 @@ import type { Volume } from './volume.ts';
 const OPEN_TIMEOUT_MS = 10_000;
 /** How long a client that has just detached may still be counted. */
 const LEAVING_MS = 1_000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 function mapOf(served: ServedVolume) {
   const { owned } = served;
@@ -36,14 +36,14 @@ export async function snapshotVolume(
   for (;;) {
     // Writes in flight from a previous owner would change the snapshot. Fencing runs outside the exclusive section, so
     // that a handover need not wait for it.
-    await (await volume.own(OPEN_TIMEOUT_MS)).claimAll();
-    const record = await snapshotClaimed(context, volume, name, volumeName);
+    await (await volume.own(OPEN_TIMEOUT_MS)).fenceAll();
+    const record = await snapshotFenced(context, volume, name, volumeName);
     if (record !== null) return record;
   }
 }
 
 /** Resolves to null if a new ownership has blocks that must be fenced first. */
-function snapshotClaimed(
+function snapshotFenced(
   context: VolumeContext,
   volume: Volume,
   name: string,
@@ -72,12 +72,12 @@ function snapshotClaimed(
       if (called !== (volumeName ?? called))
         throw new ArchipelagoError('stale-epoch', `volume '${volumeName}' was renamed to '${called}'`);
       await prepared;
-      const cut = await volume.whileStopped(served, async () => {
-        const taken = await map.cut(generation);
+      const point = await volume.whileStopped(served, async () => {
+        const taken = await map.createSnapshotPoint(generation);
         served.forgetBlocks();
         return taken;
       });
-      await cut.durable;
+      await point.durable;
       const createdAt = new Date(context.clock.wallMs()).toISOString();
       return await context.registry.propose<'snapshot'>({
         type: 'snapshot',
@@ -85,7 +85,7 @@ function snapshotClaimed(
         epoch,
         generation,
         name,
-        root: cut.root,
+        root: point.root,
         createdAt,
       });
     } catch (error) {
@@ -139,7 +139,7 @@ export function resizeVolume(
     const { epoch } = served;
     // An import shrinks the volume that it has created while its own client is attached.
     const refusesClients = force === false && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
-    if (refusesClients) await whenLeft(context, () => volume.clients + otherClients());
+    if (refusesClients) await waitForDetach(context, () => volume.clients + otherClients());
     return volume.whileStopped(served, async () => {
       if (refusesClients)
         refuseClients(
@@ -174,7 +174,7 @@ export function removeVolume(
       refuseClients(volume.record, volume.clients + otherClients());
       return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
     };
-    await whenLeft(context, () => volume.clients + otherClients());
+    await waitForDetach(context, () => volume.clients + otherClients());
     const served = await volume.own(OPEN_TIMEOUT_MS).catch((error: unknown) => {
       // A volume that is damaged, or on a full store without a reserve, cannot be opened, but must still be removable.
       if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
@@ -195,9 +195,9 @@ export function removeVolume(
 }
 
 /** Waits briefly for the client count to reach zero, because clients that have just detached may still be counted. */
-async function whenLeft({ clock }: VolumeContext, clients: () => number): Promise<void> {
+async function waitForDetach({ clock }: VolumeContext, clients: () => number): Promise<void> {
   const deadlineMs = clock.nowMs() + LEAVING_MS;
-  while (clients() > 0 && clock.nowMs() < deadlineMs) await pause(clock, LOOK_MS);
+  while (clients() > 0 && clock.nowMs() < deadlineMs) await pause(clock, POLL_MS);
 }
 
 /** Throws `in-use` if clients are attached. */

@@ -8,11 +8,11 @@ import type { ObjectName } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
 import { ChangeSignal } from './change-signal.ts';
-import type { HandOverState, LastWord, Ownership, VolumeContext } from './context.ts';
+import type { FinalHandOverState, HandOverState, Ownership, VolumeContext } from './context.ts';
 import type { Extent } from './device.ts';
 import { FollowWriter, type Writer, WritingClients } from './first-writes.ts';
 import { RemoteVolume } from './forwarding/remote-volume.ts';
-import { AnsweredWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
+import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
 import { handOverVolume } from './handover.ts';
 import { OwnershipLease } from './lease.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
@@ -85,7 +85,7 @@ export class Volume {
     const { node } = this.context;
     if (this.changeRefusal(node) !== null) return false;
     this.writers.began(attachedEpoch, this.record.owner?.node !== node);
-    if (this.admission.target instanceof RemoteVolume) this.writers.tell(this.admission.target);
+    if (this.admission.target instanceof RemoteVolume) this.writers.notify(this.admission.target);
     return true;
   }
 
@@ -173,11 +173,11 @@ export class Volume {
    * Handles the previous owner's final handover message, which precedes the registry entry. Returns false if it does
    * not belong to the prepared attempt.
    */
-  receiveHandOver(message: AttemptMessage, names: readonly ObjectName[], told: LastWord): boolean {
+  receiveHandOver(message: AttemptMessage, names: readonly ObjectName[], state: FinalHandOverState): boolean {
     const prepared = this.preparations.finish(message, names);
     if (prepared === null) return false;
     this.handedOver?.prepared.drop();
-    this.handedOver = { ...told, epoch: message.epoch, prepared };
+    this.handedOver = { ...state, epoch: message.epoch, prepared };
     return true;
   }
 
@@ -205,7 +205,7 @@ export class Volume {
         // Request a step only once: a failed step is retried with backoff, and a running one ends by itself.
         if (!asked) this.steps.want();
         await this.signal.next(deadlineMs);
-        if (this.hopeless) throw this.hopeless;
+        if (this.permanentError) throw this.permanentError;
         if (this.lastError?.code === 'no-space' && this.context.clock.nowMs() - beganMs >= NO_SPACE_WAIT_MS)
           throw this.lastError;
       }
@@ -215,7 +215,7 @@ export class Volume {
   }
 
   /** The error that no retry can fix until the store is repaired, or null. */
-  private get hopeless(): ArchipelagoError | null {
+  private get permanentError(): ArchipelagoError | null {
     const { lastError } = this;
     return lastError?.code === 'corrupt' || lastError?.code === 'unsupported-version' ? lastError : null;
   }
@@ -230,11 +230,11 @@ export class Volume {
 
   private stepEnded(error: ArchipelagoError | null): void {
     // Log each error only once, because all volumes of a failed node are retried at this rate.
-    const isNews = error !== null && error.message !== this.lastError?.message;
+    const isNewError = error !== null && error.message !== this.lastError?.message;
     this.lastError = error;
-    if (this.hopeless) this.refusedEpoch = this.record.epoch;
+    if (this.permanentError) this.refusedEpoch = this.record.epoch;
     const { state } = this;
-    if (isNews) this.log.info({ state, code: error.code, error: error.message }, 'volume not served yet; retrying');
+    if (isNewError) this.log.info({ state, code: error.code, error: error.message }, 'volume not served yet; retrying');
     this.signal.notify();
   }
 
@@ -355,12 +355,12 @@ export class Volume {
       sizeBytes,
       blockSizeBytes,
       mergePace: context.mergePace,
-      claims: { clock: context.clock, log },
+      fencing: { clock: context.clock, log },
       meter: context.meter ?? null,
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();
-    const answered = new AnsweredWindows(handedOver?.answered);
+    const answered = new DedupWindows(handedOver?.answered);
     this.ownership = { epoch, sinceMs: context.clock.nowMs(), placed: handedOver?.placed ?? false, answered };
     this.forgetHandOver(epoch);
     return served;
@@ -399,10 +399,10 @@ export class Volume {
       sequences: this.admission.sequences,
       livenessEpoch,
       clients: this.clients,
-      ended: (unanswered) => {
+      ended: (unacknowledged) => {
         this.admission.close(remote);
         this.remote = null;
-        this.admission.takeBack(unanswered);
+        this.admission.takeBack(unacknowledged);
         // A session that never opened is a failed step, which is retried with backoff.
         if (opened) this.steps.want();
         else endedEarly();
@@ -419,14 +419,14 @@ export class Volume {
 
   private admit(target: ServedVolume | RemoteVolume): void {
     this.admission.open(target);
-    if (target instanceof RemoteVolume) this.writers.tell(target);
+    if (target instanceof RemoteVolume) this.writers.notify(target);
     else this.writers.servedHere();
     this.signal.notify();
   }
 
   /** The error for a client that has timed out waiting for the volume. */
   get whyNotServed(): ArchipelagoError {
-    if (this.hopeless) return this.hopeless;
+    if (this.permanentError) return this.permanentError;
     const { owner, name } = this.record;
     const reason = this.lastError?.message ?? (owner ? `its owner is node ${owner.node}` : 'it has no owner');
     const hint = 'see `archipelago cluster status`';
@@ -487,7 +487,7 @@ export class Volume {
     while (this.admission.target === null && this.clients > 0 && !this.removed) {
       if (this.context.clock.nowMs() >= deadlineMs) return false;
       await this.signal.next(deadlineMs);
-      if (this.hopeless) return false;
+      if (this.permanentError) return false;
     }
     return true;
   }
@@ -508,7 +508,7 @@ export class Volume {
       if (this.removed) throw goneError(this.record);
       if (offsetBytes >= this.record.sizeBytes)
         throw new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk');
-      if (this.hopeless || this.context.clock.nowMs() >= deadlineMs) throw this.whyNotServed;
+      if (this.permanentError || this.context.clock.nowMs() >= deadlineMs) throw this.whyNotServed;
       // A move or the end of a pause raises the signal, but a link that lost the response may not, so also poll.
       if (this.admission.target === target || this.admission.target === null)
         await this.signal.next(Math.min(deadlineMs, this.context.clock.nowMs() + MAX_RETRY_MS));

@@ -37,7 +37,7 @@ import { Volume } from './volume.ts';
 
 /** How long an attach waits for the volume to become usable. */
 const ATTACH_TIMEOUT_MS = 30_000;
-const HEADERS_A_TURN = 16;
+const HEADERS_PER_ITERATION = 16;
 
 /** Volume statistics for the admin API that the registry does not have. */
 export interface VolumeStats {
@@ -80,11 +80,11 @@ export class Volumes implements DeviceDirectory {
     const volume = this.open.get(record.id);
     if (volume) volume.update(record, missed);
     else if (record.owner?.node === this.context.node) this.volumeById(record.id)?.update(record);
-    if (record.revoked && record.owner?.node === this.context.node && !before?.revoked) this.consent(record.id);
+    if (record.revoked && record.owner?.node === this.context.node && !before?.revoked) this.releaseRevoked(record.id);
   }
 
   /** Releases a volume after this node's lock was broken, so that other nodes need not wait for the lease to expire. */
-  private consent(id: VolumeId): void {
+  private releaseRevoked(id: VolumeId): void {
     // A failure is harmless: the leader reassigns the volume once all earlier leases have expired.
     this.release(id).catch((error: unknown) =>
       this.context.log.info({ volume: id, error: String(error) }, 'could not release a revoked volume'),
@@ -247,7 +247,7 @@ export class Volumes implements DeviceDirectory {
   /** With `volumeName`, fails with `stale-epoch` unless the volume has that name at some moment after the call. */
   async snapshot(id: VolumeId, name: string, volumeName?: string): Promise<VolumeRecord> {
     refuseDoubtful(this.volumeToChange(id).record);
-    return this.briefly(id, (volume) => snapshotVolume(this.context, volume, name, volumeName));
+    return this.withOpenVolume(id, (volume) => snapshotVolume(this.context, volume, name, volumeName));
   }
 
   handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>): Promise<HandOverResult> {
@@ -265,7 +265,7 @@ export class Volumes implements DeviceDirectory {
   }
 
   async resize(id: VolumeId, resize: Resize): Promise<VolumeRecord> {
-    const record = await this.briefly(id, (volume) =>
+    const record = await this.withOpenVolume(id, (volume) =>
       resizeVolume(this.context, volume, resize, () => this.sessions.clientsOf(volume)),
     );
     // Return the current record, so that a retry gets the same response and it shows no former owner.
@@ -309,7 +309,7 @@ export class Volumes implements DeviceDirectory {
     const record = this.records.get(id);
     if (record?.kind === 'snapshot') return record.root;
     // A handover must account for every checkpoint, so they are serialized.
-    return this.briefly(id, (volume) =>
+    return this.withOpenVolume(id, (volume) =>
       volume.exclusively(async () => {
         const { owned } = await volume.own(ATTACH_TIMEOUT_MS);
         return (await owned?.map.fold()) ?? null;
@@ -318,7 +318,7 @@ export class Volumes implements DeviceDirectory {
   }
 
   /** Runs `work` on a volume. If the volume was not open, closes it again afterwards. */
-  private async briefly<Result>(id: VolumeId, work: (volume: Volume) => Promise<Result>): Promise<Result> {
+  private async withOpenVolume<Result>(id: VolumeId, work: (volume: Volume) => Promise<Result>): Promise<Result> {
     const volume = this.volumeToChange(id);
     const isOpen = volume.served !== null;
     try {
@@ -360,8 +360,8 @@ export class Volumes implements DeviceDirectory {
         stats.push({ id, clients: 0, blocks: -1 });
       }
     };
-    for (let at = 0; at < ids.length; at += HEADERS_A_TURN) {
-      await Promise.all(ids.slice(at, at + HEADERS_A_TURN).map(look));
+    for (let at = 0; at < ids.length; at += HEADERS_PER_ITERATION) {
+      await Promise.all(ids.slice(at, at + HEADERS_PER_ITERATION).map(look));
       // Let guest I/O run.
       await nextTurn();
     }

@@ -2,13 +2,13 @@ import { expect, it } from 'vitest';
 import { Host } from '../../chaos/sim/host.ts';
 import { Time } from '../../chaos/sim/model/cluster/time.ts';
 import { silentLog } from '../../src/base/index.ts';
-import { NOTE_END_MS, NotedEnd } from '../../src/mapper/durable-end.ts';
+import { DurableEnd, NOTE_END_MS } from '../../src/mapper/durable-end.ts';
 
 function start() {
   const time = new Time();
   const { clock } = new Host('owner', time.scheduler, 1, () => undefined);
   const lengths: number[] = [];
-  const noted = new NotedEnd(
+  const noted = new DurableEnd(
     { isEnabled: () => true, record: async ({ length }) => lengths.push(length), clock },
     silentLog,
   );

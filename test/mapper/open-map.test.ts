@@ -49,12 +49,12 @@ test('a fold ends while each record is followed by the next', async () => {
   let index = 0;
   const next = (): void => map.record({ kind: 'plain', index: index++, generation: GENERATION }, { recorded: next });
   for (let i = 0; i < 3; i++) next();
-  let folded = false;
+  let checkpointed = false;
   await turns(store, 3);
   const fold = map.fold().then(() => {
-    folded = true;
+    checkpointed = true;
   });
-  expect(await turns(store, 500, () => folded)).toBe(true);
+  expect(await turns(store, 500, () => checkpointed)).toBe(true);
   await fold;
 });
 
@@ -164,7 +164,7 @@ test('no record comes without the record of its generation, whose append has fai
     return false;
   };
   log.writeHeader = () => Promise.reject(full);
-  const cut = await map.cut(7 as Generation);
+  const cut = await map.createSnapshotPoint(7 as Generation);
   await cut.durable.catch((error: unknown) => expect(error).toBe(full));
   await map.recordChange({ kind: 'plain', index: 3, generation: 7 as Generation });
   const { map: next } = await openMap(store.disk, 2);
@@ -187,7 +187,7 @@ test('what has to be claimed is passed on until it was claimed, also by an owner
   const { map: fourth, store: last } = await openMap(first.disk, 4);
   expect(unclean(fourth)).toEqual([1]);
   last.atOnce = 1;
-  await fourth.recordClaimed();
+  await fourth.recordFenced();
   expect(fourth.hasUnclean).toBe(false);
   last.die();
   const { map: fifth } = await openMap(first.disk, 5);
@@ -215,18 +215,18 @@ test('what was recorded during a fold is marked by the next flush, also when an 
   const { store: log } = map;
   await map.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
   const [writePage, append] = [log.writePage.bind(log), log.appendJournal.bind(log)];
-  let goOn = (): void => undefined;
-  const folding = new Promise<void>((begun) => {
+  let continueFromHandOver = (): void => undefined;
+  const checkpointing = new Promise<void>((begun) => {
     log.writePage = async (...page) => {
       await new Promise<void>((resolve) => {
-        goOn = resolve;
+        continueFromHandOver = resolve;
         begun();
       });
       return writePage(...page);
     };
   });
   const fold = map.fold();
-  await folding;
+  await checkpointing;
   await map.recordChange({ kind: 'plain', index: 2, generation: GENERATION });
   log.appendJournal = (_segment, _position, _bytes, waiter) => {
     log.appendJournal = append;
@@ -236,7 +236,7 @@ test('what was recorded during a fold is marked by the next flush, also when an 
   await expect(map.recordChange({ kind: 'plain', index: 3, generation: GENERATION })).rejects.toMatchObject({
     code: 'no-space',
   });
-  goOn();
+  continueFromHandOver();
   await fold;
   await map.flush();
   store.die();
@@ -275,23 +275,29 @@ test('a map stops when a change is in the journal and cannot be in the tree', as
 });
 
 // Counterexample: the next root names pages of the fold that failed, which are nowhere.
-test.each(['cut', 'fold'] as const)('a %s finishes the fold that has failed before it', async (what) => {
-  const { map, store } = await openMap();
-  store.atOnce = 1;
-  const writePage = map.store.writePage.bind(map.store);
-  map.store.writePage = () => Promise.reject(new ArchipelagoError('no-space', 'planted'));
-  await map.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
-  await expect(map.fold()).rejects.toMatchObject({ code: 'no-space' });
-  map.store.writePage = writePage;
-  await map.recordChange({ kind: 'plain', index: 1_000_000, generation: GENERATION });
-  const { root, durable } = what === 'cut' ? await map.cut(7 as Generation) : { root: await map.fold(), durable: null };
-  await durable;
-  const pages = new PagedTree(store, root, new PageCache());
-  for (const index of [1, 1_000_000]) {
-    await pages.load(index);
-    expect(pages.generationOf(index)).toBe(GENERATION);
-  }
-});
+test.each(['snapshot point', 'checkpoint'] as const)(
+  'a %s finishes the fold that has failed before it',
+  async (what) => {
+    const { map, store } = await openMap();
+    store.atOnce = 1;
+    const writePage = map.store.writePage.bind(map.store);
+    map.store.writePage = () => Promise.reject(new ArchipelagoError('no-space', 'planted'));
+    await map.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
+    await expect(map.fold()).rejects.toMatchObject({ code: 'no-space' });
+    map.store.writePage = writePage;
+    await map.recordChange({ kind: 'plain', index: 1_000_000, generation: GENERATION });
+    const { root, durable } =
+      what === 'snapshot point'
+        ? await map.createSnapshotPoint(7 as Generation)
+        : { root: await map.fold(), durable: null };
+    await durable;
+    const pages = new PagedTree(store, root, new PageCache());
+    for (const index of [1, 1_000_000]) {
+      await pages.load(index);
+      expect(pages.generationOf(index)).toBe(GENERATION);
+    }
+  },
+);
 
 test('an epoch is not used again before its earlier use has ended', async () => {
   const { store } = await openMap();

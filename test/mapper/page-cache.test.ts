@@ -25,9 +25,9 @@ function makeImage(): { store: CountingStore; root: PageRef } {
   const store = new CountingStore();
   const map = new BlockMap(null);
   for (let leaf = 0; leaf < LEAVES; leaf++) map.apply({ kind: 'plain', index: leaf * 1024, generation: GENERATION });
-  const fold = map.fold(GENERATION, 1);
-  for (const { sequence, bytes } of fold.pages) store.pages.set(sequence, bytes);
-  return { store, root: fold.root as PageRef };
+  const checkpoint = map.checkpoint(GENERATION, 1);
+  for (const { sequence, bytes } of checkpoint.pages) store.pages.set(sequence, bytes);
+  return { store, root: checkpoint.root as PageRef };
 }
 
 const open = (store: CountingStore, root: PageRef, cache: PageCache) => new PagedTree(store as never, root, cache);

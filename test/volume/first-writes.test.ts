@@ -260,14 +260,14 @@ test('the node that has a volume open goes over to sharing it without a pause, a
 test('an owner that could not be asked is asked again, until the clients that write have gone', async () => {
   const asked: number[] = [];
   const deaf = {
-    askForOwnership(attachedEpoch: Epoch): Promise<boolean> {
+    requestOwnership(attachedEpoch: Epoch): Promise<boolean> {
       asked.push(attachedEpoch);
       return Promise.resolve(asked.length === 3);
     },
   };
   const clients = new WritingClients();
   const tell = async () => {
-    clients.tell(deaf);
+    clients.notify(deaf);
     await nextTurn();
   };
   clients.began(7 as Epoch, true);

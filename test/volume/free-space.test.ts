@@ -42,14 +42,14 @@ class Guest {
     const lease = new Lease(this.clock);
     lease.extend(Number.POSITIVE_INFINITY);
     const owned = { map, epoch: map.store.epoch, lease };
-    const claims = { clock: this.clock, log: silentLog };
+    const fencing = { clock: this.clock, log: silentLog };
     this.served = new ServedVolume({
       blockStore,
       pages: map.pages,
       owned,
       sizeBytes: 8 * BLOCK_BYTES,
       blockSizeBytes: BLOCK_BYTES,
-      claims,
+      fencing,
     });
   }
 

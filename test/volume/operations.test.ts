@@ -94,7 +94,7 @@ test('a removal that is refused takes nothing away', async () => {
  * Node b has taken the volume over from a, which may still be writing, and cannot claim anything until the result is
  * called.
  */
-async function takenOverWithoutClaims(): Promise<() => void> {
+async function takenOverWithoutFencing(): Promise<() => void> {
   const claim = vi.spyOn(SimObject.prototype, 'claim').mockImplementation((waiter) => {
     queueMicrotask(() => waiter.storeDone(new ArchipelagoError('no-space', 'simulated: no space for a copy')));
     return false;
@@ -107,7 +107,7 @@ async function takenOverWithoutClaims(): Promise<() => void> {
 
 // Counterexample: what the owner before has under way lands in the snapshot.
 test('a snapshot is not taken while blocks cannot be claimed', async () => {
-  const thereIsSpace = await takenOverWithoutClaims();
+  const thereIsSpace = await takenOverWithoutFencing();
   const { volumes } = cluster.node('b');
   await expect(cluster.until(volumes.snapshot(volumeId(), 's'))).rejects.toMatchObject({ code: 'no-space' });
   expect([...cluster.registry.volumes()].map(({ name }) => name)).toEqual(['v']);
@@ -117,7 +117,7 @@ test('a snapshot is not taken while blocks cannot be claimed', async () => {
 
 // Counterexample: the rest of the last block is not zeroed, and old data is back when the volume is grown.
 test('a shrink is not finished while the block that it cuts cannot be claimed', async () => {
-  const thereIsSpace = await takenOverWithoutClaims();
+  const thereIsSpace = await takenOverWithoutFencing();
   const { volumes } = cluster.node('b');
   const sizeBytes = BLOCK_BYTES + 512;
   await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes, shrink: true }))).rejects.toMatchObject({

@@ -186,7 +186,7 @@ class Machine {
 
   private async snapshot({ served, map, model, sectors }: OpenVolume): Promise<void> {
     await served.stopAdmitting();
-    const { root, durable } = await map.cut(++this.lastGeneration as Generation);
+    const { root, durable } = await map.createSnapshotPoint(++this.lastGeneration as Generation);
     served.forgetBlocks();
     served.resumeAdmitting();
     await durable;

@@ -39,19 +39,19 @@ async function diedOverAHandover(): Promise<void> {
 test.each([
   ['by an answer that was lost', true],
   ['while the owner before has told it everything', false],
-])('a node that has acquired a volume %s was not handed it', async (_, isAnswerLost) => {
+])('a node that has acquired a volume %s was not handed it', async (_, isResponseLost) => {
   await ownedByA();
   const b = await attach('b');
   const takeovers = takeoversOfB();
-  if (isAnswerLost) await diedOverAHandover();
+  if (isResponseLost) await diedOverAHandover();
   cluster.kill('a');
   const propose = cluster.propose.bind(cluster);
   let acquisitions = 0;
   cluster.propose = async (node, command) => {
     const isFirst = command.type === 'acquire' && ++acquisitions === 1;
-    if (isFirst && !isAnswerLost) await diedOverAHandover();
+    if (isFirst && !isResponseLost) await diedOverAHandover();
     const value = await propose(node, command);
-    if (isFirst && isAnswerLost) throw new ArchipelagoError('unavailable', 'the answer was lost');
+    if (isFirst && isResponseLost) throw new ArchipelagoError('unavailable', 'the answer was lost');
     return value;
   };
   cluster.voidOwnerships('a');

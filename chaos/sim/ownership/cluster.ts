@@ -17,7 +17,7 @@ import { type Command, type CommandValues, LATEST_LEVEL, type VolumeRecord } fro
 import { Registry } from '../../../src/registry/registry.ts';
 import type { RegistryPort } from '../../../src/volume/context.ts';
 import { Lease } from '../../../src/volume/lease.ts';
-import type { MergePace } from '../../../src/volume/serving/merge.ts';
+import type { MergeRateLimiter } from '../../../src/volume/serving/merge.ts';
 import { Volumes } from '../../../src/volume/volumes.ts';
 import { Host } from '../host.ts';
 import { Scheduler } from '../scheduler.ts';
@@ -97,7 +97,7 @@ export class Node {
 export interface ClusterOptions {
   readonly seed?: number;
   readonly fence?: Fence;
-  readonly mergePace?: MergePace;
+  readonly mergePace?: MergeRateLimiter;
   /** Called at each start of a node's processes, before they receive any registry state. */
   readonly started?: (node: Node) => void;
 }

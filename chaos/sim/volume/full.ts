@@ -46,11 +46,11 @@ export function worldOfFullStore(
   };
   const served = (volume: ServedVolume): void => {
     options.hooks?.served?.(volume);
-    const { room } = volume as unknown as { room: { keeps(...how: unknown[]): boolean } | null };
-    if (room === null) return;
-    const keeps = room.keeps.bind(room);
-    room.keeps = (...how) => {
-      const kept = keeps(...how);
+    const { freeSpaceQueue } = volume as unknown as { freeSpaceQueue: { holds(...how: unknown[]): boolean } | null };
+    if (freeSpaceQueue === null) return;
+    const holds = freeSpaceQueue.holds.bind(freeSpaceQueue);
+    freeSpaceQueue.holds = (...how) => {
+      const kept = holds(...how);
       if (kept) counts.waits++;
       else if (how[1] !== null) counts.refusals++;
       return kept;

@@ -19,7 +19,7 @@ export async function snapshot(world: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = world;
   if (!served || !map || volume.maintained) return;
-  await served.claimAll().catch((error: unknown) => world.expected(error, life));
+  await served.fenceAll().catch((error: unknown) => world.expected(error, life));
   if (life !== world.life || volume.served !== served || volume.maintained || map.hasUnclean) return;
   volume.maintained = true;
   const end = world.begin('snapshot');
@@ -31,15 +31,15 @@ export async function snapshot(world: World, volume: Disk): Promise<void> {
     const generation = reserved;
     await served.stopAdmitting();
     const possible = volume.twin.possibleNow(usedSectors());
-    const cut = await map.cut(generation).finally(() => {
+    const point = await map.createSnapshotPoint(generation).finally(() => {
       served.forgetBlocks();
       served.resumeAdmitting();
     });
-    await cut.durable;
+    await point.durable;
     if (life !== world.life) return;
     world.snapshotsTaken++;
-    const id = world.registry.snapshot(volume.id, generation, cut.root);
-    world.snapshots.push({ id, root: cut.root, values: null, possible });
+    const id = world.registry.snapshot(volume.id, generation, point.root);
+    world.snapshots.push({ id, root: point.root, values: null, possible });
     if (world.snapshots.length > MAX_SNAPSHOTS) dropSnapshot(world, world.prng.below(MAX_SNAPSHOTS));
   } catch (error) {
     if (life === world.life && reserved !== null) world.registry.cancel(volume.id, reserved);

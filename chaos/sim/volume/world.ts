@@ -8,7 +8,7 @@ import type { Takeover } from '../../../src/blocker/store.ts';
 import { ClosedLogs, OpenMap, PageCache, PagedTree } from '../../../src/mapper/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import { openTaken } from '../../../src/volume/owned-log.ts';
-import type { MergePace } from '../../../src/volume/serving/merge.ts';
+import type { MergeRateLimiter } from '../../../src/volume/serving/merge.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { SECTOR_BYTES, sectorId } from '../../checkers/never-torn-nor-foreign.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
@@ -84,7 +84,7 @@ export class World {
   private readonly everServed: ServedVolume[] = [];
   /** Steps of merges that wait for their turn. */
   private mergeWaits: (() => void)[] = [];
-  private readonly mergePace: MergePace = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
+  private readonly mergePace: MergeRateLimiter = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
 
   constructor(options: WorldOptions) {
     this.options = options;
@@ -315,7 +315,7 @@ export class World {
       sizeBytes: SIZE_BYTES,
       blockSizeBytes: BLOCK_BYTES,
       mergePace: this.mergePace,
-      claims: { clock: this.process.clock, log: silentLog },
+      fencing: { clock: this.process.clock, log: silentLog },
     });
     // Nobody waits for a merge: in production a broken invariant in it ends the process, and here the world.
     const { merger } = served as unknown as { merger: { run(): Promise<void> } };

@@ -57,15 +57,15 @@ import type { BlockStore, CollectedKind, ObjectName, VolumeLog } from '../../blo
 import { logEpochOf, logOf, openGenerationsOf, pendingReservation } from '../../registry/generations.ts';
 import { type BegunCycle, expectedLog, type Freed, type VolumeRecord } from '../../registry/index.ts';
 import { decodeHeader } from '../core/header.ts';
-import { type Name, NameSet } from '../core/id-set.ts';
-import { journalMentions } from '../core/journal-references.ts';
+import { type BlockId, IdSet } from '../core/id-set.ts';
+import { visitJournalReferences } from '../core/journal-references.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { PageWalk } from '../core/walk.ts';
 import type { ClosedLogs } from '../gc/closed-logs.ts';
-import { Pace } from '../gc/rate-limiter.ts';
+import { RateLimiter } from '../gc/rate-limiter.ts';
 import { damageOf } from '../log-damage.ts';
 import { DAMAGE_HINT } from '../table/core/page.ts';
-import { TableWalk, visitNames } from '../table/core/walk.ts';
+import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
 
 /** How long the cycle waits for a new owner to take over its log, or for a snapshot in progress. */
 const WAIT_TIMEOUT_MS = 10 * 60_000;
@@ -83,7 +83,7 @@ const DAMAGED_READS = 3;
 /** Cost of reading one log, in operations. */
 const LOG_OPERATIONS = 4;
 /** Listing this many ids costs as much as removing one block object. */
-const NAMES_AN_OPERATION = 16;
+const IDS_PER_OPERATION = 16;
 /** Concurrent removals. */
 const REMOVALS = 16;
 /** Share of the memory for page ids. There are a thousand times fewer pages than block objects. */
@@ -124,16 +124,16 @@ export interface CollectionProgress extends Freed {
 }
 
 /** The id at which the next pass starts, by kind. Null means the lowest id. */
-interface Borders {
-  readonly object: Name | null;
-  readonly page: Name | null;
+interface PassStart {
+  readonly object: BlockId | null;
+  readonly page: BlockId | null;
 }
 
 /**
  * The result of reading a volume's log. Logs are keyed by log id: a volume that is rolled back to a snapshot gets a new
  * one, as if it were another volume.
  */
-interface ReadLog {
+interface LogSummary {
   /** 0 if there is no log; -1 if the read failed and must be repeated. */
   readonly epoch: number;
   /** Null before the first checkpoint. */
@@ -141,7 +141,7 @@ interface ReadLog {
 }
 
 /** For each naming generation, the sequence number below which an unreachable page is superseded. */
-type Superseded = ReadonlyMap<Generation, number>;
+type SupersededLimits = ReadonlyMap<Generation, number>;
 
 /** A traversal of the pages of a map or a table. */
 interface TreeWalk {
@@ -151,15 +151,15 @@ interface TreeWalk {
 }
 
 /** The block objects and pages that one pass has marked as reachable. */
-class Reached {
-  readonly object: NameSet;
-  readonly page: NameSet;
+class ReachableSet {
+  readonly object: IdSet;
+  readonly page: IdSet;
   readonly maps: PageWalk;
   readonly tables: TableWalk;
 
-  constructor(memoryBytes: number, from: Borders) {
-    this.object = new NameSet(memoryBytes * (1 - PAGES_PART), from.object);
-    this.page = new NameSet(memoryBytes * PAGES_PART, from.page);
+  constructor(memoryBytes: number, from: PassStart) {
+    this.object = new IdSet(memoryBytes * (1 - PAGES_PART), from.object);
+    this.page = new IdSet(memoryBytes * PAGES_PART, from.page);
     const object = (generation: Generation, index: number) => void this.object.add(generation, index);
     this.maps = new PageWalk({ page: () => undefined, object }, this.page);
     this.tables = new TableWalk(({ generation, sequence }) => this.page.add(generation, sequence), object);
@@ -169,7 +169,7 @@ class Reached {
 export class Collection {
   private readonly begun: BegunCycle;
   private readonly options: CollectionOptions;
-  private readonly pace: Pace;
+  private readonly rateLimiter: RateLimiter;
   private stopped = false;
   private counts = {
     phase: 'marking' as CollectionProgress['phase'],
@@ -187,7 +187,7 @@ export class Collection {
   constructor(begun: BegunCycle, options: CollectionOptions) {
     this.begun = begun;
     this.options = options;
-    this.pace = new Pace(options.clock, options.maxOperationsPerSecond);
+    this.rateLimiter = new RateLimiter(options.clock, options.maxOperationsPerSecond);
   }
 
   get progress(): CollectionProgress {
@@ -201,7 +201,7 @@ export class Collection {
 
   /** Runs the cycle. After an error, `progress` shows how much was freed until then. */
   async run(): Promise<void> {
-    const open = new Map<CollectedKind, Name | null>([
+    const open = new Map<CollectedKind, BlockId | null>([
       ['object', null],
       ['page', null],
     ]);
@@ -217,13 +217,13 @@ export class Collection {
   }
 
   /** Marks, then sweeps the ids of `kinds`, starting at `from` and ending where the memory ran out. */
-  private async runPass(from: Borders, kinds: readonly CollectedKind[]): Promise<Borders> {
+  private async runPass(from: PassStart, kinds: readonly CollectedKind[]): Promise<PassStart> {
     this.counts = { phase: 'marking', pass: this.counts.pass + 1, volumesRead: 0, volumes: 0, pagesRead: 0, listed: 0 };
     const first = await this.options.records();
     // If a record has dropped an open generation since the first read, it did so after k. A generation that is not in
     // this set was closed before this read.
     const open = new Set(first.flatMap(openGenerationsOf));
-    const reached = new Reached(this.options.memoryBytes, from);
+    const reached = new ReachableSet(this.options.memoryBytes, from);
     this.counts.volumes = first.length;
     for (const record of first) {
       if (record.kind !== 'snapshot') continue;
@@ -232,7 +232,7 @@ export class Collection {
     }
     const volumes = first.filter(({ kind }) => kind !== 'snapshot');
     const { settled, superseded } = await this.markVolumes(reached, volumes);
-    const last = await this.whenSnapshotsMade(settled);
+    const last = await this.waitForSnapshots(settled);
     const known = new Set(volumes.map(logOf));
     for (const record of last) if (!known.has(logOf(record))) await this.markTree(reached, record.root, record);
     await this.options.mayRemove();
@@ -245,13 +245,13 @@ export class Collection {
 
   /** Marks everything reachable from the volumes' logs. `settled` is the registry after all of them were read. */
   private async markVolumes(
-    reached: Reached,
+    reached: ReachableSet,
     volumes: readonly VolumeRecord[],
-  ): Promise<{ settled: readonly VolumeRecord[]; superseded: Superseded }> {
+  ): Promise<{ settled: readonly VolumeRecord[]; superseded: SupersededLimits }> {
     const deadlineMs = this.deadlineMs();
     const { clock, store } = this.options;
     let spaceCheckMs: number | null = null;
-    const logs = new Map<VolumeId, ReadLog>();
+    const logs = new Map<VolumeId, LogSummary>();
     const epochOf = (record: VolumeRecord) => logs.get(logOf(record))?.epoch;
     let unread: readonly VolumeRecord[] = volumes;
     for (;;) {
@@ -278,34 +278,34 @@ export class Collection {
     }
   }
 
-  private async markVolume(reached: Reached, record: VolumeRecord): Promise<ReadLog> {
+  private async markVolume(reached: ReachableSet, record: VolumeRecord): Promise<LogSummary> {
     const id = logOf(record);
     const log = await this.readLog(record);
-    if (log === 'restless') return { epoch: -1, header: null };
+    if (log === 'unstable') return { epoch: -1, header: null };
     // `readLog` has validated the header. A clone without a header still starts at its snapshot's root.
     const header = log?.header ? decodeHeader(log.header, id).header : null;
     await this.markTree(reached, header === null ? record.root : header.root, record, log?.header);
     try {
       const visit = (generation: Generation, index: number) => void reached.object.add(generation, index);
-      const names = record.kind === 'table' ? (bytes: Uint8Array) => visitNames(bytes, visit) : undefined;
-      if (log) journalMentions(log.segments, id, header?.segment ?? 0, visit, names);
+      const visitKeys = record.kind === 'table' ? (bytes: Uint8Array) => visitKeyChanges(bytes, visit) : undefined;
+      if (log) visitJournalReferences(log.segments, id, header?.segment ?? 0, visit, visitKeys);
       return { epoch: log?.epoch ?? 0, header };
     } catch (error) {
       throw unreadable(record, error);
     }
   }
 
-  private async readLog(record: VolumeRecord): Promise<VolumeLog | null | 'restless'> {
+  private async readLog(record: VolumeRecord): Promise<VolumeLog | null | 'unstable'> {
     const { closed, store, bootId } = this.options;
     const known = closed.recall(record);
     if (known !== undefined) return known;
     for (let reads = 1; ; reads++) {
       await this.take(LOG_OPERATIONS);
       const log = await store.readLog(logOf(record)).catch((error: unknown) => {
-        if (error instanceof ArchipelagoError && error.code === 'unavailable') return 'restless' as const;
+        if (error instanceof ArchipelagoError && error.code === 'unavailable') return 'unstable' as const;
         throw error;
       });
-      if (log === 'restless') return log;
+      if (log === 'unstable') return log;
       // A record that does not parse may reference blocks that its owner still serves from memory.
       const rules = {
         volume: logOf(record),
@@ -327,7 +327,7 @@ export class Collection {
 
   /** `header` is the header that `root` came from, or null if it came from the record. */
   private async markTree(
-    reached: Reached,
+    reached: ReachableSet,
     root: PageRef | null,
     record: VolumeRecord,
     header: Uint8Array | null = null,
@@ -362,7 +362,7 @@ export class Collection {
   }
 
   /** Waits for the snapshots that are in progress in `records`. Resolves to the registry records after that. */
-  private async whenSnapshotsMade(records: readonly VolumeRecord[]): Promise<readonly VolumeRecord[]> {
+  private async waitForSnapshots(records: readonly VolumeRecord[]): Promise<readonly VolumeRecord[]> {
     const deadlineMs = this.deadlineMs();
     const pending = new Map<VolumeId, Generation>();
     for (const record of records) {
@@ -387,9 +387,9 @@ export class Collection {
 
   private async sweep(
     kind: CollectedKind,
-    reached: NameSet,
+    reached: IdSet,
     open: ReadonlySet<Generation>,
-    superseded: Superseded,
+    superseded: SupersededLimits,
   ): Promise<void> {
     const { store } = this.options;
     /** Returns the index below which the ids of a generation are candidates. */
@@ -399,7 +399,7 @@ export class Collection {
       return kind === 'page' ? (superseded.get(generation) ?? 0) : 0;
     };
     for await (const batch of store.list(kind, (generation) => limitOf(generation) > 0)) {
-      await this.take(batch.length / NAMES_AN_OPERATION);
+      await this.take(batch.length / IDS_PER_OPERATION);
       this.counts.listed += batch.length;
       this.seen += batch.length;
       const isDead = ({ generation, index }: ObjectName) =>
@@ -409,9 +409,9 @@ export class Collection {
     }
   }
 
-  private async remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<void> {
-    await this.take(names.length);
-    const { count, bytes } = await this.options.store.remove(kind, names);
+  private async remove(kind: CollectedKind, visitKeys: readonly ObjectName[]): Promise<void> {
+    await this.take(visitKeys.length);
+    const { count, bytes } = await this.options.store.remove(kind, visitKeys);
     this.freedObjects += count;
     this.freedBytes += bytes;
   }
@@ -431,7 +431,7 @@ export class Collection {
   }
 
   private async take(operations: number): Promise<void> {
-    await this.pace.take(operations);
+    await this.rateLimiter.take(operations);
     this.expectRunning();
   }
 
@@ -459,7 +459,7 @@ export class Collection {
   }
 }
 
-function supersededBy(logs: Iterable<ReadLog>): Superseded {
+function supersededBy(logs: Iterable<LogSummary>): SupersededLimits {
   const superseded = new Map<Generation, number>();
   for (const { header } of logs) if (header !== null) superseded.set(header.namingGeneration, header.nextPageSequence);
   return superseded;

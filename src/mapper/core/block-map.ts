@@ -3,14 +3,14 @@
  * are synchronous. A call that needs an unloaded page reports it; the caller reads the page, installs it and retries.
  */
 import { assert, type PageRef, unreachable } from '../../base/index.ts';
-import { type Fold, foldTree } from './checkpoint.ts';
+import { type Checkpoint, checkpointTree } from './checkpoint.ts';
 import { LEAF_FANOUT, Leaf } from './leaf.ts';
 import { CachedPage, LoadedPages, type PageHolder } from './loaded-pages.ts';
-import { ABSENT, END, LAYERED, MISSING, type MissingPage } from './lookup.ts';
-import { decodePage, expectPlace, expectRoot, INDEX_LIMIT, Inner, MAX_LEVEL, samePage, spanOf } from './page.ts';
-import type { EntryChange, LayeredEntry } from './types.ts';
+import { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
+import { decodePage, expectPosition, expectRoot, INDEX_LIMIT, Inner, MAX_LEVEL, samePage, spanOf } from './page.ts';
+import type { EntryChange, PartialEntry } from './types.ts';
 
-export { ABSENT, END, LAYERED, MISSING, type MissingPage } from './lookup.ts';
+export { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
 
 export class BlockMap implements PageHolder {
   private readonly cache: LoadedPages;
@@ -18,9 +18,9 @@ export class BlockMap implements PageHolder {
   private root: CachedPage | null = null;
   private rootRef: PageRef | null;
   /** The root of the last checkpoint, which is the state in the store. */
-  private foldedRoot: PageRef | null;
+  private checkpointRoot: PageRef | null;
   /** Checkpoints whose pages are not yet known to be in the store. */
-  private readonly unwritten = new Map<Fold, CachedPage[]>();
+  private readonly unwritten = new Map<Checkpoint, CachedPage[]>();
   /** The leaf of the last lookup, because the next one is likely to be nearby. */
   private lastLeaf: CachedPage | null = null;
   /** The unloaded page at which the last lookup stopped. */
@@ -31,7 +31,7 @@ export class BlockMap implements PageHolder {
   constructor(root: PageRef | null, cache: LoadedPages = new LoadedPages()) {
     this.cache = cache;
     this.rootRef = root;
-    this.foldedRoot = root;
+    this.checkpointRoot = root;
   }
 
   /** Number of entries that are not absent. */
@@ -47,7 +47,7 @@ export class BlockMap implements PageHolder {
   /** Whether a checkpoint would write anything. */
   get hasDirty(): boolean {
     if (this.root !== null) return this.root.dirty;
-    return !samePage(this.rootRef, this.foldedRoot);
+    return !samePage(this.rootRef, this.checkpointRoot);
   }
 
   /** The root of the current state. The map must have no changes since the last checkpoint. */
@@ -69,10 +69,10 @@ export class BlockMap implements PageHolder {
   }
 
   /** Returns the entry for which `generationOf` has just returned `PARTIAL`. */
-  layered(index: number): LayeredEntry {
+  partial(index: number): PartialEntry {
     const page = this.find(index);
     assert(page !== null, `block ${index} is not loaded`);
-    return (page.leaf as Leaf).layered(index - page.first);
+    return (page.leaf as Leaf).partial(index - page.first);
   }
 
   /** Returns the page to load next after `generationOf(index)` has returned `MISSING`. */
@@ -91,20 +91,20 @@ export class BlockMap implements PageHolder {
   }
 
   /** Like `nextAllocated`, for partial blocks only. */
-  nextLayered(index: number): number {
+  nextPartial(index: number): number {
     return this.nextEntry(index, true);
   }
 
-  private nextEntry(index: number, layered: boolean): number {
+  private nextEntry(index: number, partial: boolean): number {
     this.wanted = null;
     if (this.root === null) return this.rootRef === null ? END : this.miss(this.rootRef, null, 0);
-    return index >= spanOf(this.root.level) ? END : this.seek(this.root, index, layered);
+    return index >= spanOf(this.root.level) ? END : this.seek(this.root, index, partial);
   }
 
   /** Returns the page to load next after `nextAllocated(index)` or `nextPartial(index)` has returned `MISSING`. */
-  nextMissing(index: number, layered = false): MissingPage {
-    const answer = this.nextEntry(index, layered);
-    assert(answer === MISSING && this.wanted !== null, `no page is missing after block ${index}`);
+  nextMissing(index: number, partial = false): MissingPage {
+    const result = this.nextEntry(index, partial);
+    assert(result === MISSING && this.wanted !== null, `no page is missing after block ${index}`);
     return this.wanted;
   }
 
@@ -115,7 +115,7 @@ export class BlockMap implements PageHolder {
   install(missing: MissingPage, bytes: Uint8Array): void {
     const decoded = decodePage(missing, bytes);
     if (missing.level === null) expectRoot(missing, decoded);
-    else expectPlace(missing, decoded, missing.level, missing.first);
+    else expectPosition(missing, decoded, missing.level, missing.first);
     if (missing.level === null) {
       if (this.root === null && samePage(this.rootRef, missing)) this.root = this.adopt(decoded, this.rootRef, null);
       return;
@@ -141,9 +141,9 @@ export class BlockMap implements PageHolder {
       case 'plain':
         assert(change.generation > 0, 'a plain entry has a generation');
         return this.set(change.index, change.generation, null);
-      case 'layered':
+      case 'partial':
         assert(change.generation > 0, 'a partial entry has a generation');
-        return this.set(change.index, LAYERED, change);
+        return this.set(change.index, PARTIAL, change);
       case 'truncate':
         return this.truncate(change.index);
       default:
@@ -156,25 +156,25 @@ export class BlockMap implements PageHolder {
    * The caller writes the pages in any order, then the reference to the root, and calls `written` once the pages can be
    * read. Until then they are pinned in memory. After a failure the caller writes the same pages again.
    */
-  fold(generation: PageRef['generation'], firstSequence: number): Fold {
+  checkpoint(generation: PageRef['generation'], firstSequence: number): Checkpoint {
     const before = this.root;
-    const tree = foldTree(before, this.rootRef, generation, firstSequence, (page) => this.drop(page));
+    const tree = checkpointTree(before, this.rootRef, generation, firstSequence, (page) => this.drop(page));
     this.root = tree.root;
-    this.rootRef = tree.fold.root;
-    this.foldedRoot = tree.fold.root;
+    this.rootRef = tree.checkpoint.root;
+    this.checkpointRoot = tree.checkpoint.root;
     for (const page of tree.written) {
       page.pins++;
       this.ownBytes += this.cache.recount(page);
     }
-    this.unwritten.set(tree.fold, tree.written);
-    return tree.fold;
+    this.unwritten.set(tree.checkpoint, tree.written);
+    return tree.checkpoint;
   }
 
   /** Unpins the pages of a checkpoint once all of them can be read from the store. */
-  written(fold: Fold): void {
-    const pages = this.unwritten.get(fold);
+  written(checkpoint: Checkpoint): void {
+    const pages = this.unwritten.get(checkpoint);
     assert(pages !== undefined, 'a checkpoint of this map is written once');
-    this.unwritten.delete(fold);
+    this.unwritten.delete(checkpoint);
     for (const page of pages) {
       page.pins--;
       // A page that was dropped meanwhile is no longer accounted for and must not return to the LRU list.
@@ -195,7 +195,7 @@ export class BlockMap implements PageHolder {
     if (this.root !== null) this.drop(this.root);
     this.root = null;
     this.rootRef = null;
-    this.foldedRoot = null;
+    this.checkpointRoot = null;
   }
 
   /** Called by the cache to evict a clean page without loaded children. */
@@ -241,10 +241,10 @@ export class BlockMap implements PageHolder {
     return page;
   }
 
-  private seek(page: CachedPage, index: number, layered: boolean): number {
+  private seek(page: CachedPage, index: number, partial: boolean): number {
     if (page.leaf !== null) {
       const from = Math.max(index - page.first, 0);
-      const slot = layered ? page.leaf.nextLayered(from) : page.leaf.next(from);
+      const slot = partial ? page.leaf.nextPartial(from) : page.leaf.next(from);
       this.cache.touch(page);
       return slot === LEAF_FANOUT ? END : page.first + slot;
     }
@@ -256,7 +256,7 @@ export class BlockMap implements PageHolder {
         if (ref !== null) return this.miss(ref, page.level - 1, inner.firstOf(slot));
         continue;
       }
-      const found = child.blocks === 0 ? END : this.seek(child, index, layered);
+      const found = child.blocks === 0 ? END : this.seek(child, index, partial);
       if (found !== END) return found;
     }
     return END;
@@ -274,7 +274,7 @@ export class BlockMap implements PageHolder {
     return MISSING;
   }
 
-  private set(index: number, value: number, layered: LayeredEntry | null): MissingPage | null {
+  private set(index: number, value: number, partial: PartialEntry | null): MissingPage | null {
     let page = this.find(index);
     if (page === null) {
       if (this.wanted !== null) return this.wanted;
@@ -284,7 +284,7 @@ export class BlockMap implements PageHolder {
     const leaf = page.leaf as Leaf;
     const before = leaf.count;
     const changed =
-      layered === null ? leaf.set(index - page.first, value) : leaf.setLayered(index - page.first, layered);
+      partial === null ? leaf.set(index - page.first, value) : leaf.setPartial(index - page.first, partial);
     if (changed) this.noteChange(page, leaf.count - before);
     return null;
   }
@@ -379,12 +379,12 @@ export class BlockMap implements PageHolder {
       if (child === null) break;
       page = child;
     }
-    this.cutFrom(this.root, index);
+    this.truncateFrom(this.root, index);
     return null;
   }
 
   /** Makes all entries of `page` from `index` on absent. `index` must be inside the page and not at its start. */
-  private cutFrom(page: CachedPage, index: number): void {
+  private truncateFrom(page: CachedPage, index: number): void {
     if (page.leaf !== null) {
       const before = page.leaf.count;
       page.leaf.truncate(index - page.first);
@@ -395,7 +395,7 @@ export class BlockMap implements PageHolder {
     let slot = inner.slotOf(index);
     if (index > inner.firstOf(slot)) {
       const child = page.loaded[slot] as CachedPage | null;
-      if (child !== null) this.cutFrom(child, index);
+      if (child !== null) this.truncateFrom(child, index);
       slot++;
     }
     let lost = 0;

@@ -6,59 +6,59 @@ import { assert, crc32, type Generation, type PageRef } from '../../base/index.t
 import type { CachedPage } from './loaded-pages.ts';
 import { encodeInner, encodeLeaf, type Inner } from './page.ts';
 
-export interface FoldedPage {
+export interface CheckpointPage {
   readonly generation: Generation;
   readonly sequence: number;
   readonly bytes: Uint8Array;
 }
 
 /** The output of one checkpoint. */
-export interface Fold {
+export interface Checkpoint {
   /** Children before their parents. */
-  readonly pages: readonly FoldedPage[];
+  readonly pages: readonly CheckpointPage[];
   /** The new root; null if the map is empty. */
   readonly root: PageRef | null;
   /** The first sequence number of the next checkpoint in the same generation. */
   readonly nextSequence: number;
 }
 
-interface FoldedTree {
-  readonly fold: Fold;
+interface CheckpointedTree {
+  readonly checkpoint: Checkpoint;
   /** The loaded root, or null. */
   readonly root: CachedPage | null;
   /** The pages in memory that `fold.pages` are copies of. */
   readonly written: CachedPage[];
 }
 
-interface Folding {
+interface CheckpointState {
   readonly generation: Generation;
   nextSequence: number;
-  readonly pages: FoldedPage[];
+  readonly pages: CheckpointPage[];
   readonly written: CachedPage[];
   /** Stops accounting for a page and its descendants. */
   readonly drop: (page: CachedPage) => void;
 }
 
 /** `root` is the loaded root. If it is null, `rootRef` refers to the unloaded root. */
-export function foldTree(
+export function checkpointTree(
   root: CachedPage | null,
   rootRef: PageRef | null,
   generation: Generation,
   firstSequence: number,
   drop: (page: CachedPage) => void,
-): FoldedTree {
-  const folding: Folding = { generation, nextSequence: firstSequence, pages: [], written: [], drop };
+): CheckpointedTree {
+  const checkpointing: CheckpointState = { generation, nextSequence: firstSequence, pages: [], written: [], drop };
   let top = root;
   let topRef = root === null ? rootRef : root.ref;
   if (top?.dirty) {
     const lowered = lowerRoot(top, drop);
     top = lowered.root;
     topRef = lowered.ref;
-    if (top?.dirty) topRef = foldPage(top, folding);
+    if (top?.dirty) topRef = checkpointPage(top, checkpointing);
     if (topRef === null) top = null;
   }
-  const fold = { pages: folding.pages, root: topRef, nextSequence: folding.nextSequence };
-  return { fold, root: top, written: folding.written };
+  const checkpoint = { pages: checkpointing.pages, root: topRef, nextSequence: checkpointing.nextSequence };
+  return { checkpoint, root: top, written: checkpointing.written };
 }
 
 /** Removes roots that have only a first child, which a shrink leaves behind. Each adds a page to every path. */
@@ -89,33 +89,33 @@ function onlyFirstChild(page: CachedPage): boolean {
 }
 
 /** Encodes a dirty page and its dirty descendants. Returns its new reference, or null if the page is now empty. */
-function foldPage(page: CachedPage, folding: Folding): PageRef | null {
+function checkpointPage(page: CachedPage, checkpointing: CheckpointState): PageRef | null {
   assert(page.dirty, 'only dirty pages are checkpointed');
   if (page.blocks === 0) {
-    folding.drop(page);
+    checkpointing.drop(page);
     return null;
   }
-  const bytes = page.leaf !== null ? encodeLeaf(page.leaf) : encodeInner(foldChildren(page, folding));
+  const bytes = page.leaf !== null ? encodeLeaf(page.leaf) : encodeInner(checkpointChildren(page, checkpointing));
   const ref: PageRef = {
-    generation: folding.generation,
-    sequence: folding.nextSequence,
+    generation: checkpointing.generation,
+    sequence: checkpointing.nextSequence,
     checksum: crc32(bytes),
     blocks: page.blocks,
   };
-  folding.nextSequence++;
-  folding.pages.push({ generation: ref.generation, sequence: ref.sequence, bytes });
-  folding.written.push(page);
+  checkpointing.nextSequence++;
+  checkpointing.pages.push({ generation: ref.generation, sequence: ref.sequence, bytes });
+  checkpointing.written.push(page);
   page.ref = ref;
   return ref;
 }
 
-function foldChildren(page: CachedPage, folding: Folding): Inner {
+function checkpointChildren(page: CachedPage, checkpointing: CheckpointState): Inner {
   const inner = page.inner as Inner;
   let blocks = 0;
   for (let slot = 0; slot < inner.children.length; slot++) {
     const child = page.loaded[slot] as CachedPage | null;
     if (child?.dirty) {
-      const ref = foldPage(child, folding);
+      const ref = checkpointPage(child, checkpointing);
       inner.children[slot] = ref;
       if (ref === null) {
         page.loaded[slot] = null;

@@ -4,9 +4,9 @@
  * causes a difference. Positions are in sub-blocks.
  */
 import { assert, type PageRef } from '../../base/index.ts';
-import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
+import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
 import type { MissingPage } from './lookup.ts';
-import { decodePage, expectPlace, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
+import { decodePage, expectPosition, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
 import { SUB_BLOCKS } from './types.ts';
 
 /** A request for a page. The caller reads it and passes its bytes to the generator's `next`. */
@@ -149,7 +149,7 @@ function diffLeaves(from: Leaf | null, to: Leaf | null, first: number, ranges: R
     const before = from?.get(slot) ?? 0;
     const after = to?.get(slot) ?? 0;
     const at = (first + slot) * SUB_BLOCKS;
-    if (before !== LAYERED && after !== LAYERED) {
+    if (before !== PARTIAL && after !== PARTIAL) {
       if (before !== after) push(done, ranges.add(at, at + SUB_BLOCKS, after === 0));
       continue;
     }
@@ -167,8 +167,8 @@ function push(list: DiffRange[], range: DiffRange | null): void {
 
 /** Returns the generation of the block object that holds a sub-block, or 0 if there is none. */
 function sourceOf(leaf: Leaf | null, slot: number, value: number, sub: number): number {
-  if (value !== LAYERED || leaf === null) return value;
-  const { generation, base, presenceLow, presenceHigh } = leaf.layered(slot);
+  if (value !== PARTIAL || leaf === null) return value;
+  const { generation, base, presenceLow, presenceHigh } = leaf.partial(slot);
   const word = sub < 32 ? presenceLow : presenceHigh;
   return ((word >>> (sub & 31)) & 1) === 1 ? generation : base;
 }
@@ -178,6 +178,6 @@ function* load(ref: PageRef, level: number | null, first: number): Diff<Page> {
   assert(bytes !== undefined, 'the caller supplies the bytes of a requested page');
   const page = decodePage(ref, bytes);
   if (level === null) expectRoot(ref, page);
-  else expectPlace(ref, page, level, first);
+  else expectPosition(ref, page, level, first);
   return page;
 }

@@ -8,7 +8,7 @@
  */
 import { assert, type Generation } from '../../base/index.ts';
 
-export interface Name {
+export interface BlockId {
   readonly generation: Generation;
   readonly index: number;
 }
@@ -24,18 +24,18 @@ const GENERATION_BYTES = 256;
 /** A full set shrinks to this share of its budget, so that not every further id costs a search for the highest. */
 const KEPT_WHEN_FULL = 0.75;
 /** Large enough for one container and its overhead. */
-export const NAME_SET_MIN_BYTES = 65_536;
+export const ID_SET_MIN_BYTES = 65_536;
 
-export class NameSet {
+export class IdSet {
   private readonly budgetBytes: number;
-  private readonly from: Name | null;
+  private readonly from: BlockId | null;
   private readonly generations = new Map<number, Map<number, Container>>();
   private usedBytes = 0;
-  private end: Name | null = null;
+  private end: BlockId | null = null;
 
   /** The set ignores ids below `from`. */
-  constructor(budgetBytes: number, from: Name | null = null) {
-    assert(budgetBytes >= NAME_SET_MIN_BYTES, 'the budget of an id set is at least the minimum');
+  constructor(budgetBytes: number, from: BlockId | null = null) {
+    assert(budgetBytes >= ID_SET_MIN_BYTES, 'the budget of an id set is at least the minimum');
     this.budgetBytes = budgetBytes;
     this.from = from;
   }
@@ -45,7 +45,7 @@ export class NameSet {
   }
 
   /** The lowest id that the set has stopped covering; null if it has dropped none. */
-  get limit(): Name | null {
+  get limit(): BlockId | null {
     return this.end;
   }
 
@@ -108,7 +108,7 @@ export class NameSet {
   }
 }
 
-function isBefore(generation: number, index: number, other: Name): boolean {
+function isBefore(generation: number, index: number, other: BlockId): boolean {
   return generation < other.generation || (generation === other.generation && index < other.index);
 }
 

@@ -11,12 +11,12 @@ import type { LoggedChange } from './types.ts';
  * Skips segments below `fromSegment`, the header's segment, which are obsolete. Includes frames outside the chain, such
  * as those after a torn frame. Passes a table's changes to `visitKeys`. Throws `corrupt` or `unsupported-version`.
  */
-export function journalMentions(
+export function visitJournalReferences(
   segments: readonly { readonly number: number; readonly bytes: Uint8Array }[],
   volume: VolumeId,
   fromSegment: number,
   visit: (generation: Generation, index: number) => void,
-  names: (bytes: Uint8Array) => void = noNames,
+  visitKeys: (bytes: Uint8Array) => void = rejectKeyChanges,
 ): void {
   for (const { number, bytes } of segments) {
     if (number < fromSegment) continue;
@@ -24,14 +24,14 @@ export function journalMentions(
     const changes: LoggedChange[] = [];
     for (const frame of [...segment.frames, ...segment.survivors]) decodeRecords(segment, frame, changes);
     for (const change of changes) {
-      if (change.kind === 'names') names(change.bytes);
-      if (change.kind !== 'plain' && change.kind !== 'layered') continue;
+      if (change.kind === 'keys') visitKeys(change.bytes);
+      if (change.kind !== 'plain' && change.kind !== 'partial') continue;
       visit(change.generation, change.index);
-      if (change.kind === 'layered' && change.base > 0) visit(change.base, change.index);
+      if (change.kind === 'partial' && change.base > 0) visit(change.base, change.index);
     }
   }
 }
 
-function noNames(): never {
+function rejectKeyChanges(): never {
   throw new ArchipelagoError('corrupt', 'the journal of a volume contains table records');
 }

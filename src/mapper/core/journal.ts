@@ -73,16 +73,16 @@ export const SEGMENT_FIXED_BYTES = 64;
 export const FRAME_HEADER_BYTES = 36;
 export const CHECKSUM_BYTES = 4;
 export const FRAME_OVERHEAD_BYTES = FRAME_HEADER_BYTES + CHECKSUM_BYTES;
-export const FLAG_MARK = 1;
+export const FLAG_SYNC_MARKER = 1;
 
 export const RECORD_ABSENT = 1;
 export const RECORD_PLAIN = 2;
-export const RECORD_LAYERED = 3;
+export const RECORD_PARTIAL = 3;
 export const RECORD_TRUNCATE = 4;
 export const RECORD_NAMING = 5;
 export const RECORD_TAKEOVER = 7;
-export const RECORD_CLAIMED = 8;
-export const RECORD_NAMES = 10;
+export const RECORD_FENCED = 8;
+export const RECORD_KEYS = 10;
 /** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
 export const RECORD_BYTES: readonly (number | undefined)[] = [
   undefined,
@@ -269,8 +269,8 @@ export class FrameWriter {
       case 'plain':
         this.addNumbers(RECORD_PLAIN, change.index, change.generation);
         break;
-      case 'layered':
-        this.addNumbers(RECORD_LAYERED, change.index, change.generation);
+      case 'partial':
+        this.addNumbers(RECORD_PARTIAL, change.index, change.generation);
         writeCounter(view, at + 17, change.base);
         view.setUint32(at + 25, change.presenceHigh);
         view.setUint32(at + 29, change.presenceLow);
@@ -287,11 +287,11 @@ export class FrameWriter {
       case 'takeover':
         this.addNumbers(RECORD_TAKEOVER, change.generation, -1);
         break;
-      case 'claimed':
-        view.setUint8(at, RECORD_CLAIMED);
+      case 'fenced':
+        view.setUint8(at, RECORD_FENCED);
         this.at = at + 1;
         break;
-      case 'names':
+      case 'keys':
         this.addBytes(change.bytes);
         break;
       default:
@@ -317,7 +317,7 @@ export class FrameWriter {
     view.setUint32(frameAt + 12, this.checksum);
     view.setUint32(frameAt + 16, this.headerChecksum);
     view.setUint32(frameAt + 20, this.bootChecksum);
-    view.setUint32(frameAt + 24, covered === null ? 0 : FLAG_MARK << 24);
+    view.setUint32(frameAt + 24, covered === null ? 0 : FLAG_SYNC_MARKER << 24);
     view.setUint32(frameAt + 28, this.records);
     view.setUint32(frameAt + 32, covered ?? 0);
     this.checksumBefore = this.checksum;
@@ -352,7 +352,7 @@ export class FrameWriter {
 
   private addBytes(bytes: Uint8Array): void {
     this.reserve(RECORD_BYTES_MAX + bytes.byteLength);
-    this.view.setUint8(this.at, RECORD_NAMES);
+    this.view.setUint8(this.at, RECORD_KEYS);
     this.view.setUint32(this.at + 1, bytes.byteLength);
     this.bytes.set(bytes, this.at + 5);
     this.at += 5 + bytes.byteLength;

@@ -4,12 +4,12 @@
  * touch many leaves and fill none. A dense leaf is an array.
  */
 import { assert } from '../../base/index.ts';
-import type { LayeredEntry } from './types.ts';
+import type { PartialEntry } from './types.ts';
 
 /** Blocks that one leaf page covers. */
 export const LEAF_FANOUT = 1024;
 /** The result of `get` for a partial copy-on-write block; `partial` returns the entry. */
-export const LAYERED = -1;
+export const PARTIAL = -1;
 
 /** Above this many pairs, an array of all slots is faster and hardly larger. */
 const PAIRS_MAX = 256;
@@ -29,7 +29,7 @@ export class Leaf {
   private slots: Uint16Array | null;
   /** 0 for an absent entry, the generation for a plain one, and -1 - row for a partial one. */
   private values: Float64Array;
-  private rows: (LayeredEntry | null)[] = [];
+  private rows: (PartialEntry | null)[] = [];
   private freeRows: number[] = [];
 
   /** `expected` is the number of entries to come. It only sets the initial capacity. */
@@ -49,17 +49,17 @@ export class Leaf {
   }
 
   /** Number of partial entries. */
-  get layeredCount(): number {
+  get partialCount(): number {
     return this.rows.length - this.freeRows.length;
   }
 
   /** Returns 0 for an absent entry, the generation of a plain entry, or `PARTIAL`. */
   get(slot: number): number {
     const value = this.raw(slot);
-    return value < 0 ? LAYERED : value;
+    return value < 0 ? PARTIAL : value;
   }
 
-  layered(slot: number): LayeredEntry {
+  partial(slot: number): PartialEntry {
     const value = this.raw(slot);
     assert(value < 0, `slot ${slot} of the leaf at ${this.first} is not a partial entry`);
     const row = this.rows[-1 - value];
@@ -78,11 +78,11 @@ export class Leaf {
   }
 
   /** Stores a partial entry in the slot. Returns false if it is unchanged. */
-  setLayered(slot: number, entry: LayeredEntry): boolean {
+  setPartial(slot: number, entry: PartialEntry): boolean {
     const before = this.raw(slot);
     if (before < 0) {
       const row = -1 - before;
-      if (sameLayered(this.layered(slot), entry)) return false;
+      if (samePartial(this.partial(slot), entry)) return false;
       this.rows[row] = copyOf(entry);
       return true;
     }
@@ -104,8 +104,8 @@ export class Leaf {
   }
 
   /** Returns the first slot at or after `slot` with a partial entry, or `LEAF_FANOUT`. */
-  nextLayered(slot: number): number {
-    if (this.layeredCount === 0) return LEAF_FANOUT;
+  nextPartial(slot: number): number {
+    if (this.partialCount === 0) return LEAF_FANOUT;
     let at = this.next(slot);
     while (at < LEAF_FANOUT && this.raw(at) >= 0) at = this.next(at + 1);
     return at;
@@ -207,7 +207,7 @@ export class Leaf {
   }
 }
 
-function sameLayered(a: LayeredEntry, b: LayeredEntry): boolean {
+function samePartial(a: PartialEntry, b: PartialEntry): boolean {
   return (
     a.generation === b.generation &&
     a.base === b.base &&
@@ -217,7 +217,7 @@ function sameLayered(a: LayeredEntry, b: LayeredEntry): boolean {
 }
 
 /** Copies the entry without the extra fields of a journal record, so that the caller's object is not kept alive. */
-function copyOf(entry: LayeredEntry): LayeredEntry {
+function copyOf(entry: PartialEntry): PartialEntry {
   const { generation, base, presenceLow, presenceHigh } = entry;
   return { generation, base, presenceLow, presenceHigh };
 }

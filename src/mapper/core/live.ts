@@ -28,7 +28,7 @@ export function applyGenerations<State extends LiveState>(state: State, change: 
       return applyNaming(state, change);
     case 'takeover':
       return applyTakeover(state, change.generation);
-    case 'claimed':
+    case 'fenced':
       return { ...state, uncleanGenerations: [] };
     default:
       return unreachable(change, 'change of generations');

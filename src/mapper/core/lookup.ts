@@ -1,7 +1,7 @@
 /** Results of a map lookup other than a generation. */
 import type { PageRef } from '../../base/index.ts';
 
-export { LAYERED } from './leaf.ts';
+export { PARTIAL } from './leaf.ts';
 /** The block has no block object and reads as zeros. */
 export const ABSENT = 0;
 /** A page on the path is not loaded. */

@@ -39,7 +39,7 @@ import {
   viewOf,
   writeCounter,
 } from '../../base/index.ts';
-import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
+import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
 
 const PAGE_VERSION = 1;
 export const INNER_FANOUT = 256;
@@ -59,7 +59,7 @@ const CHILD_BYTES = 30;
 const FORM_ALL = 0;
 const FORM_PAIRS = 1;
 const KIND_PLAIN = 0;
-const KIND_LAYERED = 1;
+const KIND_PARTIAL = 1;
 const TWO_TO_32 = 0x1_0000_0000;
 
 assert(
@@ -114,7 +114,7 @@ function pageName(ref: PageRef): string {
 }
 
 export function encodeLeaf(leaf: Leaf): Uint8Array {
-  const rows = leaf.layeredCount;
+  const rows = leaf.partialCount;
   const all = leaf.count * PAIR_BYTES >= LEAF_FANOUT * VALUE_BYTES;
   const tableAt = HEADER_BYTES + (all ? LEAF_FANOUT * VALUE_BYTES : leaf.count * PAIR_BYTES);
   const bytes = new Uint8Array(tableAt + rows * ROW_BYTES);
@@ -130,11 +130,11 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
     }
     written++;
     const value = leaf.get(slot);
-    if (value !== LAYERED) {
+    if (value !== PARTIAL) {
       writeCounter(view, at, value);
       continue;
     }
-    view.setUint32(at, (KIND_LAYERED << 30) >>> 0);
+    view.setUint32(at, (KIND_PARTIAL << 30) >>> 0);
     view.setUint32(at + 4, row);
     writeRow(view, tableAt + row * ROW_BYTES, leaf, slot);
     row++;
@@ -184,7 +184,7 @@ export function decodePage(ref: PageRef, bytes: Uint8Array): Page {
 }
 
 /** Throws unless the page's level and first block match its slot in the parent. */
-export function expectPlace(ref: PageRef, page: Page, level: number, first: number): void {
+export function expectPosition(ref: PageRef, page: Page, level: number, first: number): void {
   if (page.level === level && page.first === first) return;
   throw damaged(
     ref,
@@ -219,8 +219,8 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
     if (kind === KIND_PLAIN) {
       const generation = counterAt(ref, view, at);
       if (generation !== 0) leaf.set(slot, generation);
-    } else if (kind === KIND_LAYERED) {
-      if (view.getUint32(at) !== KIND_LAYERED << 30 || view.getUint32(at + 4) !== row || row >= rows)
+    } else if (kind === KIND_PARTIAL) {
+      if (view.getUint32(at) !== KIND_PARTIAL << 30 || view.getUint32(at + 4) !== row || row >= rows)
         throw damaged(ref, `has a wrong row in slot ${slot}`);
       readRow(ref, view, tableAt + row * ROW_BYTES, leaf, slot);
       row++;
@@ -269,7 +269,7 @@ function writeHeader(view: DataView, level: number, form: number, first: number,
 }
 
 function writeRow(view: DataView, at: number, leaf: Leaf, slot: number): void {
-  const entry = leaf.layered(slot);
+  const entry = leaf.partial(slot);
   writeCounter(view, at, entry.generation);
   writeCounter(view, at + 8, entry.base);
   view.setUint32(at + 16, entry.presenceHigh);
@@ -280,7 +280,7 @@ function readRow(ref: PageRef, view: DataView, at: number, leaf: Leaf, slot: num
   const generation = counterAt(ref, view, at) as Generation;
   if (generation === 0) throw damaged(ref, `has a partial entry without a block object in slot ${slot}`);
   const base = counterAt(ref, view, at + 8) as Generation;
-  leaf.setLayered(slot, {
+  leaf.setPartial(slot, {
     generation,
     base,
     presenceHigh: view.getUint32(at + 16),

@@ -46,7 +46,7 @@ export interface Replay {
   /** Some bytes at the end did not parse, or a segment at the end has no valid header. */
   readonly torn: boolean;
   /** The position of the first such bytes; null if nothing was torn. */
-  readonly cutAt: { readonly segment: number; readonly position: number } | null;
+  readonly tornAt: { readonly segment: number; readonly position: number } | null;
   /** Records that parsed but were discarded, because a power failure may have lost the data that they refer to. */
   readonly droppedRecords: number;
 }
@@ -61,7 +61,7 @@ interface Link {
 interface Chain {
   readonly links: readonly Link[];
   /** The position at which a power failure broke the chain. */
-  readonly brokenAt: Replay['cutAt'];
+  readonly brokenAt: Replay['tornAt'];
   /** Number of records after that position. */
   readonly lostRecords: number;
 }
@@ -81,13 +81,13 @@ export function decodeSegments(
   const highest = parsed.at(-1)?.number;
   const nextSegment = highest === undefined ? options.fromSegment : highest + 1;
   let last = parsed.length - 1;
-  let cutAt: Replay['cutAt'] = null;
+  let tornAt: Replay['tornAt'] = null;
   // Skip trailing segments without a header: the process or host died while the header was being written.
   for (; last >= 0 && (parsed[last] as ParsedSegment).header === null; last--) {
     const segment = parsed[last] as ParsedSegment;
     rejectSurvivors(segment, boot);
     rejectDamagedEnd(segment, boot, options);
-    cutAt = { segment: segment.number, position: 0 };
+    tornAt = { segment: segment.number, position: 0 };
   }
   if (last < 0)
     return {
@@ -96,17 +96,17 @@ export function decodeSegments(
       lengths: new Map(),
       epoch: null,
       nextSegment,
-      torn: cutAt !== null,
-      cutAt,
+      torn: tornAt !== null,
+      tornAt,
       droppedRecords: 0,
     };
   const end = parsed[last] as ParsedSegment;
   rejectSurvivors(end, boot);
   rejectDamagedEnd(end, boot, options);
-  if (end.validEnd < end.length) cutAt = { segment: end.number, position: end.validEnd };
+  if (end.validEnd < end.length) tornAt = { segment: end.number, position: end.validEnd };
   const chain = followBack(parsed, end, boot, options);
-  const counting = options.isSelfContained ? Number.POSITIVE_INFINITY : countingFrames(chain.links, boot);
-  return collect(chain, counting, nextSegment, chain.brokenAt ?? cutAt);
+  const validFrames = options.isSelfContained ? Number.POSITIVE_INFINITY : countValidFrames(chain.links, boot);
+  return collect(chain, validFrames, nextSegment, chain.brokenAt ?? tornAt);
 }
 
 /** Throws if a frame after the first unparsable byte of a segment proves that the bytes before it were once intact. */
@@ -129,7 +129,7 @@ function rejectDamagedEnd(segment: ParsedSegment, boot: number, { isExact, volum
 
 /** Follows the chain of predecessors back from the last segment. */
 function followBack(parsed: readonly ParsedSegment[], end: ParsedSegment, boot: number, options: ReplayOptions): Chain {
-  let brokenAt: Replay['cutAt'] = null;
+  let brokenAt: Replay['tornAt'] = null;
   let lostRecords = 0;
   let links: Link[] = [];
   let current = end;
@@ -188,16 +188,17 @@ function rejectBreak(
   if (before !== undefined) rejectSurvivors(before, boot);
   if (position >= tail.length)
     throw damaged(where, tail.length, `contradicts segment ${hex16(after.number)}, which continues from there`);
-  const hasMark = ({ segment, frames }: Link): boolean =>
+  const hasSyncMarker = ({ segment, frames }: Link): boolean =>
     [...frames, ...segment.survivors].some((frame) => frame.covers !== null);
-  if (links.some(hasMark)) throw damaged(where, position, `${what}, but a sync marker shows that they were durable`);
+  if (links.some(hasSyncMarker))
+    throw damaged(where, position, `${what}, but a sync marker shows that they were durable`);
   if (tail.boot === boot) throw damaged(where, position, `${what}, although the host has not rebooted since`);
   if (tail.boot !== after.header?.boot)
     throw damaged(where, position, `${what}, which were durable when that segment was started`);
 }
 
-/** Builds the result from the first `counting` frames. */
-function collect(chain: Chain, counting: number, nextSegment: number, cutAt: Replay['cutAt']): Replay {
+/** Builds the result from the first `validFrames` frames. */
+function collect(chain: Chain, validFrames: number, nextSegment: number, tornAt: Replay['tornAt']): Replay {
   const changes: LoggedChange[] = [];
   const lengths = new Map<number, number>();
   let tail: JournalTail | null = null;
@@ -207,10 +208,10 @@ function collect(chain: Chain, counting: number, nextSegment: number, cutAt: Rep
   for (const { segment, frames } of chain.links) {
     const { header } = segment;
     assert(header !== null, 'a segment of the chain has a header');
-    if (seen < counting || (seen === counting && tail === null))
+    if (seen < validFrames || (seen === validFrames && tail === null))
       tail = { segment: segment.number, length: header.length, checksum: header.checksum, boot: header.boot };
     for (const frame of frames) {
-      if (seen < counting) {
+      if (seen < validFrames) {
         decodeRecords(segment, frame, changes);
         epoch = header.epoch;
         lengths.set(segment.number, frame.end);
@@ -219,11 +220,11 @@ function collect(chain: Chain, counting: number, nextSegment: number, cutAt: Rep
       seen++;
     }
   }
-  return { changes, tail, lengths, epoch, nextSegment, torn: cutAt !== null, cutAt, droppedRecords };
+  return { changes, tail, lengths, epoch, nextSegment, torn: tornAt !== null, tornAt, droppedRecords };
 }
 
 /** Returns the number of valid frames in the chain. */
-function countingFrames(chain: readonly Link[], boot: number): number {
+function countValidFrames(chain: readonly Link[], boot: number): number {
   let seen = 0;
   let durable = 0;
   let lastBoot: number | undefined;

@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts';
 import {
   CHECKSUM_BYTES,
-  FLAG_MARK,
+  FLAG_SYNC_MARKER,
   FRAME_HEADER_BYTES,
   FRAME_MAGIC,
   FRAME_OVERHEAD_BYTES,
@@ -23,10 +23,10 @@ import {
   type JournalTail,
   RECORD_ABSENT,
   RECORD_BYTES,
-  RECORD_CLAIMED,
-  RECORD_LAYERED,
-  RECORD_NAMES,
+  RECORD_FENCED,
+  RECORD_KEYS,
   RECORD_NAMING,
+  RECORD_PARTIAL,
   RECORD_PLAIN,
   RECORD_TAKEOVER,
   RECORD_TRUNCATE,
@@ -153,11 +153,11 @@ export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: Log
     const kind = view.getUint8(at);
     const fixed = RECORD_BYTES[kind];
     if (fixed === undefined) throw newer(segment, at, `a record of kind ${kind}`);
-    const length = kind === RECORD_NAMES && at + fixed <= end ? fixed + view.getUint32(at + 1) : fixed;
+    const length = kind === RECORD_KEYS && at + fixed <= end ? fixed + view.getUint32(at + 1) : fixed;
     if (at + length > end) throw damaged(segment, at, 'has a record that is longer than its frame');
     changes.push(
-      kind === RECORD_NAMES
-        ? { kind: 'names', bytes: bytesAt(view, at + fixed, at + length) }
+      kind === RECORD_KEYS
+        ? { kind: 'keys', bytes: bytesAt(view, at + fixed, at + length) }
         : decodeRecord(segment, kind, at),
     );
     at += length;
@@ -184,10 +184,10 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
       return { kind: 'absent', index: index() };
     case RECORD_PLAIN:
       return { kind: 'plain', index: index(), generation: generation(at + 9) };
-    case RECORD_LAYERED: {
+    case RECORD_PARTIAL: {
       const presence = { presenceHigh: view.getUint32(at + 25), presenceLow: view.getUint32(at + 29) };
       return {
-        kind: 'layered',
+        kind: 'partial',
         index: index(),
         generation: generation(at + 9),
         base: generation(at + 17, -1),
@@ -198,8 +198,8 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
       return { kind: 'truncate', index: number(at + 1, -1, INDEX_LIMIT) };
     case RECORD_TAKEOVER:
       return { kind: 'takeover', generation: generation(at + 1) };
-    case RECORD_CLAIMED:
-      return { kind: 'claimed' };
+    case RECORD_FENCED:
+      return { kind: 'fenced' };
     default: {
       assert(kind === RECORD_NAMING, 'a kind with a length is decoded');
       const closeOthers = view.getUint8(at + 9);
@@ -246,7 +246,7 @@ function frameAt(bytes: Uint8Array, view: DataView, at: number, seed: number): F
   if (length < FRAME_OVERHEAD_BYTES || end > bytes.byteLength) return null;
   const checksum = view.getUint32(end - CHECKSUM_BYTES);
   if (crc32(bytes.subarray(at, end - CHECKSUM_BYTES), seed) !== checksum) return null;
-  const covers = (view.getUint8(at + 24) & FLAG_MARK) === 0 ? null : view.getUint32(at + 32);
+  const covers = (view.getUint8(at + 24) & FLAG_SYNC_MARKER) === 0 ? null : view.getUint32(at + 32);
   return { start: at, end, checksum, boot: view.getUint32(at + 20), covers, records: view.getUint32(at + 28) };
 }
 

@@ -9,7 +9,7 @@ export const SUB_BLOCKS = 64;
  * block object of the same index in generation `base`. Bit i of the bitmap, counted from the least significant bit of
  * `presenceLow`, represents sub-block i.
  */
-export interface LayeredEntry {
+export interface PartialEntry {
   readonly generation: Generation;
   readonly base: Generation;
   readonly presenceLow: number;
@@ -38,7 +38,7 @@ export interface VolumeHeader {
 export type MapChange =
   | { readonly kind: 'absent'; readonly index: number }
   | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation }
-  | ({ readonly kind: 'layered'; readonly index: number } & LayeredEntry)
+  | ({ readonly kind: 'partial'; readonly index: number } & PartialEntry)
   /** All entries from `index` on become absent. */
   | { readonly kind: 'truncate'; readonly index: number }
   /** A snapshot point or a clean takeover: `generation` becomes the only live generation, or joins the live ones. */
@@ -49,22 +49,22 @@ export type MapChange =
    */
   | { readonly kind: 'takeover'; readonly generation: Generation }
   /** All block objects of unclean generations that the map references are fenced, so no generation is unclean. */
-  | { readonly kind: 'claimed' };
+  | { readonly kind: 'fenced' };
 
 /** A change of the generations that affects no entry. */
-export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'claimed' }>;
+export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' }>;
 /** A change of entries. */
 export type EntryChange = Exclude<MapChange, GenerationChange>;
 
 /** An atomic change of keys in a table. `table/core/change.ts` defines the bytes. */
-export interface NamesChange {
-  readonly kind: 'names';
+export interface KeysChange {
+  readonly kind: 'keys';
   readonly bytes: Uint8Array;
 }
 
 /** A journal record: a map change for a volume, or a key change for a table. */
-export type LoggedChange = MapChange | NamesChange;
+export type LoggedChange = MapChange | KeysChange;
 
 export function changesGenerations(change: LoggedChange): change is GenerationChange {
-  return change.kind === 'naming' || change.kind === 'takeover' || change.kind === 'claimed';
+  return change.kind === 'naming' || change.kind === 'takeover' || change.kind === 'fenced';
 }

@@ -4,10 +4,10 @@
  * any order.
  */
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
-import { NameSet } from './id-set.ts';
-import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
+import { IdSet } from './id-set.ts';
+import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
 import type { MissingPage } from './lookup.ts';
-import { decodePage, expectPlace, expectRoot } from './page.ts';
+import { decodePage, expectPosition, expectRoot } from './page.ts';
 
 export interface WalkVisitor {
   /** Called once for each reachable page, before it is read. */
@@ -18,13 +18,13 @@ export interface WalkVisitor {
 
 export class PageWalk {
   private readonly visitor: WalkVisitor;
-  private readonly seen: NameSet;
+  private readonly seen: IdSet;
   /** A stack of pages to read, so that its size is bounded by the height of the trees times their fan-out. */
   private readonly waiting: MissingPage[] = [];
-  private underWay = 0;
+  private inFlight = 0;
 
   /** `seen` holds the visited pages. A page that it has dropped is visited again from the next root that reaches it. */
-  constructor(visitor: WalkVisitor, seen = new NameSet(Number.POSITIVE_INFINITY)) {
+  constructor(visitor: WalkVisitor, seen = new IdSet(Number.POSITIVE_INFINITY)) {
     this.visitor = visitor;
     this.seen = seen;
   }
@@ -38,13 +38,13 @@ export class PageWalk {
   next(): MissingPage | null {
     const page = this.waiting.pop();
     if (page === undefined) return null;
-    this.underWay++;
+    this.inFlight++;
     return page;
   }
 
   /** True when everything was visited. */
   get done(): boolean {
-    return this.waiting.length === 0 && this.underWay === 0;
+    return this.waiting.length === 0 && this.inFlight === 0;
   }
 
   /** Visits the entries of a page. Throws `corrupt` for invalid bytes; the page then counts as skipped. */
@@ -52,7 +52,7 @@ export class PageWalk {
     this.skip();
     const decoded = decodePage(page, bytes);
     if (page.level === null) expectRoot(page, decoded);
-    else expectPlace(page, decoded, page.level, page.first);
+    else expectPosition(page, decoded, page.level, page.first);
     if (decoded instanceof Leaf) {
       this.visitLeaf(decoded);
       return;
@@ -63,8 +63,8 @@ export class PageWalk {
 
   /** Continues without a page that could not be read. */
   skip(): void {
-    assert(this.underWay > 0, 'a page is supplied once');
-    this.underWay--;
+    assert(this.inFlight > 0, 'a page is supplied once');
+    this.inFlight--;
   }
 
   /** Returns true if the page was reached. */
@@ -81,11 +81,11 @@ export class PageWalk {
   private visitLeaf(leaf: Leaf): void {
     for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
       const value = leaf.get(slot);
-      if (value !== LAYERED) {
+      if (value !== PARTIAL) {
         this.visitor.object(value as Generation, leaf.first + slot);
         continue;
       }
-      const { generation, base } = leaf.layered(slot);
+      const { generation, base } = leaf.partial(slot);
       this.visitor.object(generation, leaf.first + slot);
       if (base !== 0) this.visitor.object(base, leaf.first + slot);
     }

@@ -4,7 +4,7 @@ import { type Clock, pause } from '../../base/index.ts';
 /** The burst allowed after an idle period, as the time that it would take at the configured rate. */
 const BURST_MS = 10;
 
-export class Pace {
+export class RateLimiter {
   private readonly clock: Clock;
   private readonly millisecondsEach: number;
   /** The time at which all operations granted so far are paid for. */

@@ -4,16 +4,16 @@ import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type BloomFilter, hashOf } from './core/bloom-filter.ts';
 import type { ByteString } from './core/byte-string.ts';
-import type { NameChange } from './core/change.ts';
+import type { KeyChange } from './core/change.ts';
 import { DAMAGE_HINT, TablePage } from './core/page.ts';
 
 /** About 10 MiB, for four million keys. Beyond that the oldest filter is evicted, and its leaf is read again. */
-const MOST_FILTERS = 16_384;
+const MAX_FILTERS = 16_384;
 /** Small, because a listing with a delimiter may need only one row. */
 const ROWS_AT_ONCE = 16;
 
 /** Pages are immutable, so these caches stay valid from one root to the next. */
-interface KnownPages {
+interface PageCaches {
   /** Keyed by the stored bytes, so an entry lives as long as the page cache holds them. */
   readonly pages: WeakMap<Uint8Array, TablePage>;
   /** Bloom filters of leaves that were read or written. */
@@ -21,7 +21,7 @@ interface KnownPages {
 }
 
 /** A leaf and the key range that it covers. */
-export interface FoundLeaf {
+export interface LeafRange {
   /** Null if the table is empty. */
   readonly page: TablePage | null;
   /** The empty string at the start of the table. */
@@ -34,13 +34,13 @@ export class NameTree {
   readonly root: PageRef | null;
   private readonly store: Pick<BlockStore, 'readPage'>;
   private readonly cache: PageCache;
-  private readonly known: KnownPages;
+  private readonly known: PageCaches;
 
   constructor(
     store: Pick<BlockStore, 'readPage'>,
     cache: PageCache,
     root: PageRef | null,
-    known: KnownPages = { pages: new WeakMap(), filters: new Map() },
+    known: PageCaches = { pages: new WeakMap(), filters: new Map() },
   ) {
     this.store = store;
     this.cache = cache;
@@ -74,7 +74,7 @@ export class NameTree {
       if (filter?.mayHave(hashOf(key)) === false) break;
       const page = await this.page(ref);
       if (page.level === 0) {
-        if (filter === undefined) this.learn(ref, page);
+        if (filter === undefined) this.cacheFilter(ref, page);
         const row = page.lowerBound(key);
         return row < page.count && page.key(row) === key ? page.cell(row) : null;
       }
@@ -84,19 +84,19 @@ export class NameTree {
   }
 
   /** Caches the Bloom filter of a leaf, which is about 1% of the leaf's size. */
-  learn(ref: PageRef, page: TablePage): void {
+  cacheFilter(ref: PageRef, page: TablePage): void {
     const { filters } = this.known;
     if (page.level === 0) filters.set(filterKey(ref), page.filter());
-    if (filters.size > MOST_FILTERS) filters.delete(filters.keys().next().value!);
+    if (filters.size > MAX_FILTERS) filters.delete(filters.keys().next().value!);
   }
 
   /** Returns the leaf that covers `key`. */
-  leafOf(key: ByteString): Promise<FoundLeaf> {
+  leafOf(key: ByteString): Promise<LeafRange> {
     return this.leaf((page) => page.rowFor(key));
   }
 
   /** Returns the last leaf that starts before `key`. */
-  leafBefore(key: ByteString): Promise<FoundLeaf> {
+  leafBefore(key: ByteString): Promise<LeafRange> {
     return this.leaf((page) => Math.max(0, page.lowerBound(key) - 1));
   }
 
@@ -110,7 +110,7 @@ export class NameTree {
     return false;
   }
 
-  private async leaf(choose: (page: TablePage) => number): Promise<FoundLeaf> {
+  private async leaf(choose: (page: TablePage) => number): Promise<LeafRange> {
     let from: ByteString = '';
     let to: ByteString | null = null;
     if (this.root === null) return { page: null, from, to };
@@ -141,7 +141,7 @@ export function* rowsOf(
   from: ByteString,
   to: ByteString,
   order: 'ascending' | 'descending',
-): Generator<NameChange> {
+): Generator<KeyChange> {
   if (page === null) return;
   const [first, end] = [page.lowerBound(from), page.lowerBound(to)];
   if (order === 'ascending')

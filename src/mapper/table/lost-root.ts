@@ -8,7 +8,7 @@ import { FIRST_PAGE_SEQUENCE } from '../core/live.ts';
 import { unlessCorrupt } from '../core/salvage.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { TablePage } from './core/page.ts';
-import { MOST_PAGES } from './table-checkpoint.ts';
+import { MAX_PAGES } from './table-checkpoint.ts';
 
 /**
  * Yields the last page of each checkpoint that is newer than `header`, newest first. The last page of an interrupted
@@ -22,7 +22,7 @@ export async function* rootCandidates(
   for await (const batch of store.list('page', (generation) => generation >= (header?.namingGeneration ?? 0))) {
     for (const { generation, index: sequence } of batch) {
       if (generation === header?.namingGeneration && sequence < header.nextPageSequence) continue;
-      const checkpoint = `${generation}/${Math.floor((sequence - FIRST_PAGE_SEQUENCE) / MOST_PAGES)}`;
+      const checkpoint = `${generation}/${Math.floor((sequence - FIRST_PAGE_SEQUENCE) / MAX_PAGES)}`;
       if (sequence > (lastPages.get(checkpoint)?.sequence ?? -1)) lastPages.set(checkpoint, { generation, sequence });
     }
   }

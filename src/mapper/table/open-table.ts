@@ -4,13 +4,13 @@
  */
 import { ArchipelagoError, nextTurn } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import type { NamesChange } from '../core/types.ts';
+import type { KeysChange } from '../core/types.ts';
 import { findLog, OpenLog } from '../open-log.ts';
-import type { FoundLog, OpenLogOptions } from '../open-log-types.ts';
+import type { OpenLogOptions, RecoveredLog } from '../open-log-types.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
-import { encodeNames, type NameChange } from './core/change.ts';
+import { encodeKeyChanges, type KeyChange } from './core/change.ts';
 import { DAMAGE_HINT } from './core/page.ts';
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
 import { NameTree } from './key-tree.ts';
@@ -19,9 +19,9 @@ import { SIZES, TableContent, type TableSizes } from './table-content.ts';
 import type { Table } from './types.ts';
 
 /** Changes block once the journal since the last checkpoint exceeds this multiple of `checkpointAfterBytes`. */
-const MOST_FOLDS_BEHIND = 4;
+const MAX_CHECKPOINTS_BEHIND = 4;
 /** Keys that a scan examines before it yields to the event loop. */
-const LOOKS_A_TURN = 512;
+const KEYS_PER_ITERATION = 512;
 
 export interface OpenTableOptions extends OpenLogOptions {
   readonly blockStore: Pick<BlockStore, 'readPage'>;
@@ -29,16 +29,16 @@ export interface OpenTableOptions extends OpenLogOptions {
   readonly sizes?: TableSizes;
 }
 
-export class OpenTable extends OpenLog<NamesChange> implements Table {
+export class OpenTable extends OpenLog<KeysChange> implements Table {
   private readonly names: TableContent;
   /** Changes that are decided but not yet in the journal. */
-  private readonly decided = new Map<ByteString, NameChange>();
+  private readonly decided = new Map<ByteString, KeyChange>();
   /** Keys whose last change may not be durable, with the number of that change, in ascending order. */
   private readonly unsettled = new Map<ByteString, number>();
   private lastChange = 0;
   private lastDurable = 0;
 
-  private constructor(options: OpenTableOptions, found: FoundLog) {
+  private constructor(options: OpenTableOptions, found: RecoveredLog) {
     const { blockStore, cache, sizes = SIZES } = options;
     const names = new TableContent(new NameTree(blockStore, cache, found.header.root), sizes);
     super(options, found, names);
@@ -63,7 +63,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
       const { tree } = this.names;
       const changed = this.names.changed(name);
       const change = this.unsettled.get(name) ?? 0;
-      const cell = changed === undefined ? await this.whileItLasts(tree, tree.find(name)) : changed;
+      const cell = changed === undefined ? await this.unlessSuperseded(tree, tree.find(name)) : changed;
       if (cell === undefined) continue;
       await this.durable(change);
       return cell === null ? null : { key, ...decodeCell(cell) };
@@ -84,12 +84,12 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
   ): Promise<Scanned<Entry>> {
     let [low, high] = [toByteString(from), toByteString(to)];
     const entries: Entry[] = [];
-    let looked = 0;
+    let examined = 0;
     let change = 0;
-    const isFull = () => entries.length >= limit || looked >= LOOKS_A_TURN;
+    const isFull = () => entries.length >= limit || examined >= KEYS_PER_ITERATION;
     while (low < high && !isFull()) {
       const { tree } = this.names;
-      const leaf = await this.whileItLasts(tree, reverse ? tree.leafBefore(high) : tree.leafOf(low));
+      const leaf = await this.unlessSuperseded(tree, reverse ? tree.leafBefore(high) : tree.leafOf(low));
       if (leaf === undefined || tree !== this.names.tree) continue;
       let first = leaf.from;
       if (first < low) first = low;
@@ -105,12 +105,12 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
           else low = name;
           break;
         }
-        looked++;
+        examined++;
         if (cell !== null) entries.push(entryOf(name, cell));
       }
     }
     await this.durable(change);
-    if (looked >= LOOKS_A_TURN) await nextTurn();
+    if (examined >= KEYS_PER_ITERATION) await nextTurn();
     return { entries, next: low < high ? toBytes(reverse ? high : low) : null };
   }
 
@@ -119,11 +119,11 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     decide: (found: readonly (TableEntry | null)[]) => Decision<Result>,
   ): Promise<Result> {
     const names = keys.map(toByteString);
-    while (this.names.recentBytes > MOST_FOLDS_BEHIND * this.names.foldAfterBytes) await this.fold();
+    while (this.names.recentBytes > MAX_CHECKPOINTS_BEHIND * this.names.checkpointAfterBytes) await this.fold();
     for (;;) {
       const { tree } = this.names;
-      const asked = names.map((name) => (this.latest(name) === undefined ? tree.find(name) : undefined));
-      const stored = await this.whileItLasts(tree, Promise.all(asked));
+      const lookup = names.map((name) => (this.latest(name) === undefined ? tree.find(name) : undefined));
+      const stored = await this.unlessSuperseded(tree, Promise.all(lookup));
       // A pending change may have failed meanwhile, in which case the tree must be read after all.
       const isKnown = (name: ByteString, place: number) =>
         this.latest(name) !== undefined || stored?.[place] !== undefined;
@@ -170,7 +170,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
   }
 
   /** Records the changes, and resolves when they are durable. */
-  private async commit(changes: readonly NameChange[]): Promise<void> {
+  private async commit(changes: readonly KeyChange[]): Promise<void> {
     for (const change of changes) this.decided.set(change[0], change);
     const number = await new Promise<number>((resolve, reject) => {
       const recorded = (error: ArchipelagoError | null): void => {
@@ -182,13 +182,13 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
         this.decided.clear();
         reject(error);
       };
-      this.record({ kind: 'names', bytes: encodeNames(changes) }, { recorded });
+      this.record({ kind: 'keys', bytes: encodeKeyChanges(changes) }, { recorded });
     });
     await this.durable(number);
   }
 
   /** Returns the number of the change. */
-  private recorded(changes: readonly NameChange[]): number {
+  private recorded(changes: readonly KeyChange[]): number {
     const number = ++this.lastChange;
     for (const change of changes) {
       const [name] = change;
@@ -228,9 +228,9 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
    * Returns undefined if the read failed after the tree was replaced, because GC may have removed its pages. The caller
    * then retries.
    */
-  private async whileItLasts<Answer>(tree: NameTree, asked: Promise<Answer>): Promise<Answer | undefined> {
+  private async unlessSuperseded<Result>(tree: NameTree, lookup: Promise<Result>): Promise<Result | undefined> {
     try {
-      return await asked;
+      return await lookup;
     } catch (error) {
       if (tree === this.names.tree) throw error;
       return undefined;
@@ -238,7 +238,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
   }
 }
 
-function findTableLog(options: OpenTableOptions): FoundLog {
+function findTableLog(options: OpenTableOptions): RecoveredLog {
   try {
     return findLog(options, true);
   } catch (error) {
@@ -258,7 +258,7 @@ function outcomeOf<Result>(decide: () => Decision<Result>): [Decision<Result>, n
   }
 }
 
-function changesOf({ put, remove }: Decision<unknown>): NameChange[] {
-  const removed = remove.map((key): NameChange => [toByteString(key), null]);
-  return [...removed, ...put.map((entry): NameChange => [toByteString(entry.key), encodeCell(entry)])];
+function changesOf({ put, remove }: Decision<unknown>): KeyChange[] {
+  const removed = remove.map((key): KeyChange => [toByteString(key), null]);
+  return [...removed, ...put.map((entry): KeyChange => [toByteString(entry.key), encodeCell(entry)])];
 }

@@ -5,17 +5,17 @@
  */
 import { ArchipelagoError, crc32, type Generation, nextTurn, type PageRef } from '../../base/index.ts';
 import type { BlockStore, VolumeStore } from '../../blocker/index.ts';
-import type { FoldedPage } from '../core/checkpoint.ts';
+import type { CheckpointPage } from '../core/checkpoint.ts';
 import { encodeHeader } from '../core/header.ts';
 import { FIRST_PAGE_SEQUENCE } from '../core/live.ts';
 import { PageCache } from '../page-cache.ts';
 import type { ByteString } from './core/byte-string.ts';
-import type { NameChange } from './core/change.ts';
+import type { KeyChange } from './core/change.ts';
 import { encodePage, encodeRef, type Row, TablePage } from './core/page.ts';
 import { NameTree } from './key-tree.ts';
 import type { TableState } from './salvaged-log.ts';
 import { StoredTable } from './stored-table.ts';
-import { TableFold } from './table-checkpoint.ts';
+import { TableCheckpoint } from './table-checkpoint.ts';
 import { SIZES } from './table-content.ts';
 
 const CACHE_BYTES = 8 << 20;
@@ -48,7 +48,7 @@ export class PrunedTable {
   private readonly options: PruneOptions;
   private readonly journal: TableState['journal'];
   /** By sequence number. */
-  private readonly replacements = new Map<number, FoldedPage>();
+  private readonly replacements = new Map<number, CheckpointPage>();
   private tree: NameTree;
 
   private constructor(journal: TableState['journal'], options: PruneOptions) {
@@ -76,25 +76,25 @@ export class PrunedTable {
    * Makes the content and `changes` durable in one atomic step: the replacement of the header. The new journal starts
    * at `segment`. Call it once.
    */
-  async checkpoint(log: VolumeStore, changes: Iterable<NameChange>, segment: number): Promise<void> {
+  async checkpoint(log: VolumeStore, changes: Iterable<KeyChange>, segment: number): Promise<void> {
     const { generation } = this.options;
     for (const [key, cell] of changes) this.journal.set(key, cell);
     for (const { sequence, bytes } of this.replacements.values()) await log.writePage(generation, sequence, bytes);
-    const fold = new TableFold(
+    const checkpoint = new TableCheckpoint(
       this.tree,
       this.journal,
       SIZES.pageBytes,
       generation,
       FIRST_PAGE_SEQUENCE + this.replacements.size,
     );
-    for await (const { sequence, bytes } of fold.pages) await log.writePage(generation, sequence, bytes);
+    for await (const { sequence, bytes } of checkpoint.pages) await log.writePage(generation, sequence, bytes);
     await log.sync();
     const generations = { namingGeneration: generation, liveGenerations: [generation], uncleanGenerations: [] };
     await log.writeHeader(
       encodeHeader(log.volume, log.epoch, {
         ...generations,
-        nextPageSequence: fold.nextSequence,
-        root: fold.root,
+        nextPageSequence: checkpoint.nextSequence,
+        root: checkpoint.root,
         segment,
       }),
     );

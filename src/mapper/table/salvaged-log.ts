@@ -6,10 +6,10 @@ import { salvageChanges, unlessCorrupt } from '../core/salvage.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { damageOf, decodeLog, type LogRules, mayHaveGaps } from '../log-damage.ts';
 import type { ByteString } from './core/byte-string.ts';
-import { decodeNames, type NameChange } from './core/change.ts';
+import { decodeKeyChanges, type KeyChange } from './core/change.ts';
 import { SortedMap } from './core/sorted-map.ts';
 
-const CHANGES_A_TURN = 512;
+const CHANGES_PER_ITERATION = 512;
 
 /** A checkpoint, and the changes since. */
 export interface TableState {
@@ -38,14 +38,14 @@ export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: Lo
   );
   let damage = decoded === null ? (damageOf(log, rules)?.message ?? null) : null;
   const changes = decoded?.replay.changes ?? salvageChanges(segments, volume, header?.segment ?? 0);
-  function* names(): Generator<NameChange> {
+  function* keyChanges(): Generator<KeyChange> {
     for (const change of changes) {
-      const found = change.kind === 'names' ? unlessCorrupt(() => decodeNames(change.bytes)) : [];
+      const found = change.kind === 'keys' ? unlessCorrupt(() => decodeKeyChanges(change.bytes)) : [];
       if (found === null) damage ??= 'a record of the journal cannot be decoded';
       yield* found ?? [];
     }
   }
-  const journal = await sortChanges(names());
+  const journal = await sortChanges(keyChanges());
   const numbers = segments.map(({ number }) => number);
   // Each checkpoint removes the segments before it.
   const lacksStart = !numbers.includes(header?.segment ?? 0);
@@ -57,12 +57,12 @@ export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: Lo
 }
 
 /** Returns the last change of each key, sorted. Yields to the event loop periodically. */
-export async function sortChanges(changes: Iterable<NameChange>): Promise<TableState['journal']> {
+export async function sortChanges(changes: Iterable<KeyChange>): Promise<TableState['journal']> {
   const sorted = new SortedMap<ByteString | null>();
   let count = 0;
   for (const [key, cell] of changes) {
     sorted.set(key, cell);
-    if (++count % CHANGES_A_TURN === 0) await nextTurn();
+    if (++count % CHANGES_PER_ITERATION === 0) await nextTurn();
   }
   return sorted;
 }

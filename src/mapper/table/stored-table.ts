@@ -5,14 +5,14 @@ import { decodeLog, mayHaveGaps } from '../log-damage.ts';
 import { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell } from './core/cell.ts';
-import { decodeNames } from './core/change.ts';
-import { overlaid } from './core/overlay.ts';
+import { decodeKeyChanges } from './core/change.ts';
+import { overlay } from './core/overlay.ts';
 import type { Row } from './core/page.ts';
 import { SortedMap } from './core/sorted-map.ts';
 import type { TableEntry } from './core/types.ts';
 import { NameTree, rowsOf } from './key-tree.ts';
 
-const ROWS_A_TURN = 256;
+const ROWS_PER_ITERATION = 256;
 
 export class StoredTable {
   private readonly tree: NameTree;
@@ -37,7 +37,8 @@ export class StoredTable {
       new SortedMap(),
     );
     for (const change of replay.changes) {
-      if (change.kind === 'names') for (const [key, cell] of decodeNames(change.bytes)) table.journal.set(key, cell);
+      if (change.kind === 'keys')
+        for (const [key, cell] of decodeKeyChanges(change.bytes)) table.journal.set(key, cell);
     }
     return table;
   }
@@ -62,13 +63,13 @@ export class StoredTable {
     for (let low = from; low < to; ) {
       const leaf = await this.tree.leafOf(low);
       const end = leaf.to !== null && leaf.to < to ? leaf.to : to;
-      for (const [key, cell] of overlaid(
+      for (const [key, cell] of overlay(
         rowsOf(leaf.page, low, end, 'ascending'),
         this.journal.range(low, end),
         'ascending',
       )) {
         if (cell !== null) rows.push({ key, cell });
-        if (++looked % ROWS_A_TURN !== 0) continue;
+        if (++looked % ROWS_PER_ITERATION !== 0) continue;
         yield rows;
         rows = [];
         await nextTurn();

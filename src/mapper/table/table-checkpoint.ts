@@ -4,19 +4,19 @@
  * each after the previous one was consumed.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
-import type { FoldedPage } from '../core/checkpoint.ts';
-import type { LogFold } from '../open-log-types.ts';
+import type { CheckpointPage } from '../core/checkpoint.ts';
+import type { LogCheckpoint } from '../open-log-types.ts';
 import type { ByteString } from './core/byte-string.ts';
-import { overlaid } from './core/overlay.ts';
+import { overlay } from './core/overlay.ts';
 import { encodeRef, type Row, TablePage } from './core/page.ts';
 import type { SortedMap } from './core/sorted-map.ts';
 import type { NameTree } from './key-tree.ts';
 import { type Child, Packing, type PackingOptions } from './packing.ts';
 
 /** An upper bound on the pages of one checkpoint. Their sequence numbers are reserved before the count is known. */
-export const MOST_PAGES = 2 ** 24;
+export const MAX_PAGES = 2 ** 24;
 
-export class TableFold implements LogFold {
+export class TableCheckpoint implements LogCheckpoint {
   root: PageRef | null = null;
   readonly nextSequence: number;
   private readonly tree: NameTree;
@@ -34,20 +34,20 @@ export class TableFold implements LogFold {
     generation: Generation,
     firstSequence: number,
   ) {
-    this.packing = { pageBytes, name: (bytes, names) => this.name(bytes, names) };
+    this.packing = { pageBytes, name: (bytes, keyCount) => this.name(bytes, keyCount) };
     this.tree = tree;
     this.changes = changes;
     this.generation = generation;
     this.firstSequence = firstSequence;
     this.sequence = firstSequence;
-    this.nextSequence = firstSequence + MOST_PAGES;
+    this.nextSequence = firstSequence + MAX_PAGES;
   }
 
-  get pages(): AsyncIterable<FoldedPage> {
+  get pages(): AsyncIterable<CheckpointPage> {
     return this.write();
   }
 
-  private async *write(): AsyncGenerator<FoldedPage> {
+  private async *write(): AsyncGenerator<CheckpointPage> {
     this.sequence = this.firstSequence;
     const { root } = this.tree;
     if (this.changes.size === 0) {
@@ -55,13 +55,13 @@ export class TableFold implements LogFold {
       return;
     }
     let level = root === null ? 0 : (await this.tree.page(root)).level;
-    let children = yield* this.fold(root, level, '', null);
+    let children = yield* this.rewrite(root, level, '', null);
     while (children.length > 1) children = yield* this.pack(++level, children);
-    this.root = await this.lowered(children[0]?.ref ?? null);
+    this.root = await this.lowerRoot(children[0]?.ref ?? null);
   }
 
   /** Returns the root after removing top pages that have a single child. */
-  private async lowered(root: PageRef | null): Promise<PageRef | null> {
+  private async lowerRoot(root: PageRef | null): Promise<PageRef | null> {
     for (let top = root; top !== null; ) {
       const page = await this.tree.page(top);
       if (page.level === 0 || page.count > 1) return top;
@@ -71,15 +71,15 @@ export class TableFold implements LogFold {
   }
 
   /** Returns the replacements for the page that covers the keys from `from` (inclusive) to `to` (exclusive). */
-  private async *fold(
+  private async *rewrite(
     ref: PageRef | null,
     level: number,
     from: ByteString,
     to: ByteString | null,
-  ): AsyncGenerator<FoldedPage, Child[]> {
+  ): AsyncGenerator<CheckpointPage, Child[]> {
     if (ref === null || level === 0) {
       const leaves = new Packing(this.packing, 0, from);
-      yield* leaves.add(await this.names(ref, from, to));
+      yield* leaves.add(await this.rows(ref, from, to));
       return yield* leaves.end();
     }
     const page = await this.tree.page(ref);
@@ -95,33 +95,33 @@ export class TableFold implements LogFold {
         leaves = null;
       }
       if (!isChanged && leaves === null) children.push({ key: first, ref: child });
-      else if (level > 1) children.push(...(yield* this.fold(child, level - 1, first, end)));
+      else if (level > 1) children.push(...(yield* this.rewrite(child, level - 1, first, end)));
       else {
         leaves ??= new Packing(this.packing, 0, first);
-        yield* leaves.add(await this.names(child, first, end));
+        yield* leaves.add(await this.rows(child, first, end));
       }
     }
     if (leaves !== null) children.push(...(yield* leaves.end()));
     return yield* this.pack(level, children);
   }
 
-  private async names(ref: PageRef | null, from: ByteString, to: ByteString | null): Promise<Iterable<Row>> {
+  private async rows(ref: PageRef | null, from: ByteString, to: ByteString | null): Promise<Iterable<Row>> {
     const page = ref === null ? null : await this.tree.page(ref);
-    return present(overlaid(page?.rows(0, page.count) ?? [], this.changes.range(from, to), 'ascending'));
+    return present(overlay(page?.rows(0, page.count) ?? [], this.changes.range(from, to), 'ascending'));
   }
 
-  private *pack(level: number, children: readonly Child[]): Generator<FoldedPage, Child[]> {
+  private *pack(level: number, children: readonly Child[]): Generator<CheckpointPage, Child[]> {
     if (children.length === 0) return [];
     const pages = new Packing(this.packing, level, (children[0] as Child).key);
-    yield* pages.add(children.map(({ key, ref }) => ({ key, cell: encodeRef(ref), names: ref.blocks })));
+    yield* pages.add(children.map(({ key, ref }) => ({ key, cell: encodeRef(ref), keyCount: ref.blocks })));
     return yield* pages.end();
   }
 
-  private name(bytes: Uint8Array, names: number): { page: FoldedPage; ref: PageRef } {
+  private name(bytes: Uint8Array, keyCount: number): { page: CheckpointPage; ref: PageRef } {
     assert(this.sequence < this.nextSequence, 'a checkpoint has reserved enough sequence numbers');
     const name = { generation: this.generation, sequence: this.sequence++ };
-    const ref = { ...name, checksum: crc32(bytes), blocks: names };
-    this.tree.learn(ref, new TablePage(ref, bytes));
+    const ref = { ...name, checksum: crc32(bytes), blocks: keyCount };
+    this.tree.cacheFilter(ref, new TablePage(ref, bytes));
     return { page: { ...name, bytes }, ref };
   }
 }

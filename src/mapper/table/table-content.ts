@@ -1,27 +1,27 @@
 /** The content of a table: its tree, overlaid with the changes since the last checkpoint. */
 import { assert, type Generation } from '../../base/index.ts';
-import type { NamesChange } from '../core/types.ts';
-import type { ContentChange, LogContent, LogFold } from '../open-log-types.ts';
+import type { KeysChange } from '../core/types.ts';
+import type { ContentChange, LogCheckpoint, LogContent } from '../open-log-types.ts';
 import type { ByteString } from './core/byte-string.ts';
-import { decodeNames, type NameChange } from './core/change.ts';
-import { overlaid } from './core/overlay.ts';
+import { decodeKeyChanges, type KeyChange } from './core/change.ts';
+import { overlay } from './core/overlay.ts';
 import { SortedMap } from './core/sorted-map.ts';
-import { type FoundLeaf, type NameTree, rowsOf } from './key-tree.ts';
-import { TableFold } from './table-checkpoint.ts';
+import { type LeafRange, type NameTree, rowsOf } from './key-tree.ts';
+import { TableCheckpoint } from './table-checkpoint.ts';
 
 export interface TableSizes {
-  readonly foldAfterBytes: number;
+  readonly checkpointAfterBytes: number;
   readonly pageBytes: number;
 }
 
-export const SIZES: TableSizes = { foldAfterBytes: 32 << 20, pageBytes: 32 << 10 };
+export const SIZES: TableSizes = { checkpointAfterBytes: 32 << 20, pageBytes: 32 << 10 };
 
-export class TableContent implements LogContent<NamesChange> {
+export class TableContent implements LogContent<KeysChange> {
   /**
    * Keys arrive in any order, so a checkpoint may rewrite every leaf. The more changes it includes, the lower the write
    * amplification.
    */
-  readonly foldAfterBytes: number;
+  readonly checkpointAfterBytes: number;
   readonly smallJournalBytes: number;
   /** Encoding a page takes CPU time, so other work must be able to run between pages. */
   readonly pageWrites = 1;
@@ -33,45 +33,45 @@ export class TableContent implements LogContent<NamesChange> {
   recentBytes = 0;
   private recent = new SortedMap<ByteString | null>();
   /** The changes in the checkpoint in progress. */
-  private folding: SortedMap<ByteString | null> | null = null;
+  private checkpointing: SortedMap<ByteString | null> | null = null;
 
-  constructor(tree: NameTree, { foldAfterBytes, pageBytes }: TableSizes) {
+  constructor(tree: NameTree, { checkpointAfterBytes, pageBytes }: TableSizes) {
     this.tree = tree;
     this.pageBytes = pageBytes;
-    this.foldAfterBytes = foldAfterBytes;
-    this.smallJournalBytes = foldAfterBytes;
+    this.checkpointAfterBytes = checkpointAfterBytes;
+    this.smallJournalBytes = checkpointAfterBytes;
   }
 
-  takes(change: ContentChange): change is NamesChange {
-    return change.kind === 'names';
+  takes(change: ContentChange): change is KeysChange {
+    return change.kind === 'keys';
   }
 
-  applyNow({ bytes }: NamesChange): boolean {
-    for (const [key, cell] of decodeNames(bytes)) this.recent.set(key, cell);
+  applyNow({ bytes }: KeysChange): boolean {
+    for (const [key, cell] of decodeKeyChanges(bytes)) this.recent.set(key, cell);
     this.recentBytes += bytes.byteLength;
     return true;
   }
 
-  async apply(change: NamesChange): Promise<void> {
+  async apply(change: KeysChange): Promise<void> {
     this.applyNow(change);
   }
 
-  fold(generation: Generation, firstSequence: number): LogFold {
-    assert(this.folding === null, 'one checkpoint ends before the next starts');
-    this.folding = this.recent;
+  checkpoint(generation: Generation, firstSequence: number): LogCheckpoint {
+    assert(this.checkpointing === null, 'one checkpoint ends before the next starts');
+    this.checkpointing = this.recent;
     this.recent = new SortedMap();
     this.recentBytes = 0;
-    return new TableFold(this.tree, this.folding, this.pageBytes, generation, firstSequence);
+    return new TableCheckpoint(this.tree, this.checkpointing, this.pageBytes, generation, firstSequence);
   }
 
-  written({ root }: LogFold): void {
+  written({ root }: LogCheckpoint): void {
     this.tree = this.tree.at(root);
-    this.folding = null;
+    this.checkpointing = null;
   }
 
   /** Returns all changes that the tree lacks, in key order. The table must not change during the iteration. */
-  changes(): Iterable<NameChange> {
-    return overlaid(this.folding?.range('', null) ?? [], this.recent.range('', null), 'ascending');
+  changes(): Iterable<KeyChange> {
+    return overlay(this.checkpointing?.range('', null) ?? [], this.recent.range('', null), 'ascending');
   }
 
   /**
@@ -79,22 +79,21 @@ export class TableContent implements LogContent<NamesChange> {
    */
   changed(key: ByteString): ByteString | null | undefined {
     const cell = this.recent.get(key);
-    return cell === undefined ? this.folding?.get(key) : cell;
+    return cell === undefined ? this.checkpointing?.get(key) : cell;
   }
 
   /**
    * Returns the entries from `from` (inclusive) to `to` (exclusive), which must lie within one leaf of the current
    * tree. Removed keys have a null cell.
    */
-  range(
-    { page }: FoundLeaf,
-    from: ByteString,
-    to: ByteString,
-    order: 'ascending' | 'descending',
-  ): Iterable<NameChange> {
+  range({ page }: LeafRange, from: ByteString, to: ByteString, order: 'ascending' | 'descending'): Iterable<KeyChange> {
     const of = (changes: SortedMap<ByteString | null>) =>
       order === 'ascending' ? changes.range(from, to) : changes.descending(from, to);
     const stored = rowsOf(page, from, to, order);
-    return overlaid(this.folding === null ? stored : overlaid(stored, of(this.folding), order), of(this.recent), order);
+    return overlay(
+      this.checkpointing === null ? stored : overlay(stored, of(this.checkpointing), order),
+      of(this.recent),
+      order,
+    );
   }
 }

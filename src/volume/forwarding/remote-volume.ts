@@ -64,7 +64,7 @@ export interface RemoteVolumeOptions {
   /** The sequence numbers of this process for the volume, shared by all sessions. */
   readonly sequences: SentSequences;
   /** Called once when the session has ended and nothing is in flight. `unacknowledged` is in submission order. */
-  readonly ended: (unanswered: VolumeIo[]) => void;
+  readonly ended: (unacknowledged: VolumeIo[]) => void;
 }
 
 export class RemoteVolume {
@@ -137,7 +137,7 @@ export class RemoteVolume {
   }
 
   /** Notifies the owner of a local client's first write. Resolves to false if the owner did not confirm it. */
-  async askForOwnership(attachedEpoch: Epoch): Promise<boolean> {
+  async requestOwnership(attachedEpoch: Epoch): Promise<boolean> {
     const { session, livenessEpoch } = this.options;
     const message = firstWriteCodec.encode({ session, livenessEpoch, attachedEpoch });
     try {
@@ -160,7 +160,7 @@ export class RemoteVolume {
   }
 
   private fits(io: VolumeIo): boolean {
-    if (changes(io.kind) && io.sequence === 0 && !this.sequences.room) return false;
+    if (changes(io.kind) && io.sequence === 0 && !this.sequences.hasCapacity) return false;
     return this.link.canRequest(io.kind === IO_WRITE ? io.length : 0, io.kind === IO_READ ? io.length : 0);
   }
 
@@ -259,7 +259,7 @@ export class RemoteVolume {
   setClients(clients: number): void {
     if (clients === this.clients) return;
     this.clients = clients;
-    if (this.state === 'open') this.tell(CLIENTS);
+    if (this.state === 'open') this.notify(CLIENTS);
   }
 
   /**
@@ -268,7 +268,7 @@ export class RemoteVolume {
    */
   close(): void {
     this.clients = 0;
-    this.tell(DETACH);
+    this.notify(DETACH);
     this.end();
   }
 
@@ -277,7 +277,7 @@ export class RemoteVolume {
     return attachCodec.encode({ volume, epoch, session, clients: this.clients, origin: this.sequences.origin });
   }
 
-  private tell(type: number): void {
+  private notify(type: number): void {
     const send = async () => {
       while (this.link.connected && !this.link.canRequest(0)) await this.linkChange();
       await this.link.call(type, this.attachMessage(), null, { timeoutMs: ATTACH_TIMEOUT_MS });
@@ -311,8 +311,8 @@ export class RemoteVolume {
 
   private finish(remotes: RemoteIo[]): void {
     this.state = 'ended';
-    const unanswered = remotes.sort((a, b) => a.order - b.order).map((remote) => remote.io as VolumeIo);
-    for (let io = this.waiting.shift(); io !== null; io = this.waiting.shift()) unanswered.push(io);
-    this.options.ended(unanswered);
+    const unacknowledged = remotes.sort((a, b) => a.order - b.order).map((remote) => remote.io as VolumeIo);
+    for (let io = this.waiting.shift(); io !== null; io = this.waiting.shift()) unacknowledged.push(io);
+    this.options.ended(unacknowledged);
   }
 }

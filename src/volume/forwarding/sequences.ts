@@ -16,22 +16,22 @@ export const SEQUENCE_WINDOW = 2048;
 
 /** The session counter of this process. Prefixed with the liveness epoch, a session number is never reused. */
 let lastSession = 0;
-const SESSIONS_A_PROCESS = 2 ** 24;
+const SESSIONS_PER_PROCESS = 2 ** 24;
 
 export function nextSession(livenessEpoch: LivenessEpoch): number {
-  return livenessEpoch * SESSIONS_A_PROCESS + ++lastSession;
+  return livenessEpoch * SESSIONS_PER_PROCESS + ++lastSession;
 }
 
 const UNKNOWN = 0;
-const UNDER_WAY = 1;
-const ANSWERED = 2;
+const IN_FLIGHT = 1;
+const COMPLETED = 2;
 
 /** The sequence numbers that this process assigns to its changes of one volume. */
 export class SentSequences {
   /** Identifies this process's use of the volume. The pair of node name and origin is never reused. */
   readonly origin: number;
   private next = 1;
-  private oldestUnanswered = 1;
+  private oldestUnacknowledged = 1;
   private readonly answered = new Uint8Array(SEQUENCE_WINDOW);
 
   constructor(origin: number) {
@@ -40,18 +40,18 @@ export class SentSequences {
 
   /** All lower sequence numbers are acknowledged. */
   get oldest(): number {
-    return this.oldestUnanswered;
+    return this.oldestUnacknowledged;
   }
 
   /** Whether the window allows another sequence number. If not, it may once a change is acknowledged. */
-  get room(): boolean {
-    return this.next - this.oldestUnanswered < SEQUENCE_WINDOW;
+  get hasCapacity(): boolean {
+    return this.next - this.oldestUnacknowledged < SEQUENCE_WINDOW;
   }
 
   /** Assigns a sequence number to a change, unless it has one from an earlier attempt. Requires `hasCapacity`. */
   number(io: VolumeIo): void {
     if (io.sequence !== 0) return;
-    assert(this.room, 'a sequence number is within the window');
+    assert(this.hasCapacity, 'a sequence number is within the window');
     io.sequence = this.next++;
     this.answered[io.sequence % SEQUENCE_WINDOW] = 0;
   }
@@ -61,38 +61,38 @@ export class SentSequences {
     const { sequence } = io;
     if (sequence === 0) return;
     io.sequence = 0;
-    assert(sequence >= this.oldestUnanswered && sequence < this.next, 'a number is retired once');
+    assert(sequence >= this.oldestUnacknowledged && sequence < this.next, 'a number is retired once');
     this.answered[sequence % SEQUENCE_WINDOW] = 1;
-    while (this.oldestUnanswered < this.next && this.answered[this.oldestUnanswered % SEQUENCE_WINDOW] === 1)
-      this.oldestUnanswered++;
+    while (this.oldestUnacknowledged < this.next && this.answered[this.oldestUnacknowledged % SEQUENCE_WINDOW] === 1)
+      this.oldestUnacknowledged++;
   }
 }
 
 /** The deduplication state of one ownership for the changes of one node. */
-export class AnsweredWindow {
+export class DedupWindow {
   readonly origin: number;
-  private oldestUnheard: number;
+  private oldestUnconfirmed: number;
   private readonly states = new Uint8Array(SEQUENCE_WINDOW);
 
   constructor(origin: number, oldest = 1) {
     this.origin = origin;
-    this.oldestUnheard = oldest;
+    this.oldestUnconfirmed = oldest;
   }
 
   get oldest(): number {
-    return this.oldestUnheard;
+    return this.oldestUnconfirmed;
   }
 
   /**
    * Records that the node has received the responses for all numbers below `oldest`. The frames of one session arrive
    * in order, and frames of other sessions are rejected.
    */
-  heard(oldest: number): void {
-    if (oldest - this.oldestUnheard >= SEQUENCE_WINDOW) this.states.fill(UNKNOWN);
+  confirm(oldest: number): void {
+    if (oldest - this.oldestUnconfirmed >= SEQUENCE_WINDOW) this.states.fill(UNKNOWN);
     else
-      for (let sequence = this.oldestUnheard; sequence < oldest; sequence++)
+      for (let sequence = this.oldestUnconfirmed; sequence < oldest; sequence++)
         this.states[sequence % SEQUENCE_WINDOW] = UNKNOWN;
-    if (oldest > this.oldestUnheard) this.oldestUnheard = oldest;
+    if (oldest > this.oldestUnconfirmed) this.oldestUnconfirmed = oldest;
   }
 
   /** Marks an attempt as in flight. */
@@ -101,12 +101,12 @@ export class AnsweredWindow {
       this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === UNKNOWN,
       'an attempt starts only if no other is in flight or complete',
     );
-    this.states[sequence % SEQUENCE_WINDOW] = UNDER_WAY;
+    this.states[sequence % SEQUENCE_WINDOW] = IN_FLIGHT;
   }
 
   /** Marks the change as complete, before it is acknowledged to its node. */
   done(sequence: number): void {
-    this.end(sequence, ANSWERED);
+    this.end(sequence, COMPLETED);
   }
 
   /** Allows a resend of a change that was not executed, failed, or has an unknown outcome. */
@@ -116,33 +116,33 @@ export class AnsweredWindow {
 
   private end(sequence: number, state: number): void {
     // The window has moved past a change that the node has abandoned.
-    if (sequence >= this.oldestUnheard) this.states[sequence % SEQUENCE_WINDOW] = state;
+    if (sequence >= this.oldestUnconfirmed) this.states[sequence % SEQUENCE_WINDOW] = state;
   }
 
   isDone(sequence: number): boolean {
-    return this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === ANSWERED;
+    return this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === COMPLETED;
   }
 
-  isUnderWay(sequence: number): boolean {
-    return this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === UNDER_WAY;
+  isInFlight(sequence: number): boolean {
+    return this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === IN_FLIGHT;
   }
 
   /** Returns true if a change with this number can still be unacknowledged. */
   covers(sequence: number): boolean {
-    return sequence >= this.oldestUnheard && sequence < this.oldestUnheard + SEQUENCE_WINDOW;
+    return sequence >= this.oldestUnconfirmed && sequence < this.oldestUnconfirmed + SEQUENCE_WINDOW;
   }
 
   /** Returns the completed numbers whose responses the node may not have received. */
   doneSequences(): number[] {
     const done: number[] = [];
-    for (let sequence = this.oldestUnheard; sequence < this.oldestUnheard + SEQUENCE_WINDOW; sequence++)
+    for (let sequence = this.oldestUnconfirmed; sequence < this.oldestUnconfirmed + SEQUENCE_WINDOW; sequence++)
       if (this.isDone(sequence)) done.push(sequence);
     return done;
   }
 }
 
 /** The deduplication state for one node, as an owner sends it to its successor. */
-export interface AnsweredChanges {
+export interface CompletedChanges {
   readonly node: string;
   readonly origin: number;
   /** The node has received every response below this number. */
@@ -152,22 +152,22 @@ export interface AnsweredChanges {
 }
 
 /** The deduplication state of one ownership for all nodes. */
-export class AnsweredWindows {
-  private readonly windows = new Map<string, AnsweredWindow>();
+export class DedupWindows {
+  private readonly windows = new Map<string, DedupWindow>();
 
-  constructor(handedOver: readonly AnsweredChanges[] = []) {
+  constructor(handedOver: readonly CompletedChanges[] = []) {
     for (const { node, origin, oldest, sequences } of handedOver) {
-      const window = new AnsweredWindow(origin, oldest);
+      const window = new DedupWindow(origin, oldest);
       for (const sequence of sequences) window.done(sequence);
       this.windows.set(node, window);
     }
   }
 
   /** Returns the window of a node's current process, replacing the obsolete window of an earlier process. */
-  of(node: string, origin: number): AnsweredWindow {
+  of(node: string, origin: number): DedupWindow {
     let window = this.windows.get(node);
     if (window?.origin !== origin) {
-      window = new AnsweredWindow(origin);
+      window = new DedupWindow(origin);
       this.windows.set(node, window);
     }
     return window;
@@ -184,8 +184,8 @@ export class AnsweredWindows {
   }
 
   /** Returns the state for the successor in a clean handover, after all admitted I/O has completed. */
-  toHandOver(): AnsweredChanges[] {
-    const changes: AnsweredChanges[] = [];
+  toHandOver(): CompletedChanges[] {
+    const changes: CompletedChanges[] = [];
     for (const [node, window] of this.windows) {
       const sequences = window.doneSequences();
       if (sequences.length > 0) changes.push({ node, origin: window.origin, oldest: window.oldest, sequences });

@@ -17,7 +17,7 @@ import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS
 import type { AttemptMessage } from '../preparation.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import type { Volume } from '../volume.ts';
-import type { AnsweredWindow } from './sequences.ts';
+import type { DedupWindow } from './sequences.ts';
 import {
   ATTACH,
   type AttachMessage,
@@ -25,7 +25,7 @@ import {
   CLIENTS,
   DETACH,
   DONE,
-  decodeAnswered,
+  decodeCompleted,
   decodeObjectNames,
   EXTENTS,
   type ExtentsMessage,
@@ -52,7 +52,7 @@ const SERVE_WAIT_MS = 800;
 class ForwardedIo extends VolumeIo {
   session: ForwardingSession | null = null;
   /** The window that tracks this change's sequence number; null for I/O without one. */
-  window: AnsweredWindow | null = null;
+  window: DedupWindow | null = null;
   responder: Responder | null = null;
   private readonly server: SessionServer;
 
@@ -84,14 +84,14 @@ class ForwardingSession {
   readonly incarnation: number;
   readonly number: number;
   /** Belongs to the ownership under `epoch`. */
-  readonly window: AnsweredWindow;
+  readonly window: DedupWindow;
   clients: number;
   inFlight = 0;
   /** The session accepts no more I/O. */
   over = false;
   private idleWaiters: (() => void)[] = [];
 
-  constructor(volume: Volume, window: AnsweredWindow, link: Link, message: AttachMessage) {
+  constructor(volume: Volume, window: DedupWindow, link: Link, message: AttachMessage) {
     this.volume = volume;
     this.window = window;
     this.epoch = message.epoch;
@@ -195,7 +195,7 @@ export class SessionServer implements Handler {
       case HAND_OVER: {
         const { nextPageSequence, answered, placed, ...message } = handOverCodec.decode(metadata);
         const attempt = message as AttemptMessage;
-        const told = { nextPageSequence, answered: decodeAnswered(answered), placed };
+        const told = { nextPageSequence, answered: decodeCompleted(answered), placed };
         const taken =
           this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), told) ?? false;
         // A new owner without the handover state could never serve the volume.
@@ -325,10 +325,10 @@ export class SessionServer implements Handler {
     const { session, served } = found;
     const { window } = session;
     if (message.sequence !== 0) {
-      window.heard(message.sequence - message.behind);
+      window.confirm(message.sequence - message.behind);
       if (!window.covers(message.sequence))
         throw new ArchipelagoError('invalid-argument', `change ${message.sequence} was already acknowledged`);
-      if (window.isUnderWay(message.sequence)) {
+      if (window.isInFlight(message.sequence)) {
         // No session sends a change twice, and a new session waits for the I/O in flight of earlier ones.
         responder.reply(MOVED, EMPTY);
         return;

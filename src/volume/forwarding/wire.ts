@@ -10,7 +10,7 @@ import protobuf from 'protobufjs/light.js';
 import { assert, assertCounter, type Generation, readCounter, viewOf, writeCounter } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
-import { type AnsweredChanges, SEQUENCE_WINDOW } from './sequences.ts';
+import { type CompletedChanges, SEQUENCE_WINDOW } from './sequences.ts';
 
 // Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup
 // of any type.
@@ -198,7 +198,7 @@ const DONE_BYTES = SEQUENCE_WINDOW / 8;
  * Encodes, for each node: its name as length (1) and UTF-8, origin (8), oldest (8), and one bit for each sequence
  * number from `oldest` on, lowest bit first. Big-endian.
  */
-export function encodeAnswered(changes: readonly AnsweredChanges[]): Uint8Array {
+export function encodeCompleted(changes: readonly CompletedChanges[]): Uint8Array {
   return Buffer.concat(
     changes.map(({ node, origin, oldest, sequences }) => {
       const name = Buffer.from(node);
@@ -217,8 +217,8 @@ export function encodeAnswered(changes: readonly AnsweredChanges[]): Uint8Array 
   );
 }
 
-export function decodeAnswered(bytes: Uint8Array): AnsweredChanges[] {
-  const changes: AnsweredChanges[] = [];
+export function decodeCompleted(bytes: Uint8Array): CompletedChanges[] {
+  const changes: CompletedChanges[] = [];
   const view = viewOf(bytes);
   for (let at = 0; at < bytes.byteLength; ) {
     const nameEnd = at + 1 + (bytes[at] as number);

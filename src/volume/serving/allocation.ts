@@ -16,7 +16,7 @@ const PROBE_BYTES = 4096;
 /** Bytes examined together, which bounds the memory of one call. */
 const WINDOW_BYTES = 1 << 20;
 /** Maximum bytes of mapped blocks that one call scans. The caller requests the rest with another call. */
-const LOOK_BYTES = 128 << 20;
+const MAX_SCAN_BYTES = 128 << 20;
 
 export interface ScannedVolume {
   readonly pages: PagedTree;
@@ -135,7 +135,7 @@ async function scan(volume: ScannedVolume, offsetBytes: number, end: number, fou
   const { blockSizeBytes, pages } = volume;
   let buffer: Uint8Array | null = null;
   let looked = 0;
-  for (let at = offsetBytes; at < end && looked < LOOK_BYTES; ) {
+  for (let at = offsetBytes; at < end && looked < MAX_SCAN_BYTES; ) {
     const index = Math.floor(at / blockSizeBytes);
     const next = await pages.nextAllocated(index);
     if (next !== index) {
@@ -146,14 +146,14 @@ async function scan(volume: ScannedVolume, offsetBytes: number, end: number, fou
     }
     const to = Math.min(end, (index + 1) * blockSizeBytes, (Math.floor(at / WINDOW_BYTES) + 1) * WINDOW_BYTES);
     buffer ??= new Uint8Array(WINDOW_BYTES);
-    if (!(await lookAt(volume, at, buffer.subarray(0, to - at), found))) return;
+    if (!(await scanWindow(volume, at, buffer.subarray(0, to - at), found))) return;
     looked += to - at;
     at = to;
   }
 }
 
 /** Adds the extents in one window of a block. Returns false once the maximum count is reached. */
-async function lookAt(volume: ScannedVolume, offset: number, window: Uint8Array, found: Extents): Promise<boolean> {
+async function scanWindow(volume: ScannedVolume, offset: number, window: Uint8Array, found: Extents): Promise<boolean> {
   const grainBytes = Math.min(WINDOW_BYTES, volume.blockSizeBytes / SUB_BLOCKS);
   const grains: { offset: number; bytes: Uint8Array }[] = [];
   for (let at = 0; at < window.byteLength; ) {

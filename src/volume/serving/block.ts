@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { BlockObject, WritableBlockObject } from '../../blocker/index.ts';
-import type { LayeredEntry } from '../../mapper/index.ts';
+import type { PartialEntry } from '../../mapper/index.ts';
 import { IO_READ, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import type { BlockMerge } from './merge.ts';
@@ -20,7 +20,7 @@ export interface BlockTask {
 export class Block {
   readonly index: number;
   /** Set if the block's own object holds only some sub-blocks. */
-  layered: LayeredEntry | null = null;
+  partial: PartialEntry | null = null;
   /** The block's own object; null while the entry is absent. */
   object: BlockObject | null = null;
   base: BlockObject | null = null;
@@ -29,11 +29,11 @@ export class Block {
   /** The sub-blocks of a plain block that this process has zeroed. Once all are zeroed, the block is dropped. */
   zeroed: Presence | null = null;
   /** A sub-block was copied on write since the last merge scan. */
-  freshlyLayered = false;
+  recentlyCopied = false;
   /** The progress of a merge. Discarded when a change fails, because that change may have overwritten copied data. */
   merge: BlockMerge | null = null;
   /** The error that prevented fencing. The block is then evicted. */
-  claimError: ArchipelagoError | null = null;
+  fenceError: ArchipelagoError | null = null;
   /** The entry is being loaded or changed, or the block object is being fenced. All other I/O waits. */
   exclusive = false;
   /** Queued I/O is being started. */

@@ -6,7 +6,7 @@
  */
 import { ArchipelagoError, assert, concatBytes, EMPTY, isZero } from '../../base/index.ts';
 import { type BlockObject, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
-import { type LayeredEntry, type MapChange, type OpenMap, SUB_BLOCKS } from '../../mapper/index.ts';
+import { type MapChange, type OpenMap, type PartialEntry, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import {
   hasSubBlock,
@@ -45,10 +45,10 @@ export async function changeEntry(volume: ChangingVolume, block: Block, change: 
       await firstWrite(map, block, change.start, change.data, volume.blockSizeBytes);
   } else if (change.data === null && volume.emptiesBlock(block, change.start, change.length)) {
     await dropBlock(map, block, volume.blockSizeBytes);
-  } else if (block.layered !== null && block.writable === null) {
+  } else if (block.partial !== null && block.writable === null) {
     await copyWhole(map, block, change, volume.blockSizeBytes);
   } else {
-    await addLayer(map, block, change, volume.blockSizeBytes);
+    await copyOnWrite(map, block, change, volume.blockSizeBytes);
   }
 }
 
@@ -91,7 +91,7 @@ export function setPlain(block: Block, object: WritableBlockObject | null): void
   if (block.object !== object) block.object?.release();
   block.base?.release();
   block.base = null;
-  block.layered = null;
+  block.partial = null;
   block.zeroed = null;
   block.merge = null;
   block.object = object;
@@ -137,10 +137,10 @@ async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Pr
  * sub-blocks of zeros.
  */
 async function copyWhole(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
-  const { object, base, layered } = block;
-  assert(object !== null && base !== null && layered !== null, 'a partial block has both objects');
+  const { object, base, partial } = block;
+  assert(object !== null && base !== null && partial !== null, 'a partial block has both objects');
   const bytes = new Uint8Array(blockSizeBytes);
-  await readComposed(object, base, layered, 0, bytes, blockSizeBytes);
+  await readComposed(object, base, partial, 0, bytes, blockSizeBytes);
   if (change.data) bytes.set(change.data, change.start);
   else bytes.fill(0, change.start, change.start + change.length);
   const [first, ...others] = dataRuns(bytes, blockSizeBytes / SUB_BLOCKS);
@@ -180,9 +180,9 @@ export function dataRuns(bytes: Uint8Array, pieceBytes: number): { start: number
  * Copy-on-write: writes whole sub-blocks to the block's own object, creating it if necessary, and adds them to the
  * presence bitmap.
  */
-async function addLayer(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
-  const present = block.layered ?? NO_SUB_BLOCKS;
-  const base = block.layered ? block.base : block.object;
+async function copyOnWrite(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
+  const present = block.partial ?? NO_SUB_BLOCKS;
+  const base = block.partial ? block.base : block.object;
   assert(base !== null, 'a shared block has an object to read from');
   const subBlockBytes = blockSizeBytes / SUB_BLOCKS;
   const end = change.start + change.length;
@@ -192,7 +192,7 @@ async function addLayer(map: OpenMap, block: Block, change: BlockChange, blockSi
   const head = await readEdge(base, hasSubBlock(present, first) ? change.start : first * subBlockBytes, change.start);
   const tail = await readEdge(base, end, hasSubBlock(present, last) ? end : (last + 1) * subBlockBytes);
   const own = await putWithEdges(map, block, change, head, tail, blockSizeBytes);
-  await recordLayer(map, block, own, base, withSubBlocks(present, first, last)).catch((error: unknown) => {
+  await recordPresence(map, block, own, base, withSubBlocks(present, first, last)).catch((error: unknown) => {
     if (own !== block.writable) own.release();
     throw error;
   });
@@ -237,7 +237,7 @@ async function putWithEdges(
   return own;
 }
 
-async function recordLayer(
+async function recordPresence(
   map: OpenMap,
   block: Block,
   own: WritableBlockObject,
@@ -251,9 +251,9 @@ async function recordLayer(
     setPlain(block, own);
     return;
   }
-  const entry: LayeredEntry = { generation: own.generation, base: base.generation, ...presence };
-  await map.recordChange({ kind: 'layered', index: block.index, ...entry });
-  block.layered = entry;
+  const entry: PartialEntry = { generation: own.generation, base: base.generation, ...presence };
+  await map.recordChange({ kind: 'partial', index: block.index, ...entry });
+  block.partial = entry;
   block.base = base;
   block.object = own;
   block.writable = own;

@@ -8,7 +8,7 @@
  * volume's normal I/O path therefore handles ordering with guest I/O, drains and the loss of the ownership.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
-import { END, LAYERED, MISSING, type OpenMap, type PagedTree } from '../../mapper/index.ts';
+import { END, MISSING, type OpenMap, PARTIAL, type PagedTree } from '../../mapper/index.ts';
 import { IO_READ, VolumeIo } from '../device.ts';
 
 /** Concurrent fence operations: normally, and while a caller waits for the scan to finish. */
@@ -24,7 +24,7 @@ const RETRY_MS = 5000;
 /** Maximum number of fenced blocks that are tracked ahead of the scan. */
 const MAX_AHEAD = 65_536;
 /** Entries examined in one step. */
-const LOOKS = 512;
+const ENTRIES_PER_STEP = 512;
 
 export interface WalkedVolume {
   readonly map: OpenMap;
@@ -34,12 +34,12 @@ export interface WalkedVolume {
   submit(io: VolumeIo): void;
 }
 
-export interface ClaimOptions {
+export interface FenceOptions {
   readonly clock: Clock;
   readonly log: Log;
 }
 
-class ClaimIo extends VolumeIo {
+class FenceIo extends VolumeIo {
   private readonly ended: (error: ArchipelagoError | null) => void;
 
   constructor(offset: number, ended: (error: ArchipelagoError | null) => void) {
@@ -68,9 +68,9 @@ interface Waiter {
   reject(error: ArchipelagoError): void;
 }
 
-export class Claims {
+export class BlockFencer {
   private readonly volume: WalkedVolume;
-  private readonly options: ClaimOptions;
+  private readonly options: FenceOptions;
   /**
    * Blocks ahead of the scan that were fenced on first use. A block dropped from this set is fenced again, which is
    * harmless.
@@ -83,7 +83,7 @@ export class Claims {
   private waiters: Waiter[] = [];
   private rest: { readonly wake: () => void } | null = null;
 
-  constructor(volume: WalkedVolume, options: ClaimOptions) {
+  constructor(volume: WalkedVolume, options: FenceOptions) {
     this.volume = volume;
     this.options = options;
   }
@@ -98,7 +98,7 @@ export class Claims {
   }
 
   /** Starts or resumes the scan when I/O is admitted. */
-  go(): void {
+  start(): void {
     if (this.running || this.ended) return;
     this.running = true;
     void this.run();
@@ -108,7 +108,7 @@ export class Claims {
   end(): void {
     this.ended = true;
     this.rest?.wake();
-    this.tell(movedAway());
+    this.notify(movedAway());
   }
 
   /**
@@ -130,8 +130,8 @@ export class Claims {
       const beganMs = options.clock.nowMs();
       let restMs = 0;
       try {
-        const claims = await this.step();
-        if (claims > 0) restMs = Math.max(REST_MS, options.clock.nowMs() - beganMs);
+        const fenced = await this.step();
+        if (fenced > 0) restMs = Math.max(REST_MS, options.clock.nowMs() - beganMs);
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'fencing');
         if (failure.code === 'stale-epoch' && (this.ended || !volume.admits)) break;
@@ -139,34 +139,34 @@ export class Claims {
           { code: failure.code, error: failure.message, block: this.position },
           'fencing a block failed; retrying',
         );
-        this.tell(failure);
+        this.notify(failure);
         restMs = RETRY_MS;
       }
       await this.pause(restMs);
     }
     this.running = false;
-    if (!volume.map.hasUnclean) this.tell(null);
+    if (!volume.map.hasUnclean) this.notify(null);
     // I/O was admitted again while the last step was ending.
-    else if (volume.admits && !this.ended) this.go();
+    else if (volume.admits && !this.ended) this.start();
   }
 
   /** Fences the next batch, or records that no block is left. Returns the size of the batch. */
   private async step(): Promise<number> {
     const { volume } = this;
-    const most = this.waiters.length > 0 ? HURRIED_PARALLEL : PARALLEL;
+    const limit = this.waiters.length > 0 ? HURRIED_PARALLEL : PARALLEL;
     const batch: number[] = [];
     let next = this.position;
-    for (let looks = 0; looks < LOOKS && batch.length < most; looks++) {
+    for (let examined = 0; examined < ENTRIES_PER_STEP && batch.length < limit; examined++) {
       const index = await volume.pages.nextAllocated(next);
       if (index === END) {
-        await this.claimAll(batch);
-        if (volume.admits && !this.ended) await volume.map.recordClaimed();
+        await this.fenceAll(batch);
+        if (volume.admits && !this.ended) await volume.map.recordFenced();
         return batch.length;
       }
       if (this.isNeeded(index)) batch.push(index);
       next = index + 1;
     }
-    await this.claimAll(batch);
+    await this.fenceAll(batch);
     this.position = next;
     return batch.length;
   }
@@ -178,16 +178,16 @@ export class Claims {
     // The page was evicted. The fence I/O reloads it, and fences the block only if necessary.
     if (generation === MISSING) return true;
     return map.isUnclean(
-      generation === LAYERED ? pages.layered(index).generation : (generation as Parameters<OpenMap['isUnclean']>[0]),
+      generation === PARTIAL ? pages.partial(index).generation : (generation as Parameters<OpenMap['isUnclean']>[0]),
     );
   }
 
-  private async claimAll(batch: readonly number[]): Promise<void> {
-    const results = await Promise.all(batch.map((index) => this.claim(index)));
+  private async fenceAll(batch: readonly number[]): Promise<void> {
+    const results = await Promise.all(batch.map((index) => this.fence(index)));
     for (const error of results) if (error !== null) throw error;
   }
 
-  private claim(index: number): Promise<ArchipelagoError | null> {
+  private fence(index: number): Promise<ArchipelagoError | null> {
     const { volume, options } = this;
     if (!volume.admits || this.ended) return Promise.resolve(movedAway());
     return new Promise((resolve) => {
@@ -199,11 +199,11 @@ export class Claims {
           resolve(null);
         } else resolve(error);
       };
-      volume.submit(new ClaimIo(index * volume.blockSizeBytes, ended));
+      volume.submit(new FenceIo(index * volume.blockSizeBytes, ended));
     });
   }
 
-  private tell(error: ArchipelagoError | null): void {
+  private notify(error: ArchipelagoError | null): void {
     const waiters = this.waiters;
     this.waiters = [];
     for (const waiter of waiters) {

@@ -6,16 +6,16 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 
-type Answer = (io: VolumeIo, error: ArchipelagoError | null) => void;
+type Respond = (io: VolumeIo, error: ArchipelagoError | null) => void;
 
-export class HeldAnswers {
+export class HeldResponses {
   private readonly lease: ServingLease;
   /** Checks the lease again. */
-  private readonly again: Answer;
-  private readonly end: Answer;
+  private readonly again: Respond;
+  private readonly end: Respond;
   private held: { io: VolumeIo; error: ArchipelagoError | null }[] = [];
 
-  constructor(lease: ServingLease, again: Answer, end: Answer) {
+  constructor(lease: ServingLease, again: Respond, end: Respond) {
     this.lease = lease;
     this.again = again;
     this.end = end;

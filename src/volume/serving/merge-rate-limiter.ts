@@ -3,12 +3,12 @@
  * time does not accumulate.
  */
 import { type Clock, pause } from '../../base/index.ts';
-import type { MergePace } from './merge.ts';
+import type { MergeRateLimiter } from './merge.ts';
 
 /** Pause between two scans of a map's partial blocks. A block that gains no sub-block for this long is merged. */
 const PAUSE_MS = 10_000;
 
-export class ClockedMergePace implements MergePace {
+export class ClockedMergePace implements MergeRateLimiter {
   private readonly clock: Clock;
   private readonly bytesPerSecond: number;
   private freeFromMs = 0;

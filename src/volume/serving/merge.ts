@@ -11,7 +11,7 @@
  */
 import { AssertionFailure, assert } from '../../base/index.ts';
 import { storeCall } from '../../blocker/index.ts';
-import { END, LAYERED, MISSING, type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
+import { END, MISSING, type OpenMap, PARTIAL, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { dataRuns, setPlain } from './entry-change.ts';
 import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, withSubBlocks } from './partial-blocks.ts';
@@ -24,7 +24,7 @@ const BATCH = 16;
 const PAGE_BYTES = 16 << 10;
 
 /** The rate limiter for the merges of all volumes of a process. */
-export interface MergePace {
+export interface MergeRateLimiter {
   /** Resolves when the caller may copy this many bytes. */
   take(bytes: number): Promise<void>;
   /** Resolves when the next scan is due. */
@@ -56,14 +56,14 @@ type Copy = { readonly block: Block; readonly merge: BlockMerge };
 
 export class Merger {
   private readonly volume: MergedVolume;
-  private readonly pace: MergePace;
+  private readonly rateLimiter: MergeRateLimiter;
   mergedBlocks = 0;
   private running = false;
   private again = false;
 
-  constructor(volume: MergedVolume, pace: MergePace) {
+  constructor(volume: MergedVolume, rateLimiter: MergeRateLimiter) {
     this.volume = volume;
-    this.pace = pace;
+    this.rateLimiter = rateLimiter;
   }
 
   /** Starts scanning, because there may be a partial block. */
@@ -76,7 +76,7 @@ export class Merger {
 
   private async run(): Promise<void> {
     while (this.again && !this.volume.revoked) {
-      await this.pace.pause();
+      await this.rateLimiter.pause();
       this.again = false;
       try {
         await this.walk();
@@ -92,9 +92,9 @@ export class Merger {
   private async walk(): Promise<void> {
     const copies: Copy[] = [];
     for (
-      let index = await this.nextLayered(0);
+      let index = await this.nextPartial(0);
       index !== END && this.volume.admits;
-      index = await this.nextLayered(index + 1)
+      index = await this.nextPartial(index + 1)
     ) {
       // An unreadable block or a full store must not hold up the other blocks. I/O to the block gets the error by
       // itself, and the next scan retries.
@@ -111,13 +111,13 @@ export class Merger {
     await this.record(copies);
   }
 
-  private async nextLayered(index: number): Promise<number> {
+  private async nextPartial(index: number): Promise<number> {
     const { pages } = this.volume;
     for (;;) {
-      const next = pages.nextLayered(index);
+      const next = pages.nextPartial(index);
       if (next !== MISSING) return next;
-      await this.pace.take(PAGE_BYTES);
-      await pages.loadNextLayered(index);
+      await this.rateLimiter.take(PAGE_BYTES);
+      await pages.loadNextPartial(index);
     }
   }
 
@@ -125,36 +125,36 @@ export class Merger {
   private async copy(index: number): Promise<Copy | null> {
     const { volume } = this;
     // The page was evicted right after it was loaded, or the entry has changed.
-    if (volume.pages.generationOf(index) !== LAYERED) {
+    if (volume.pages.generationOf(index) !== PARTIAL) {
       this.again = true;
       return null;
     }
     // The block is shared again, so its next write copies it whole.
-    if (!volume.map.isLive(volume.pages.layered(index).generation)) return null;
+    if (!volume.map.isLive(volume.pages.partial(index).generation)) return null;
     const block = volume.blockOf(index);
-    const { layered } = block;
+    const { partial } = block;
     this.again = true;
-    if (layered === null || block.writable === null || (block.freshlyLayered && !isHalf(layered))) {
-      block.freshlyLayered = false;
+    if (partial === null || block.writable === null || (block.recentlyCopied && !isHalf(partial))) {
+      block.recentlyCopied = false;
       return null;
     }
     block.merge ??= { copied: NO_SUB_BLOCKS };
     const { merge } = block;
     for (;;) {
-      if (block.merge !== merge || block.layered === null) return null;
-      if (isComplete(union(block.layered, merge.copied))) return { block, merge };
-      await this.pace.take((STEP_SUB_BLOCKS * volume.blockSizeBytes) / SUB_BLOCKS);
+      if (block.merge !== merge || block.partial === null) return null;
+      if (isComplete(union(block.partial, merge.copied))) return { block, merge };
+      await this.rateLimiter.take((STEP_SUB_BLOCKS * volume.blockSizeBytes) / SUB_BLOCKS);
       if (!(await volume.withBlock(block, () => this.copyStep(block, merge)))) return null;
     }
   }
 
   /** Copies the next missing sub-blocks. The caller has exclusive access to the block. */
   private async copyStep(block: Block, merge: BlockMerge): Promise<void> {
-    const { layered, base, writable } = block;
-    if (block.merge !== merge || layered === null) return;
+    const { partial, base, writable } = block;
+    if (block.merge !== merge || partial === null) return;
     assert(base !== null && writable !== null, 'a partial block that is merged has a base and its own object');
     const subBlockBytes = this.volume.blockSizeBytes / SUB_BLOCKS;
-    const run = missingRun(union(layered, merge.copied));
+    const run = missingRun(union(partial, merge.copied));
     if (run === null) return;
     const start = run.first * subBlockBytes;
     const bytes = new Uint8Array((run.last + 1) * subBlockBytes - start);
@@ -174,8 +174,8 @@ export class Merger {
     await map.flush();
     for (const { block, merge } of copies) {
       await this.volume.withBlock(block, async () => {
-        const { layered, writable } = block;
-        if (block.merge !== merge || layered === null || writable === null) return;
+        const { partial, writable } = block;
+        if (block.merge !== merge || partial === null || writable === null) return;
         await map.recordChange({ kind: 'plain', index: block.index, generation: writable.generation });
         setPlain(block, writable);
         this.mergedBlocks++;

@@ -4,10 +4,10 @@
  */
 import { assert } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
-import { type LayeredEntry, SUB_BLOCKS } from '../../mapper/index.ts';
+import { type PartialEntry, SUB_BLOCKS } from '../../mapper/index.ts';
 
 /** A set of the sub-blocks of one block. */
-export type Presence = Pick<LayeredEntry, 'presenceLow' | 'presenceHigh'>;
+export type Presence = Pick<PartialEntry, 'presenceLow' | 'presenceHigh'>;
 
 export const NO_SUB_BLOCKS: Presence = { presenceLow: 0, presenceHigh: 0 };
 

@@ -7,20 +7,20 @@ import type { OpenMap } from '../../mapper/index.ts';
 import { IO_FLUSH, IO_READ, type VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
-import { HeldAnswers } from './held-responses.ts';
+import { HeldResponses } from './held-responses.ts';
 
 /** Null for a snapshot, which is immutable and needs no lease. */
 type Owned = { readonly map: OpenMap; readonly lease: ServingLease } | null;
 
-export class Answers {
+export class Responses {
   /** I/O in flight, counting a split I/O once, plus the other operations that a drain waits for. */
-  underWay = 0;
+  inFlight = 0;
   admitting = true;
   /** Called when an I/O fails because the map has stopped. Only a takeover can determine the state in the store. */
   onFailed: (() => void) | null = null;
   private readonly owned: Owned;
   private readonly meter: IoMeter | null;
-  private readonly held: HeldAnswers | null;
+  private readonly held: HeldResponses | null;
   private drainWaiters: (() => void)[] = [];
   /** Set when the ownership has ended; receives the I/O that was submitted under it. */
   private takeBack: ((io: VolumeIo) => void) | null = null;
@@ -28,7 +28,7 @@ export class Answers {
   constructor(owned: Owned, meter: IoMeter | null) {
     this.owned = owned;
     this.meter = meter;
-    this.held = owned && new HeldAnswers(owned.lease, this.answer.bind(this), this.end.bind(this));
+    this.held = owned && new HeldResponses(owned.lease, this.respond.bind(this), this.end.bind(this));
   }
 
   /** The ownership has ended. */
@@ -41,7 +41,7 @@ export class Answers {
     this.admitting = false;
     return new Promise((resolve) => {
       this.drainWaiters.push(resolve);
-      this.tellDrained();
+      this.notifyDrained();
     });
   }
 
@@ -57,28 +57,28 @@ export class Answers {
 
   /** Ends an operation that has no response. */
   ended(): void {
-    this.underWay--;
-    this.tellDrained();
+    this.inFlight--;
+    this.notifyDrained();
   }
 
   /** Called when the store has completed a whole I/O. */
   finish(io: VolumeIo, error: ArchipelagoError | null): void {
-    if (io.fua && error === null && io.kind !== IO_READ) this.answerDurable(io);
-    else this.answer(io, error);
+    if (io.fua && error === null && io.kind !== IO_READ) this.respondWhenDurable(io);
+    else this.respond(io, error);
   }
 
-  answerDurable(io: VolumeIo): void {
+  respondWhenDurable(io: VolumeIo): void {
     if (!this.owned) {
-      this.answer(io, null);
+      this.respond(io, null);
       return;
     }
     const beganMs = this.meter?.nowMs() ?? 0;
     this.owned.map.flush().then(
       () => {
         this.meter?.stored(IO_FLUSH, beganMs);
-        this.answer(io, null);
+        this.respond(io, null);
       },
-      (error: unknown) => this.answer(io, ArchipelagoError.from(error, 'flush')),
+      (error: unknown) => this.respond(io, ArchipelagoError.from(error, 'flush')),
     );
   }
 
@@ -86,13 +86,13 @@ export class Answers {
    * The last step before the client gets a response: the lease must still be valid after the store has completed the
    * I/O.
    */
-  answer(io: VolumeIo, error: ArchipelagoError | null): void {
+  respond(io: VolumeIo, error: ArchipelagoError | null): void {
     if (this.held !== null && !this.takeBack && !this.owned?.lease.valid) this.held.hold(io, error);
     else this.end(io, error);
   }
 
   private end(io: VolumeIo, error: ArchipelagoError | null): void {
-    this.underWay--;
+    this.inFlight--;
     if (this.takeBack) {
       // This result is not valid for the next owner.
       io.hole = false;
@@ -103,11 +103,11 @@ export class Answers {
     // Must follow the response: an ending ownership returns unacknowledged I/O, and a failed flush must not succeed at
     // the next owner.
     if (error !== null && this.owned?.map.failed) this.onFailed?.();
-    this.tellDrained();
+    this.notifyDrained();
   }
 
-  private tellDrained(): void {
-    if (this.underWay > 0 || this.admitting) return;
+  private notifyDrained(): void {
+    if (this.inFlight > 0 || this.admitting) return;
     const waiters = this.drainWaiters;
     this.drainWaiters = [];
     for (const waiter of waiters) waiter();

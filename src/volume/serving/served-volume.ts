@@ -7,18 +7,18 @@
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, isZero } from '../../base/index.ts';
 import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
-import { LAYERED, MISSING, type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
+import { MISSING, type OpenMap, PARTIAL, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
-import { WaitingForRoom } from '../free-space.ts';
+import { FreeSpaceQueue } from '../free-space.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import { findExtents } from './allocation.ts';
 import { Block } from './block.ts';
 import { changeEntry } from './entry-change.ts';
-import { type ClaimOptions, Claims } from './fencing.ts';
-import { type MergePace, Merger } from './merge.ts';
+import { BlockFencer, type FenceOptions } from './fencing.ts';
+import { type MergeRateLimiter, Merger } from './merge.ts';
 import { isComplete, isPresent, readComposed, withoutWritten, withZeroed } from './partial-blocks.ts';
-import { Answers } from './responses.ts';
+import { Responses } from './responses.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 
@@ -33,9 +33,9 @@ export interface ServedVolumeOptions {
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
   /** The process-wide rate limiter. Null disables the merging of partial blocks. */
-  readonly mergePace?: MergePace | null;
+  readonly mergePace?: MergeRateLimiter | null;
   /** Needed for background fencing and for waiting for free space. Without it, no I/O waits for free space. */
-  readonly claims?: ClaimOptions;
+  readonly fencing?: FenceOptions;
   readonly meter?: IoMeter | null;
 }
 
@@ -52,12 +52,12 @@ export class ServedVolume implements SplitOwner {
    * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
    * count.
    */
-  private readonly claims: Claims | null;
+  private readonly fencer: BlockFencer | null;
   /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
-  private readonly room: WaitingForRoom | null;
+  private readonly freeSpaceQueue: FreeSpaceQueue | null;
   private readonly idleTasks: StoreTask[] = [];
   private readonly idleSplits: Split[] = [];
-  private readonly answers: Answers;
+  private readonly responses: Responses;
   private readonly meter: IoMeter | null;
 
   constructor(options: ServedVolumeOptions) {
@@ -65,19 +65,19 @@ export class ServedVolume implements SplitOwner {
     this.pages = options.pages;
     this.owned = options.owned;
     this.meter = options.meter ?? null;
-    this.answers = new Answers(this.owned, this.meter);
+    this.responses = new Responses(this.owned, this.meter);
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
     this.merger = options.owned && options.mergePace ? new Merger(this, options.mergePace) : null;
     assert(
-      !options.owned?.map.hasUnclean || options.claims !== undefined,
+      !options.owned?.map.hasUnclean || options.fencing !== undefined,
       'blocks that a previous owner may be writing are fenced',
     );
-    this.claims = options.owned?.map.hasUnclean && options.claims ? new Claims(this, options.claims) : null;
-    this.claims?.go();
-    this.room =
-      options.owned?.map.store.isExact && options.claims ? new WaitingForRoom(this, options.claims.clock) : null;
+    this.fencer = options.owned?.map.hasUnclean && options.fencing ? new BlockFencer(this, options.fencing) : null;
+    this.fencer?.start();
+    this.freeSpaceQueue =
+      options.owned?.map.store.isExact && options.fencing ? new FreeSpaceQueue(this, options.fencing.clock) : null;
   }
 
   /**
@@ -85,10 +85,10 @@ export class ServedVolume implements SplitOwner {
    * I/O.
    */
   submit(io: VolumeIo): void {
-    assert(this.answers.admitting, 'I/O is submitted only while the volume admits it');
-    this.answers.underWay++;
+    assert(this.responses.admitting, 'I/O is submitted only while the volume admits it');
+    this.responses.inFlight++;
     if (io.kind === IO_FLUSH) {
-      this.answers.answerDurable(io);
+      this.responses.respondWhenDurable(io);
       return;
     }
     const index = Math.floor(io.offset / this.blockSizeBytes);
@@ -99,7 +99,7 @@ export class ServedVolume implements SplitOwner {
 
   /** Also false once the map has stopped: I/O that arrives before the volume is released is held for the next owner. */
   get admits(): boolean {
-    return this.answers.admitting && !this.owned?.map.failed;
+    return this.responses.admitting && !this.owned?.map.failed;
   }
 
   /** The ownership epoch. Snapshots have none. */
@@ -110,13 +110,13 @@ export class ServedVolume implements SplitOwner {
 
   /** Stops admitting I/O, and resolves when all admitted I/O has completed. */
   stopAdmitting(): Promise<void> {
-    this.room?.stop();
-    return this.answers.drain();
+    this.freeSpaceQueue?.stop();
+    return this.responses.drain();
   }
 
   /** Called when an I/O fails because the map has stopped. Only a takeover can determine the state in the store. */
   set onFailed(failed: () => void) {
-    this.answers.onFailed = failed;
+    this.responses.onFailed = failed;
   }
 
   /**
@@ -124,22 +124,22 @@ export class ServedVolume implements SplitOwner {
    * under that epoch. `takeBack` receives each such I/O once the store has completed it. Resolves after the last one.
    */
   async revoke(takeBack: (io: VolumeIo) => void): Promise<void> {
-    this.answers.revoke(takeBack);
-    this.claims?.end();
-    this.room?.end();
-    this.answers.releaseHeld();
+    this.responses.revoke(takeBack);
+    this.fencer?.end();
+    this.freeSpaceQueue?.end();
+    this.responses.releaseHeld();
     await this.stopAdmitting();
   }
 
   resumeAdmitting(): void {
-    this.answers.admitting = true;
-    this.claims?.go();
-    this.room?.go();
+    this.responses.admitting = true;
+    this.fencer?.start();
+    this.freeSpaceQueue?.start();
   }
 
   /** Resolves when no block needs fencing. No snapshot may be taken before that. */
-  async claimAll(): Promise<void> {
-    await this.claims?.finish();
+  async fenceAll(): Promise<void> {
+    await this.fencer?.finish();
   }
 
   /** Submits I/O within one block: a whole I/O, or a part of a split one. */
@@ -183,8 +183,8 @@ export class ServedVolume implements SplitOwner {
     }
     const task = this.takeTask(block, io, start, io.kind !== IO_READ);
     if (io.kind === IO_READ) {
-      if (block.layered !== null && !isPresent(block.layered, start, io.length, this.blockSizeBytes))
-        this.readLayered(block, io, start, task);
+      if (block.partial !== null && !isPresent(block.partial, start, io.length, this.blockSizeBytes))
+        this.readPartial(block, io, start, task);
       else if (object.read(start, io.data, task)) this.endTask(task, null);
       return;
     }
@@ -193,7 +193,7 @@ export class ServedVolume implements SplitOwner {
       if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
       if (writable.write(start, io.data, task)) this.endTask(task, null);
     } else {
-      if (block.layered === null)
+      if (block.partial === null)
         block.zeroed = withZeroed(block.zeroed, start, io.length, this.subBlockBytes, this.endOfBlock(block.index));
       if (writable.zero(start, io.length, task)) this.endTask(task, null);
     }
@@ -204,7 +204,7 @@ export class ServedVolume implements SplitOwner {
     if (io.kind === IO_READ) return false;
     if (block.object === null) return io.kind === IO_WRITE;
     if (block.writable === null) return true;
-    if (block.layered !== null && !isPresent(block.layered, start, io.length, this.blockSizeBytes)) return true;
+    if (block.partial !== null && !isPresent(block.partial, start, io.length, this.blockSizeBytes)) return true;
     return io.kind !== IO_WRITE && this.emptiesBlock(block, start, io.length);
   }
 
@@ -220,10 +220,10 @@ export class ServedVolume implements SplitOwner {
     return Math.min(this.blockSizeBytes, this.sizeBytes - index * this.blockSizeBytes);
   }
 
-  private readLayered(block: Block, io: VolumeIo, start: number, task: StoreTask): void {
-    const { object, base, layered } = block;
-    assert(object !== null && base !== null && layered !== null, 'a partial block has both objects');
-    readComposed(object, base, layered, start, io.data, this.blockSizeBytes).then(
+  private readPartial(block: Block, io: VolumeIo, start: number, task: StoreTask): void {
+    const { object, base, partial } = block;
+    assert(object !== null && base !== null && partial !== null, 'a partial block has both objects');
+    readComposed(object, base, partial, start, io.data, this.blockSizeBytes).then(
       () => this.endTask(task, null),
       (error: unknown) => this.endTask(task, ArchipelagoError.from(error, `block ${block.index}`)),
     );
@@ -232,8 +232,8 @@ export class ServedVolume implements SplitOwner {
   private entryChanged(block: Block, io: VolumeIo, error: ArchipelagoError | null): void {
     block.exclusive = false;
     if (error) block.merge = null;
-    if (block.layered !== null) {
-      block.freshlyLayered = true;
+    if (block.partial !== null) {
+      block.recentlyCopied = true;
       this.merger?.wanted();
     }
     this.complete(io, block.describe(error));
@@ -326,16 +326,16 @@ export class ServedVolume implements SplitOwner {
 
   private adoptEntry(block: Block, generation: number): void {
     if (generation === 0) return;
-    const layered = generation === LAYERED ? this.pages.layered(block.index) : null;
-    const own = layered?.generation ?? (generation as Generation);
-    block.layered = layered;
-    if (layered) block.base = this.blockStore.immutableObject(layered.base, block.index);
+    const partial = generation === PARTIAL ? this.pages.partial(block.index) : null;
+    const own = partial?.generation ?? (generation as Generation);
+    block.partial = partial;
+    if (partial) block.base = this.blockStore.immutableObject(partial.base, block.index);
     if (this.owned?.map.isLive(own)) {
       block.writable = this.owned.map.store.object(own, block.index);
       block.object = block.writable;
-      if (layered) this.merger?.wanted();
-      if (this.claims !== null && this.owned.map.isUnclean(own) && !this.claims.has(block.index))
-        this.claim(block, block.writable);
+      if (partial) this.merger?.wanted();
+      if (this.fencer !== null && this.owned.map.isUnclean(own) && !this.fencer.has(block.index))
+        this.fence(block, block.writable);
     } else {
       block.object = this.blockStore.immutableObject(own, block.index);
     }
@@ -345,26 +345,26 @@ export class ServedVolume implements SplitOwner {
    * Fences the block object before any other use, because writes in flight from a previous owner could overwrite it. A
    * drain waits for this too.
    */
-  private claim(block: Block, writable: WritableBlockObject): void {
+  private fence(block: Block, writable: WritableBlockObject): void {
     block.exclusive = true;
-    this.answers.underWay++;
+    this.responses.inFlight++;
     storeCall((waiter) => writable.claim(waiter)).then(
-      () => this.claimEnded(block, null),
-      (error: unknown) => this.claimEnded(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
+      () => this.fenceEnded(block, null),
+      (error: unknown) => this.fenceEnded(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
     );
   }
 
-  private claimEnded(block: Block, error: ArchipelagoError | null): void {
+  private fenceEnded(block: Block, error: ArchipelagoError | null): void {
     block.exclusive = false;
-    block.claimError = block.describe(error);
-    if (block.claimError !== null) {
+    block.fenceError = block.describe(error);
+    if (block.fenceError !== null) {
       block.releaseObjects();
-      this.loadFailed(block, block.claimError);
+      this.loadFailed(block, block.fenceError);
     } else {
-      this.claims?.add(block.index);
+      this.fencer?.add(block.index);
       this.runQueue(block);
     }
-    this.answers.ended();
+    this.responses.ended();
   }
 
   /** Second-chance eviction: blocks used since the last pass stay for one more. */
@@ -380,15 +380,15 @@ export class ServedVolume implements SplitOwner {
 
   /** Completes a whole I/O, or reports the completion of a part to its split. */
   private complete(io: VolumeIo, error: ArchipelagoError | null): void {
-    if ((error !== null || io.roomUntilMs !== 0) && this.room?.keeps(io, error)) {
-      if (!io.part) this.answers.ended();
+    if ((error !== null || io.spaceDeadlineMs !== 0) && this.freeSpaceQueue?.holds(io, error)) {
+      if (!io.part) this.responses.ended();
     } else if (io.part) io.done(error);
-    else this.answers.finish(io, error);
+    else this.responses.finish(io, error);
   }
 
   splitDone(split: Split, io: VolumeIo, error: ArchipelagoError | null): void {
     this.idleSplits.push(split);
-    this.answers.finish(io, error);
+    this.responses.finish(io, error);
   }
 
   // ---- I/O that has waited for free space ----
@@ -398,7 +398,7 @@ export class ServedVolume implements SplitOwner {
     else if (io.offset + io.length > this.sizeBytes)
       this.refuse(io, new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk'));
     else {
-      if (!io.part) this.answers.underWay++;
+      if (!io.part) this.responses.inFlight++;
       const index = Math.floor(io.offset / this.blockSizeBytes);
       this.submitToBlock(io, index, io.offset - index * this.blockSizeBytes);
     }
@@ -409,13 +409,13 @@ export class ServedVolume implements SplitOwner {
       io.done(error);
       return;
     }
-    this.answers.underWay++;
-    this.answers.answer(io, error);
+    this.responses.inFlight++;
+    this.responses.respond(io, error);
   }
 
   /** Fails the I/O that waits for free space, because its client may have lost write access since it was admitted. */
   refuseWaiting(): void {
-    this.room?.refuseAll();
+    this.freeSpaceQueue?.refuseAll();
   }
 
   // ---- merging of partial blocks ----
@@ -427,7 +427,7 @@ export class ServedVolume implements SplitOwner {
 
   /** The ownership has ended. */
   get revoked(): boolean {
-    return this.answers.revoked;
+    return this.responses.revoked;
   }
 
   /** Number of partial blocks that were merged here. */
@@ -446,16 +446,16 @@ export class ServedVolume implements SplitOwner {
    */
   async withBlock(block: Block, work: () => Promise<void>): Promise<boolean> {
     const known = this.blocks.get(block.index) === block;
-    if (!known || !this.answers.admitting || !block.idle || !this.owned?.lease.valid) return false;
+    if (!known || !this.responses.admitting || !block.idle || !this.owned?.lease.valid) return false;
     block.exclusive = true;
     block.used = true;
-    this.answers.underWay++;
+    this.responses.inFlight++;
     try {
       await work();
     } finally {
       block.exclusive = false;
       this.runQueue(block);
-      this.answers.ended();
+      this.responses.ended();
     }
     return true;
   }
@@ -483,7 +483,7 @@ export class ServedVolume implements SplitOwner {
   async truncate(sizeBytes: number): Promise<void> {
     const { owned } = this;
     assert(
-      owned !== null && !this.answers.admitting && this.answers.underWay === 0,
+      owned !== null && !this.responses.admitting && this.responses.inFlight === 0,
       'a volume is truncated by its owner, drained',
     );
     this.forgetBlocks();
@@ -496,11 +496,11 @@ export class ServedVolume implements SplitOwner {
     const block = this.remember(index, this.pages.generationOf(index));
     // The block may have to be fenced first, which counts as in flight.
     await this.stopAdmitting();
-    if (block.claimError !== null) throw block.claimError;
+    if (block.fenceError !== null) throw block.fenceError;
     if (block.object === null) return;
     const length = this.blockSizeBytes - start;
     const { writable } = block;
-    if (writable !== null && block.layered === null) return storeCall((waiter) => writable.zero(start, length, waiter));
+    if (writable !== null && block.partial === null) return storeCall((waiter) => writable.zero(start, length, waiter));
     block.exclusive = true;
     await changeEntry(this, block, { start, length, data: null }).finally(() => {
       block.exclusive = false;

@@ -107,7 +107,7 @@ export class CollectionStory {
   async cut(id: VolumeId, name: string): Promise<() => VolumeId> {
     const generation = this.registry.reserve(id);
     const { epoch } = this.registry.volume(id);
-    const { root, durable } = await this.map(id).cut(generation);
+    const { root, durable } = await this.map(id).createSnapshotPoint(generation);
     await durable;
     return () => this.registry.do({ type: 'snapshot', id, epoch, generation, name, root, createdAt: NOON }).id;
   }

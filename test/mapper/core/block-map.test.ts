@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PageRef } from '../../../src/base/index.ts';
-import { BlockMap, END, LAYERED, MISSING } from '../../../src/mapper/core/block-map.ts';
+import { BlockMap, END, MISSING, PARTIAL } from '../../../src/mapper/core/block-map.ts';
 import { LoadedPages } from '../../../src/mapper/core/loaded-pages.ts';
 import { INDEX_LIMIT } from '../../../src/mapper/core/page.ts';
 import type { EntryChange } from '../../../src/mapper/core/types.ts';
-import { absent, codeOf, generation, layered, layeredEntry, NaiveMap, PageStore, plain, truncate } from './support.ts';
+import { absent, codeOf, generation, NaiveMap, PageStore, partial, partialEntry, plain, truncate } from './support.ts';
 
 describe('a map', () => {
   it('is empty at first and after everything in it was dropped', () => {
@@ -16,11 +16,11 @@ describe('a map', () => {
     expect(map.hasDirty).toBe(false);
     store.apply(map, absent(5), truncate(0), truncate(77));
     expect(map.hasDirty).toBe(false);
-    expect(store.fold(map)).toEqual({ pages: [], root: null, nextSequence: 1 });
+    expect(store.checkpoint(map)).toEqual({ pages: [], root: null, nextSequence: 1 });
     store.apply(map, plain(3, 9), absent(3));
-    const fold = store.fold(map);
-    expect(fold.root).toBeNull();
-    expect(fold.pages).toEqual([]);
+    const checkpoint = store.checkpoint(map);
+    expect(checkpoint.root).toBeNull();
+    expect(checkpoint.pages).toEqual([]);
     expect(map.bytes).toBe(0);
   });
 
@@ -30,33 +30,33 @@ describe('a map', () => {
     store.apply(
       map,
       plain(0, 4),
-      layered(1, 5, 4, 0xffff_ffff, 0x8000_0000),
+      partial(1, 5, 4, 0xffff_ffff, 0x8000_0000),
       plain(1023, 2 ** 53 - 1),
-      layered(1024, 6, 0),
+      partial(1024, 6, 0),
       plain(INDEX_LIMIT - 1, 7),
     );
     const check = (at: BlockMap) => {
       expect(store.get(at, 0)).toBe(4);
-      expect(store.get(at, 1)).toEqual(layeredEntry(5, 4, 0xffff_ffff, 0x8000_0000));
-      expect(at.generationOf(1)).toBe(LAYERED);
+      expect(store.get(at, 1)).toEqual(partialEntry(5, 4, 0xffff_ffff, 0x8000_0000));
+      expect(at.generationOf(1)).toBe(PARTIAL);
       expect(store.get(at, 2)).toBe(0);
       expect(store.get(at, 1023)).toBe(2 ** 53 - 1);
-      expect(store.get(at, 1024)).toEqual(layeredEntry(6, 0));
+      expect(store.get(at, 1024)).toEqual(partialEntry(6, 0));
       expect(store.get(at, INDEX_LIMIT - 1)).toBe(7);
       expect(at.blocks).toBe(5);
     };
     check(map);
-    const fold = store.fold(map);
+    const checkpoint = store.checkpoint(map);
     check(map);
     expect(map.hasDirty).toBe(false);
-    check(new BlockMap(fold.root));
+    check(new BlockMap(checkpoint.root));
   });
 
   it('says which pages are missing, from the root down, and reads no more than a path', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let index = 0; index < 300; index++) store.apply(first, plain(index * 1024, index + 1));
-    const { root } = store.fold(first);
+    const { root } = store.checkpoint(first);
     const map = new BlockMap(root);
     const levels: (number | null)[] = [];
     while (map.generationOf(200 * 1024) === MISSING) {
@@ -76,7 +76,7 @@ describe('a map', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     store.apply(first, plain(0, 1), plain(5000, 1), plain(2 ** 30, 1));
-    const { root } = store.fold(first);
+    const { root } = store.checkpoint(first);
     const map = new BlockMap(root);
     expect(map.apply(plain(0, 2))).toMatchObject({ level: null, ...root });
     expect(map.apply(truncate(100))).toMatchObject({ level: null });
@@ -84,7 +84,7 @@ describe('a map', () => {
     expect(map.apply(truncate(0))).toBeNull();
     expect(map.blocks).toBe(0);
     expect(map.hasDirty).toBe(true);
-    expect(store.fold(map).root).toBeNull();
+    expect(store.checkpoint(map).root).toBeNull();
   });
 
   it('grows a level at a time, and is lowered when it shrinks', () => {
@@ -92,7 +92,7 @@ describe('a map', () => {
     const map = new BlockMap(null);
     const pagesOf = (...changes: EntryChange[]) => {
       store.apply(map, ...changes);
-      return store.fold(map).pages.length;
+      return store.checkpoint(map).pages.length;
     };
     expect(pagesOf(plain(0, 1))).toBe(1);
     expect(pagesOf(plain(1024, 1))).toBe(2);
@@ -118,7 +118,7 @@ describe('a map', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let leaf = 0; leaf < 600; leaf++) store.apply(first, plain(leaf * 1024, 1), plain(leaf * 1024 + 7, 1));
-    const { root } = store.fold(first);
+    const { root } = store.checkpoint(first);
     const map = new BlockMap(root);
     store.apply(map, truncate(300 * 1024 + 5));
     expect(store.reads).toBe(3);
@@ -147,7 +147,7 @@ describe('a map', () => {
     store.apply(map, plain(0, 1));
     expect(map.generationOf(0)).toBe(1);
     store.apply(map, absent(0));
-    store.fold(map);
+    store.checkpoint(map);
     expect(map.generationOf(0)).toBe(0);
   });
 
@@ -155,28 +155,28 @@ describe('a map', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 600; leaf++) store.apply(map, plain(leaf * 1024, 1));
-    expect(store.fold(map).pages.length).toBe(600 + 3 + 1);
-    expect(store.fold(map).pages.length).toBe(0);
+    expect(store.checkpoint(map).pages.length).toBe(600 + 3 + 1);
+    expect(store.checkpoint(map).pages.length).toBe(0);
     store.apply(map, plain(5 * 1024, 1));
     expect(map.hasDirty).toBe(false);
     store.apply(map, plain(5 * 1024, 2));
-    expect(store.fold(map).pages.length).toBe(3);
+    expect(store.checkpoint(map).pages.length).toBe(3);
     store.apply(map, plain(5 * 1024, 3), plain(6 * 1024, 3), plain(500 * 1024, 3));
-    expect(store.fold(map).pages.length).toBe(6);
+    expect(store.checkpoint(map).pages.length).toBe(6);
     store.apply(map, absent(5 * 1024));
-    const fold = store.fold(map);
-    expect(fold.pages.length).toBe(2);
-    expect(fold.root?.blocks).toBe(599);
+    const checkpoint = store.checkpoint(map);
+    expect(checkpoint.pages.length).toBe(2);
+    expect(checkpoint.root?.blocks).toBe(599);
   });
 
   it('counts a change made while the pages of a fold are being written for the next one', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     store.apply(map, plain(0, 1), plain(5000, 1));
-    const first = map.fold(generation(1), 1);
+    const first = map.checkpoint(generation(1), 1);
     store.apply(map, plain(1, 1));
     expect(map.hasDirty).toBe(true);
-    const second = map.fold(generation(1), first.nextSequence);
+    const second = map.checkpoint(generation(1), first.nextSequence);
     store.write(first);
     store.write(second);
     expect(map.evict(0)).toBeGreaterThan(0);
@@ -191,7 +191,7 @@ describe('a map', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let index = 0; index < 100_000; index++) map.apply(plain(index, 1 + (index >>> 10)));
-    const { root } = store.fold(map);
+    const { root } = store.checkpoint(map);
     expect(store.bytesWritten / 100_000).toBeLessThan(8.5);
     const opened = new BlockMap(root);
     expect(opened.blocks).toBe(100_000);
@@ -207,7 +207,7 @@ describe('the page cache', () => {
     for (let leaf = 0; leaf < 10; leaf++) store.apply(map, plain(leaf * 1024, 1));
     const before = map.evict(0);
     expect(before).toBe(map.bytes);
-    const other = new BlockMap(store.fold(map).root, cache);
+    const other = new BlockMap(store.checkpoint(map).root, cache);
     expect(store.get(other, 0)).toBe(1);
     expect(cache.bytes).toBe(map.bytes + other.bytes);
     for (let leaf = 9; leaf >= 0; leaf--) map.generationOf(leaf * 1024);
@@ -221,7 +221,7 @@ describe('the page cache', () => {
     expect(other.bytes).toBe(0);
     expect(map.generationOf(3 * 1024)).toBe(2);
     expect(map.generationOf(4 * 1024)).toBe(MISSING);
-    const last = map.fold(generation(1), 100);
+    const last = map.checkpoint(generation(1), 100);
     map.close();
     expect(cache.bytes).toBe(0);
     map.written(last);
@@ -232,15 +232,15 @@ describe('the page cache', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let leaf = 0; leaf < 3; leaf++) store.apply(first, plain(leaf * 1024, 1));
-    const map = new BlockMap(store.fold(first).root);
+    const map = new BlockMap(store.checkpoint(first).root);
     store.apply(map, absent(0));
-    const fold = map.fold(generation(1), store.nextSequence);
+    const checkpoint = map.checkpoint(generation(1), store.nextSequence);
     expect(store.get(map, 1024)).toBe(1);
     expect(map.evict(0)).toBeGreaterThan(0);
     expect(map.generationOf(0)).toBe(0);
     expect(map.missing(1024).level).toBe(0);
-    store.write(fold);
-    map.written(fold);
+    store.write(checkpoint);
+    map.written(checkpoint);
     expect(map.evict(0)).toBe(0);
     expect(store.get(map, 2048)).toBe(1);
   });
@@ -249,11 +249,11 @@ describe('the page cache', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let leaf = 0; leaf < 3; leaf++) store.apply(first, plain(leaf * 1024, 1));
-    const map = new BlockMap(store.fold(first).root);
+    const map = new BlockMap(store.checkpoint(first).root);
     store.load(map, map.missing(0));
     const old = map.missing(0);
     store.apply(map, plain(0, 2));
-    store.fold(map);
+    store.checkpoint(map);
     map.evict(0);
     expect(store.get(map, 1024)).toBe(1);
     store.load(map, old);
@@ -265,11 +265,11 @@ describe('the page cache', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 300; leaf++) store.apply(map, plain(leaf * 1024, 1));
-    store.fold(map);
+    store.checkpoint(map);
     const one = new BlockMap(null);
     one.apply(plain(0, 1));
     store.apply(map, truncate(1));
-    store.fold(map);
+    store.checkpoint(map);
     expect(map.bytes).toBe(one.bytes);
     expect(map.evict(0)).toBe(0);
   });
@@ -278,7 +278,7 @@ describe('the page cache', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     store.apply(first, plain(0, 1), plain(1024, 2), plain(2048, 1));
-    const { root } = store.fold(first);
+    const { root } = store.checkpoint(first);
     const map = new BlockMap(root);
     expect(map.generationOf(0)).toBe(MISSING);
     const rootMissing = map.missing(0);
@@ -319,14 +319,14 @@ const changes: fc.Arbitrary<EntryChange> = fc.oneof(
     weight: 3,
     arbitrary: fc
       .tuple(indexes, fc.nat(9), fc.nat(3))
-      .map(([index, base, presence]) => layered(index, 9, base, presence)),
+      .map(([index, base, presence]) => partial(index, 9, base, presence)),
   },
   { weight: 3, arbitrary: indexes.map(absent) },
   { weight: 1, arbitrary: indexes.map(truncate) },
 );
 type Step =
   | { do: 'change'; change: EntryChange }
-  | { do: 'fold' | 'evict' | 'reload' | 'startFold' | 'endFold' }
+  | { do: 'checkpoint' | 'evict' | 'reload' | 'startCheckpoint' | 'endCheckpoint' }
   | { do: 'read'; index: number };
 const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 12, arbitrary: changes.map((change): Step => ({ do: 'change', change })) },
@@ -334,11 +334,11 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.constantFrom<Step>(
-      { do: 'fold' },
+      { do: 'checkpoint' },
       { do: 'evict' },
       { do: 'reload' },
-      { do: 'startFold' },
-      { do: 'endFold' },
+      { do: 'startCheckpoint' },
+      { do: 'endCheckpoint' },
     ),
   },
 );
@@ -350,17 +350,17 @@ describe('a map and its naive twin', () => {
         const store = new PageStore();
         const twin = new NaiveMap();
         const roots: { root: PageRef | null; entries: NaiveMap['entries'] }[] = [];
-        const unwritten: ReturnType<BlockMap['fold']>[] = [];
+        const unwritten: ReturnType<BlockMap['checkpoint']>[] = [];
         let map = new BlockMap(null);
         const settle = () => {
-          for (const fold of unwritten.splice(0)) map.written(fold);
+          for (const checkpoint of unwritten.splice(0)) map.written(checkpoint);
         };
-        const startFold = () => {
-          const fold = map.fold(generation(1), store.nextSequence);
+        const startCheckpoint = () => {
+          const checkpoint = map.checkpoint(generation(1), store.nextSequence);
           expect(map.hasDirty).toBe(false);
-          store.write(fold);
-          unwritten.push(fold);
-          roots.push({ root: fold.root, entries: twin.sorted() });
+          store.write(checkpoint);
+          unwritten.push(checkpoint);
+          roots.push({ root: checkpoint.root, entries: twin.sorted() });
         };
         for (const step of sequence) {
           if (step.do === 'change') {
@@ -368,10 +368,10 @@ describe('a map and its naive twin', () => {
             twin.apply(step.change);
           } else if (step.do === 'read') expect(store.get(map, step.index)).toEqual(twin.entries.get(step.index) ?? 0);
           else if (step.do === 'evict') map.evict(0);
-          else if (step.do === 'startFold') startFold();
-          else if (step.do === 'endFold') settle();
+          else if (step.do === 'startCheckpoint') startCheckpoint();
+          else if (step.do === 'endCheckpoint') settle();
           else {
-            startFold();
+            startCheckpoint();
             settle();
             if (step.do === 'reload') map = new BlockMap(roots.at(-1)?.root ?? null);
           }
@@ -383,7 +383,7 @@ describe('a map and its naive twin', () => {
           expect(old.blocks).toBe(entries.size);
           expect(store.entries(old)).toEqual(entries);
         }
-        startFold();
+        startCheckpoint();
         settle();
         expect(map.evict(0)).toBe(0);
         expect(map.bytes).toBe(0);
@@ -402,12 +402,12 @@ describe('a map and its naive twin', () => {
           const twin = new NaiveMap();
           const map = new BlockMap(null);
           for (const [index, value, deep] of writes) {
-            const change = value === 0 ? absent(index) : deep ? layered(index, 1, 1, 7, value) : plain(index, value);
+            const change = value === 0 ? absent(index) : deep ? partial(index, 1, 1, 7, value) : plain(index, value);
             store.apply(map, change);
             twin.apply(change);
           }
           expect(store.entries(map)).toEqual(twin.sorted());
-          const { root } = store.fold(map);
+          const { root } = store.checkpoint(map);
           expect(store.entries(new BlockMap(root))).toEqual(twin.sorted());
           store.apply(map, truncate(cut));
           twin.apply(truncate(cut));

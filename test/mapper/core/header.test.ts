@@ -81,7 +81,7 @@ describe('live generations', () => {
   const naming = (value: number, closeOthers = false) =>
     ({ kind: 'naming', generation: generation(value), closeOthers }) as const;
   const takeover = (value: number) => ({ kind: 'takeover', generation: generation(value) }) as const;
-  const claimed = { kind: 'claimed' } as const;
+  const claimed = { kind: 'fenced' } as const;
   const stateAfter = (...changes: GenerationChange[]): LiveState =>
     changes.reduce(applyGenerations<LiveState>, NO_GENERATIONS);
   const state = (live: number[], unclean: number[], namingGeneration: number): LiveState => ({

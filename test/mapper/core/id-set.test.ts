@@ -1,24 +1,24 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Generation, Prng } from '../../../src/base/index.ts';
-import { NAME_SET_MIN_BYTES, type Name, NameSet } from '../../../src/mapper/core/id-set.ts';
+import { type BlockId, ID_SET_MIN_BYTES, IdSet } from '../../../src/mapper/core/id-set.ts';
 
 const generationOf = (value: number) => value as Generation;
-const isBefore = (a: Name, b: Name) =>
+const isBefore = (a: BlockId, b: BlockId) =>
   a.generation < b.generation || (a.generation === b.generation && a.index < b.index);
 
 /** What the set must say, from a list of all that was added. */
-class NaiveNames {
+class NaiveIds {
   private readonly names = new Set<string>();
 
-  add({ generation, index }: Name): boolean {
+  add({ generation, index }: BlockId): boolean {
     const text = `${generation}/${index}`;
     if (this.names.has(text)) return false;
     this.names.add(text);
     return true;
   }
 
-  has({ generation, index }: Name): boolean {
+  has({ generation, index }: BlockId): boolean {
     return this.names.has(`${generation}/${index}`);
   }
 }
@@ -39,8 +39,8 @@ describe('a set of names', () => {
   it('agrees with a naive one while there is room', () => {
     fc.assert(
       fc.property(fc.array(name, { maxLength: 400 }), fc.array(name, { maxLength: 50 }), (added, asked) => {
-        const set = new NameSet(Number.POSITIVE_INFINITY);
-        const twin = new NaiveNames();
+        const set = new IdSet(Number.POSITIVE_INFINITY);
+        const twin = new NaiveIds();
         for (const one of added) expect(set.add(one.generation, one.index)).toBe(twin.add(one));
         for (const one of [...added, ...asked]) expect(set.has(one.generation, one.index)).toBe(twin.has(one));
         expect(set.limit).toBeNull();
@@ -50,7 +50,7 @@ describe('a set of names', () => {
   });
 
   it('is a bitmap where it is dense, and stays exact on the way there', () => {
-    const set = new NameSet(Number.POSITIVE_INFINITY);
+    const set = new IdSet(Number.POSITIVE_INFINITY);
     const prng = new Prng(5);
     const twin = new Set<number>();
     for (let i = 0; i < 30_000; i++) {
@@ -72,13 +72,13 @@ describe('a set of names', () => {
         index: prng.below(seed % 2 === 0 ? 5_000_000 : 2_000),
       }));
       const covered = new Set<string>();
-      let from: Name | null = null;
+      let from: BlockId | null = null;
       let passes = 0;
       for (;;) {
         passes++;
-        const set: NameSet = new NameSet(NAME_SET_MIN_BYTES, from);
+        const set: IdSet = new IdSet(ID_SET_MIN_BYTES, from);
         for (const { generation, index } of names) set.add(generation, index);
-        expect(set.bytes).toBeLessThanOrEqual(NAME_SET_MIN_BYTES);
+        expect(set.bytes).toBeLessThanOrEqual(ID_SET_MIN_BYTES);
         for (const one of names) {
           const inside: boolean =
             (from === null || !isBefore(one, from)) && (set.limit === null || isBefore(one, set.limit));
@@ -97,7 +97,7 @@ describe('a set of names', () => {
   );
 
   it('holds ten million objects of full volumes in little memory', () => {
-    const set = new NameSet(64 << 20);
+    const set = new IdSet(64 << 20);
     for (let generation = 1; generation <= 100; generation++)
       for (let index = 0; index < 100_000; index++) set.add(generationOf(generation), index);
     expect(set.limit).toBeNull();

@@ -16,19 +16,19 @@ import {
   Segment,
   volume,
 } from './segments.ts';
-import { absent, codeOf, generation, layered, plain, truncate } from './support.ts';
+import { absent, codeOf, generation, partial, plain, truncate } from './support.ts';
 
 describe('a journal', () => {
   it('gives back every kind of change, in order', () => {
     const changes = [
       plain(0, 2 ** 53 - 1),
-      layered(2 ** 40, 3, 0, 0xffff_ffff, 0x8000_0001),
+      partial(2 ** 40, 3, 0, 0xffff_ffff, 0x8000_0001),
       absent(9),
       truncate(12),
       naming(8, true),
       naming(9, false),
       { kind: 'takeover', generation: generation(2 ** 40) },
-      { kind: 'claimed' },
+      { kind: 'fenced' },
     ] as const;
     const segment = new Segment(1).append(changes.slice(0, 2)).append([]).append(changes.slice(2), true);
     const replay = read([segment.found]);
@@ -36,7 +36,7 @@ describe('a journal', () => {
     expect(replay).toMatchObject({
       nextSegment: 2,
       torn: false,
-      cutAt: null,
+      tornAt: null,
       droppedRecords: 0,
       tail: segment.writer.tail,
     });
@@ -50,7 +50,7 @@ describe('a journal', () => {
       epoch: null,
       nextSegment: 5,
       torn: false,
-      cutAt: null,
+      tornAt: null,
       droppedRecords: 0,
     });
     expect(read([new Segment(3).append([absent(1)]).found], 'boot-a', 5)).toMatchObject({
@@ -98,7 +98,7 @@ describe('a journal', () => {
     const first = writer.finish(null);
     const copy = first.slice();
     writer.begin();
-    for (let index = 0; index < 5000; index++) writer.add(layered(index, 1, 2));
+    for (let index = 0; index < 5000; index++) writer.add(partial(index, 1, 2));
     expect(writer.pending).toBe(5000);
     const second = writer.finish(1);
     expect(first).toEqual(copy);
@@ -119,7 +119,7 @@ describe('a journal', () => {
         const whole = length === 0 || length === first || length === second;
         if (length > first) expect(replay.torn).toBe(!whole);
         if (length > first && !whole)
-          expect(replay.cutAt).toEqual({ segment: 1, position: count === 2 ? second : first });
+          expect(replay.tornAt).toEqual({ segment: 1, position: count === 2 ? second : first });
       }
     });
 
@@ -216,7 +216,7 @@ describe('a journal', () => {
       expect(read([lose(one.found, second, third)], 'boot-b')).toMatchObject({
         changes: [plain(1, 1)],
         torn: true,
-        cutAt: { segment: 1, position: second },
+        tornAt: { segment: 1, position: second },
       });
       expect(codeOf(() => read([lose(one.found, first - 20, first - 10)], 'boot-b'))).toBe('corrupt');
       expect(codeOf(() => read([lose(one.found, 0, 40)], 'boot-b'))).toBe('corrupt');

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, crc32, type PageRef, viewOf } from '../../../src/base/index.ts';
 import { Leaf } from '../../../src/mapper/core/leaf.ts';
 import { decodePage, encodeInner, encodeLeaf, Inner } from '../../../src/mapper/core/page.ts';
-import { codeOf, generation, layeredEntry } from './support.ts';
+import { codeOf, generation, partialEntry } from './support.ts';
 
 const refOf = (bytes: Uint8Array, blocks: number): PageRef => ({
   generation: generation(1),
@@ -13,10 +13,10 @@ const refOf = (bytes: Uint8Array, blocks: number): PageRef => ({
 });
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
-function leafOf(entries: Record<number, number>, layered: number[] = [], first = 0): Leaf {
+function leafOf(entries: Record<number, number>, partial: number[] = [], first = 0): Leaf {
   const leaf = new Leaf(first);
   for (const [slot, value] of Object.entries(entries)) leaf.set(Number(slot), value);
-  for (const slot of layered) leaf.setLayered(slot, layeredEntry(5, 4, 3, 0x8000_0000));
+  for (const slot of partial) leaf.setPartial(slot, partialEntry(5, 4, 3, 0x8000_0000));
   return leaf;
 }
 
@@ -96,7 +96,7 @@ describe('a page', () => {
       fc.property(slots, fc.nat(1000), (entries, place) => {
         const leaf = new Leaf(place * 1024);
         for (const [slot, value] of entries) {
-          if (value === 0) leaf.setLayered(slot, layeredEntry(slot + 1, slot, slot * 7, slot));
+          if (value === 0) leaf.setPartial(slot, partialEntry(slot + 1, slot, slot * 7, slot));
           else leaf.set(slot, value);
         }
         const bytes = encodeLeaf(leaf);
@@ -104,7 +104,7 @@ describe('a page', () => {
         expect(back.first).toBe(place * 1024);
         expect(back.count).toBe(entries.length);
         for (const [slot, value] of entries) {
-          if (value === 0) expect(back.layered(slot)).toEqual(layeredEntry(slot + 1, slot, slot * 7, slot));
+          if (value === 0) expect(back.partial(slot)).toEqual(partialEntry(slot + 1, slot, slot * 7, slot));
           else expect(back.get(slot)).toBe(value);
         }
         expect(encodeLeaf(back)).toEqual(bytes);

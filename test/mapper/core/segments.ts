@@ -5,7 +5,7 @@ import { concatBytes, type Epoch, type VolumeId } from '../../../src/base/index.
 import { FrameWriter, type JournalTail, type SegmentIdentity } from '../../../src/mapper/core/journal.ts';
 import { decodeSegments, type Replay } from '../../../src/mapper/core/replay.ts';
 import type { MapChange } from '../../../src/mapper/core/types.ts';
-import { absent, generation, layered, plain, truncate } from './support.ts';
+import { absent, generation, partial, plain, truncate } from './support.ts';
 
 export const volume = 7 as VolumeId;
 export const naming = (value: number, closeOthers: boolean): MapChange => ({
@@ -71,10 +71,10 @@ export const anyChange: fc.Arbitrary<MapChange> = fc.oneof(
   fc.tuple(index, fc.integer({ min: 1, max: 2 ** 40 })).map(([at, value]) => plain(at, value)),
   fc
     .tuple(index, fc.integer({ min: 1, max: 99 }), fc.nat(99), fc.nat())
-    .map(([at, value, base, presence]) => layered(at, value, base, presence)),
+    .map(([at, value, base, presence]) => partial(at, value, base, presence)),
   index.map(absent),
   index.map(truncate),
   fc.tuple(fc.integer({ min: 1, max: 99 }), fc.boolean()).map(([value, closeOthers]) => naming(value, closeOthers)),
   fc.integer({ min: 1, max: 99 }).map((value): MapChange => ({ kind: 'takeover', generation: generation(value) })),
-  fc.constant<MapChange>({ kind: 'claimed' }),
+  fc.constant<MapChange>({ kind: 'fenced' }),
 );

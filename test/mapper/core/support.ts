@@ -1,9 +1,9 @@
 /** A store of pages and short ways to make map changes, for the tests of the map. */
 import { expect } from 'vitest';
 import { ArchipelagoError, type ErrorCode, type Generation, type PageRef } from '../../../src/base/index.ts';
-import { type BlockMap, END, LAYERED, MISSING, type MissingPage } from '../../../src/mapper/core/block-map.ts';
-import type { Fold } from '../../../src/mapper/core/checkpoint.ts';
-import type { EntryChange, LayeredEntry } from '../../../src/mapper/core/types.ts';
+import { type BlockMap, END, MISSING, type MissingPage, PARTIAL } from '../../../src/mapper/core/block-map.ts';
+import type { Checkpoint } from '../../../src/mapper/core/checkpoint.ts';
+import type { EntryChange, PartialEntry } from '../../../src/mapper/core/types.ts';
 
 export const generation = (value: number): Generation => value as Generation;
 export const plain = (index: number, value: number): EntryChange => ({
@@ -14,12 +14,12 @@ export const plain = (index: number, value: number): EntryChange => ({
 export const absent = (index: number): EntryChange => ({ kind: 'absent', index });
 export const truncate = (index: number): EntryChange => ({ kind: 'truncate', index });
 
-export function layeredEntry(value: number, base: number, presenceLow = 1, presenceHigh = 0): LayeredEntry {
+export function partialEntry(value: number, base: number, presenceLow = 1, presenceHigh = 0): PartialEntry {
   return { generation: generation(value), base: generation(base), presenceLow, presenceHigh };
 }
 
-export function layered(index: number, value: number, base: number, presenceLow = 1, presenceHigh = 0): EntryChange {
-  return { kind: 'layered', index, ...layeredEntry(value, base, presenceLow, presenceHigh) };
+export function partial(index: number, value: number, base: number, presenceLow = 1, presenceHigh = 0): EntryChange {
+  return { kind: 'partial', index, ...partialEntry(value, base, presenceLow, presenceHigh) };
 }
 
 export class PageStore {
@@ -35,22 +35,22 @@ export class PageStore {
     return bytes;
   }
 
-  write(fold: Fold): void {
-    for (const page of fold.pages) {
+  write(checkpoint: Checkpoint): void {
+    for (const page of checkpoint.pages) {
       const name = `${page.generation}.${page.sequence}`;
       expect(this.pages.has(name)).toBe(false);
       this.pages.set(name, page.bytes);
       this.bytesWritten += page.bytes.byteLength;
     }
-    this.nextSequence = fold.nextSequence;
+    this.nextSequence = checkpoint.nextSequence;
   }
 
   /** Folds, writes and reports it written. */
-  fold(map: BlockMap, name = generation(1)): Fold {
-    const fold = map.fold(name, this.nextSequence);
-    this.write(fold);
-    map.written(fold);
-    return fold;
+  checkpoint(map: BlockMap, name = generation(1)): Checkpoint {
+    const checkpoint = map.checkpoint(name, this.nextSequence);
+    this.write(checkpoint);
+    map.written(checkpoint);
+    return checkpoint;
   }
 
   apply(map: BlockMap, ...changes: EntryChange[]): void {
@@ -64,10 +64,10 @@ export class PageStore {
   }
 
   /** 0, a generation, or the layered entry. */
-  get(map: BlockMap, index: number): number | LayeredEntry {
+  get(map: BlockMap, index: number): number | PartialEntry {
     for (;;) {
       const value = map.generationOf(index);
-      if (value === LAYERED) return map.layered(index);
+      if (value === PARTIAL) return map.partial(index);
       if (value !== MISSING) return value;
       this.load(map, map.missing(index));
     }
@@ -82,8 +82,8 @@ export class PageStore {
   }
 
   /** All entries, by what the map says. */
-  entries(map: BlockMap): Map<number, number | LayeredEntry> {
-    const entries = new Map<number, number | LayeredEntry>();
+  entries(map: BlockMap): Map<number, number | PartialEntry> {
+    const entries = new Map<number, number | PartialEntry>();
     for (let index = this.next(map, 0); index !== END; index = this.next(map, index + 1))
       entries.set(index, this.get(map, index));
     return entries;
@@ -92,12 +92,12 @@ export class PageStore {
 
 /** What a map must hold, the simple way. */
 export class NaiveMap {
-  readonly entries = new Map<number, number | LayeredEntry>();
+  readonly entries = new Map<number, number | PartialEntry>();
 
   apply(change: EntryChange): void {
     if (change.kind === 'absent') this.entries.delete(change.index);
     else if (change.kind === 'plain') this.entries.set(change.index, change.generation);
-    else if (change.kind === 'layered') {
+    else if (change.kind === 'partial') {
       const { generation, base, presenceLow, presenceHigh } = change;
       this.entries.set(change.index, { generation, base, presenceLow, presenceHigh });
     } else if (change.kind === 'truncate') {
@@ -105,7 +105,7 @@ export class NaiveMap {
     }
   }
 
-  sorted(): Map<number, number | LayeredEntry> {
+  sorted(): Map<number, number | PartialEntry> {
     return new Map([...this.entries].sort((a, b) => a[0] - b[0]));
   }
 }

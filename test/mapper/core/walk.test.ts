@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import type { PageRef } from '../../../src/base/index.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { type DiffRange, diffMaps } from '../../../src/mapper/core/diff.ts';
-import { type EntryChange, type LayeredEntry, SUB_BLOCKS } from '../../../src/mapper/core/types.ts';
+import { type EntryChange, type PartialEntry, SUB_BLOCKS } from '../../../src/mapper/core/types.ts';
 import { PageWalk } from '../../../src/mapper/core/walk.ts';
-import { absent, codeOf, layered, NaiveMap, PageStore, plain, truncate } from './support.ts';
+import { absent, codeOf, NaiveMap, PageStore, partial, plain, truncate } from './support.ts';
 
 function diff(store: PageStore, older: PageRef | null, newer: PageRef | null, start = 0): DiffRange[] {
   const ranges: DiffRange[] = [];
@@ -42,7 +42,7 @@ function walk(
 }
 
 /** The generation that a sub-block is in; 0 for none. */
-function sourceOf(entry: number | LayeredEntry | undefined, sub: number): number {
+function sourceOf(entry: number | PartialEntry | undefined, sub: number): number {
   if (entry === undefined || typeof entry === 'number') return entry ?? 0;
   const word = sub < 32 ? entry.presenceLow : entry.presenceHigh;
   return ((word >>> (sub & 31)) & 1) === 1 ? entry.generation : entry.base;
@@ -67,7 +67,7 @@ const change: fc.Arbitrary<EntryChange> = fc.oneof(
     weight: 2,
     arbitrary: fc
       .tuple(indexes, fc.nat(2), fc.nat(2))
-      .map(([index, base, presence]) => layered(index, 9, base, presence)),
+      .map(([index, base, presence]) => partial(index, 9, base, presence)),
   },
   { weight: 2, arbitrary: indexes.map(absent) },
   { weight: 1, arbitrary: indexes.map(truncate) },
@@ -87,7 +87,7 @@ function build(store: PageStore, changes: readonly EntryChange[][]): Version[] {
       store.apply(map, one);
       twin.apply(one);
     }
-    return { root: store.fold(map).root, entries: twin.sorted() };
+    return { root: store.checkpoint(map).root, entries: twin.sorted() };
   });
 }
 
@@ -134,11 +134,11 @@ describe('a diff', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 1000; leaf++) store.apply(map, plain(leaf * 1024, 1));
-    const older = store.fold(map).root;
+    const older = store.checkpoint(map).root;
     expect(diff(store, older, older)).toEqual([]);
     expect(store.reads).toBe(0);
     store.apply(map, plain(700 * 1024 + 1, 2), plain(700 * 1024 + 2, 2), absent(700 * 1024));
-    const newer = store.fold(map).root;
+    const newer = store.checkpoint(map).root;
     expect(diff(store, older, newer)).toEqual([
       { kind: 'range', first: 700 * 1024 * SUB_BLOCKS, end: (700 * 1024 + 1) * SUB_BLOCKS, zero: true },
       { kind: 'range', first: (700 * 1024 + 1) * SUB_BLOCKS, end: (700 * 1024 + 3) * SUB_BLOCKS, zero: false },
@@ -146,7 +146,7 @@ describe('a diff', () => {
     expect(store.reads).toBe(6);
     store.reads = 0;
     store.apply(map, plain(2 ** 30, 1));
-    const grown = store.fold(map).root;
+    const grown = store.checkpoint(map).root;
     expect(diff(store, newer, grown)).toEqual([
       { kind: 'range', first: 2 ** 36, end: 2 ** 36 + SUB_BLOCKS, zero: false },
     ]);
@@ -192,7 +192,7 @@ describe('a walk', () => {
     for (let leaf = 0; leaf < 3; leaf++) store.apply(map, plain(leaf * 1024, 1));
     const objects: number[] = [];
     const walked = new PageWalk({ page() {}, object: (_, index) => objects.push(index) });
-    walked.add(store.fold(map).root);
+    walked.add(store.checkpoint(map).root);
     const root = walked.next();
     if (root === null) throw new Error('no root');
     walked.supply(root, store.read(root));

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
-import { NAME_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
+import { ID_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
 import { CollectionStory } from '../collection/story.ts';
 
 /**
@@ -52,7 +52,7 @@ describe('volumes that nobody has open', () => {
 });
 
 describe('a volume that stays open for long', () => {
-  async function folded(...times: number[]): Promise<{ story: CollectionStory; disk: VolumeId }> {
+  async function checkpointed(...times: number[]): Promise<{ story: CollectionStory; disk: VolumeId }> {
     const story = new CollectionStory();
     const disk = story.create('disk');
     await story.open(disk);
@@ -64,7 +64,7 @@ describe('a volume that stays open for long', () => {
   }
 
   it('loses the pages that its folds have superseded, and no others', async () => {
-    const { story, disk } = await folded(1, 2, 3);
+    const { story, disk } = await checkpointed(1, 2, 3);
     expect(await story.stored('page')).toEqual(['1/1', '1/2', '1/3']);
     await story.collect();
     expect(await story.stored('page')).toEqual(['1/3']);
@@ -82,7 +82,7 @@ describe('a volume that stays open for long', () => {
   });
 
   it('keeps the pages of a fold whose header is not written yet', async () => {
-    const { story, disk } = await folded(1);
+    const { story, disk } = await checkpointed(1);
     const { store } = story.map(disk);
     const writeHeader = store.writeHeader.bind(store);
     let go = (): void => undefined;
@@ -102,7 +102,7 @@ describe('a volume that stays open for long', () => {
   });
 
   it('keeps what a snapshot has, that of a cut before the log was read too', async () => {
-    const { story, disk } = await folded(1, 2);
+    const { story, disk } = await checkpointed(1, 2);
     const commit = await story.cut(disk, 'base');
     await story.write(disk, 3);
     await story.map(disk).fold();
@@ -117,7 +117,7 @@ describe('a volume that stays open for long', () => {
   });
 
   it('ends a cycle that another one has overtaken, and is damaged where it has not', async () => {
-    const { story, disk } = await folded(1);
+    const { story, disk } = await checkpointed(1);
     const other = story.create('other');
     await story.open(other);
     await story.write(other, 1);
@@ -187,7 +187,7 @@ describe('a cycle', () => {
     const { story, disk, base } = await sharedDisk();
     await story.createObject(disk, 3);
     const entry = {
-      kind: 'layered',
+      kind: 'partial',
       index: 3,
       generation: 2 as Generation,
       base: 1 as Generation,
@@ -246,7 +246,7 @@ describe('a cycle', () => {
       if (place % 10 === 0) await story.record(disk, { kind: 'absent', index });
     await story.map(disk).fold();
     story.remove(base);
-    const collection = story.collection({ memoryBytes: 4 * NAME_SET_MIN_BYTES });
+    const collection = story.collection({ memoryBytes: 4 * ID_SET_MIN_BYTES });
     await collection.run();
     expect(collection.progress.pass).toBeGreaterThan(1);
     expect(collection.seen).toBeGreaterThan(collection.progress.listed);
@@ -331,7 +331,7 @@ describe('a cycle leaves alone', () => {
     const { story, disk, base } = await sharedDisk();
     story.remove(base);
     const generation = story.registry.reserve(disk);
-    const { durable } = await story.map(disk).cut(generation);
+    const { durable } = await story.map(disk).createSnapshotPoint(generation);
     await durable;
     await story.record(disk, { kind: 'absent', index: 1 });
     await story.map(disk).fold();

@@ -57,7 +57,7 @@ async function open(number: number): Promise<OpenTable> {
     bootId: 'boot',
     cache: new PageCache(),
     log: silentLog,
-    sizes: { foldAfterBytes: 1 << 20, pageBytes: 600 },
+    sizes: { checkpointAfterBytes: 1 << 20, pageBytes: 600 },
   });
   const sync = opened.store.sync.bind(opened.store);
   opened.store.sync = async () => {

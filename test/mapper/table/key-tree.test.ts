@@ -3,7 +3,7 @@ import type { Generation } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { SortedMap } from '../../../src/mapper/table/core/sorted-map.ts';
 import { NameTree } from '../../../src/mapper/table/key-tree.ts';
-import { TableFold } from '../../../src/mapper/table/table-checkpoint.ts';
+import { TableCheckpoint } from '../../../src/mapper/table/table-checkpoint.ts';
 
 const NAMES = Array.from({ length: 2000 }, (_, place) => `photos/${place}\xe4`);
 
@@ -20,9 +20,9 @@ it.each(['has written', 'has read'])(
     const writer = empty();
     const changes = new SortedMap<string | null>();
     for (const name of NAMES) changes.set(name, name);
-    const fold = new TableFold(writer, changes, 4096, 1 as Generation, 0);
-    for await (const { sequence, bytes } of fold.pages) pages.set(sequence, bytes);
-    const tree = (how === 'has written' ? writer : empty()).at(fold.root);
+    const checkpoint = new TableCheckpoint(writer, changes, 4096, 1 as Generation, 0);
+    for await (const { sequence, bytes } of checkpoint.pages) pages.set(sequence, bytes);
+    const tree = (how === 'has written' ? writer : empty()).at(checkpoint.root);
     if (how === 'has read') for (const name of NAMES) await tree.find(name);
 
     reads = 0;

@@ -14,7 +14,7 @@ import { SortedTable } from '../../objects/sorted-table.ts';
 
 const ID = 1 as VolumeId;
 /** Small, so that the tree is high. */
-const SIZES = { foldAfterBytes: 20_000, pageBytes: 600 };
+const SIZES = { checkpointAfterBytes: 20_000, pageBytes: 600 };
 
 async function open(disk: SimDisk, number: number): Promise<OpenTable> {
   const store = new SimStore(disk, number);

@@ -7,13 +7,8 @@ import { BLOCK_BYTES, Cluster } from '../../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { assert, Prng } from '../../../src/base/index.ts';
 import { IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
-import {
-  AnsweredWindow,
-  AnsweredWindows,
-  SEQUENCE_WINDOW,
-  SentSequences,
-} from '../../../src/volume/forwarding/sequences.ts';
-import { decodeAnswered, encodeAnswered, IO } from '../../../src/volume/forwarding/wire.ts';
+import { DedupWindow, DedupWindows, SEQUENCE_WINDOW, SentSequences } from '../../../src/volume/forwarding/sequences.ts';
+import { decodeCompleted, encodeCompleted, IO } from '../../../src/volume/forwarding/wire.ts';
 
 class Change extends VolumeIo {
   override kind: IoKind = IO_WRITE;
@@ -24,14 +19,14 @@ describe('windows', () => {
   test('sender and owner agree with plain sets, whatever is lost', () => {
     const prng = new Prng(7);
     const sent = new SentSequences(1);
-    const window = new AnsweredWindow(1);
+    const window = new DedupWindow(1);
     const open: Change[] = [];
     const done = new Set<number>();
     let newest = 0;
     for (let step = 0; step < 20_000; step++) {
       // Bursts, so that the window fills and empties.
       const grows = Math.floor(step / 4000) % 2 === 0;
-      if (sent.room && prng.below(10) < (grows ? 8 : 3)) {
+      if (sent.hasCapacity && prng.below(10) < (grows ? 8 : 3)) {
         const change = new Change();
         sent.number(change);
         assert(change.sequence === ++newest, 'numbers are given in order');
@@ -42,14 +37,14 @@ describe('windows', () => {
       if (change === undefined) continue;
       const { sequence } = change;
       // An attempt arrives.
-      window.heard(sent.oldest);
+      window.confirm(sent.oldest);
       assert(
         window.covers(sequence) && window.isDone(sequence) === done.has(sequence),
         `number ${sequence} at step ${step}`,
       );
       if (!window.isDone(sequence)) {
         window.begin(sequence);
-        assert(window.isUnderWay(sequence), 'an attempt is under way');
+        assert(window.isInFlight(sequence), 'an attempt is under way');
         if (prng.below(4) === 0) window.forget(sequence);
         else {
           window.done(sequence);
@@ -65,7 +60,7 @@ describe('windows', () => {
       if (step % 10 > 0) continue;
       const oldest = open.length === 0 ? newest + 1 : Math.min(...open.map((each) => each.sequence));
       assert(
-        sent.oldest === oldest && sent.room === newest + 1 - oldest < SEQUENCE_WINDOW,
+        sent.oldest === oldest && sent.hasCapacity === newest + 1 - oldest < SEQUENCE_WINDOW,
         `the window at step ${step}`,
       );
     }
@@ -78,7 +73,7 @@ describe('windows', () => {
     sent.number(change);
     sent.number(change);
     expect(change.sequence).toBe(1);
-    const window = new AnsweredWindow(1);
+    const window = new DedupWindow(1);
     window.begin(1);
     expect(() => window.begin(1)).toThrow();
     sent.retire(change);
@@ -87,24 +82,24 @@ describe('windows', () => {
   });
 
   test('a handover passes on what was done, to the last number of the window, and only of the same process', () => {
-    const windows = new AnsweredWindows();
+    const windows = new DedupWindows();
     const far = windows.of('far', 77);
-    far.heard(1_000_000);
+    far.confirm(1_000_000);
     for (const sequence of [1_000_000, 1_000_003, 1_000_000 + SEQUENCE_WINDOW - 1]) {
       far.begin(sequence);
       far.done(sequence);
     }
     far.begin(1_000_001);
     windows.of('näh', 5);
-    const told = decodeAnswered(encodeAnswered(windows.toHandOver()));
+    const told = decodeCompleted(encodeCompleted(windows.toHandOver()));
     const done = [1_000_000, 1_000_003, 1_000_000 + SEQUENCE_WINDOW - 1];
     expect(told).toEqual([{ node: 'far', origin: 77, oldest: 1_000_000, sequences: done }]);
-    const next = new AnsweredWindows(told);
+    const next = new DedupWindows(told);
     expect(done.every((sequence) => next.isDone('far', 77, sequence))).toBe(true);
     expect(next.isDone('far', 77, 1_000_001)).toBe(false);
     expect(next.isDone('far', 78, 1_000_000)).toBe(false);
     expect(next.of('far', 78).isDone(1_000_000)).toBe(false);
-    expect(decodeAnswered(encodeAnswered([]))).toEqual([]);
+    expect(decodeCompleted(encodeCompleted([]))).toEqual([]);
   });
 });
 

@@ -65,7 +65,7 @@ async function open(
 /** A clone of a snapshot, both of which share all blocks with the volume. */
 async function cloneOf({ store, map, served }: Opened): Promise<Opened & { snapshot: ServedVolume }> {
   await served.stopAdmitting();
-  const { root, durable } = await map.cut((100 * lastVolume + 1) as Generation);
+  const { root, durable } = await map.createSnapshotPoint((100 * lastVolume + 1) as Generation);
   served.forgetBlocks();
   served.resumeAdmitting();
   await durable;

@@ -13,7 +13,7 @@ import {
   type VolumeId,
 } from '../../../src/base/index.ts';
 import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/index.ts';
-import { LAYERED, OpenMap, PageCache } from '../../../src/mapper/index.ts';
+import { OpenMap, PARTIAL, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ClockedMergePace } from '../../../src/volume/serving/merge-rate-limiter.ts';
@@ -84,7 +84,7 @@ class Clone {
 
   async cut(generation: number): Promise<PageRef | null> {
     await this.served.stopAdmitting();
-    const { root, durable } = await this.map.cut(generation as Generation);
+    const { root, durable } = await this.map.createSnapshotPoint(generation as Generation);
     this.served.forgetBlocks();
     this.served.resumeAdmitting();
     await durable;
@@ -119,9 +119,9 @@ class Clone {
     return data;
   }
 
-  get layered(): number[] {
+  get partial(): number[] {
     return Array.from({ length: BLOCKS }, (_, index) => index).filter(
-      (index) => this.map.pages.generationOf(index) === LAYERED,
+      (index) => this.map.pages.generationOf(index) === PARTIAL,
     );
   }
 
@@ -141,12 +141,12 @@ test('a block is merged once it has rested, and not while it grows', async () =>
   for (let walk = 0; walk < 3; walk++) {
     await clone.turns(1);
     await clone.write(BLOCK + (walk + 2) * SUB, 512, 2);
-    expect(clone.layered).toEqual([1]);
+    expect(clone.partial).toEqual([1]);
   }
   await clone.turns(2);
-  expect(clone.layered).toEqual([1]);
+  expect(clone.partial).toEqual([1]);
   while (await clone.turns(1));
-  expect(clone.layered).toEqual([]);
+  expect(clone.partial).toEqual([]);
   expect(clone.served.mergedBlocks).toBe(1);
   expect(await clone.differs(1)).toEqual([0, 2, 3, 4]);
   expect(await clone.differs(0)).toEqual([]);
@@ -164,7 +164,7 @@ test('what the guest writes meanwhile stays, before and after its sub-block was 
   await clone.turns(2);
   await clone.write(4 * SUB, 3 * SUB, 4);
   while (await clone.turns(1));
-  expect(clone.layered).toEqual([]);
+  expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0, 3, 4, 5, 6, 10, 30, 63]);
   expect((await clone.read(63 * SUB + 99, 2)).join()).toBe('1,3');
 });
@@ -190,7 +190,7 @@ test('copies are synced before the entry is recorded as plain', async () => {
     return append(...call);
   };
   while (await clone.turns(1));
-  expect(clone.layered).toEqual([]);
+  expect(clone.partial).toEqual([]);
   const copies = log.lastIndexOf('copy');
   expect(copies).toBeGreaterThan(10);
   expect(log.slice(copies + 1)).toEqual(['synced', 'record']);
@@ -213,7 +213,7 @@ test('what a failed change may lie over is copied again', async () => {
   await expect(clone.write(SUB, 512, 3)).rejects.toMatchObject({ code: 'no-space' });
   expect(await clone.differs(0)).toEqual([0]);
   while (await clone.turns(1));
-  expect(clone.layered).toEqual([]);
+  expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0]);
 });
 
@@ -223,11 +223,11 @@ test('a snapshot ends the merge of what it takes', async () => {
   await clone.turns(1 + 1 + 5);
   await clone.cut(9);
   while (await clone.turns(1));
-  expect(clone.layered).toEqual([0]);
+  expect(clone.partial).toEqual([0]);
   expect(await clone.differs(0)).toEqual([0]);
   // Shared again, it is copied whole at its next write: never more than two objects deep.
   await clone.write(BLOCK / 2, 512, 3);
-  expect(clone.layered).toEqual([]);
+  expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0, 32]);
 });
 

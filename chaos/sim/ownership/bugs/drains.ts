@@ -65,8 +65,8 @@ export const DRAIN_BUGS = {
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
-        const { answers, blocks } = served as unknown as {
-          readonly answers: { underWay: number };
+        const { responses, blocks } = served as unknown as {
+          readonly responses: { inFlight: number };
           readonly blocks: Map<number, unknown>;
         };
         wrap(
@@ -74,9 +74,9 @@ export const DRAIN_BUGS = {
           'withBlock',
           (withBlock) => (block, work) =>
             withBlock(block, async () => {
-              answers.underWay--;
+              responses.inFlight--;
               await work().finally(() => {
-                answers.underWay++;
+                responses.inFlight++;
               });
             }),
         );

@@ -8,8 +8,8 @@ import type { SimLog } from '../../volume/disk.ts';
 import { type Bug, insideMap, watchServed, wrap } from './bug.ts';
 
 interface ServedInside {
-  claim(block: Block, writable: WritableBlockObject): void;
-  claims: { has(index: number): boolean; add(index: number): void } | null;
+  fence(block: Block, writable: WritableBlockObject): void;
+  fencer: { has(index: number): boolean; add(index: number): void } | null;
 }
 
 const insideServed = (served: ServedVolume) => served as unknown as ServedInside;
@@ -145,7 +145,7 @@ export const FENCE_BUGS = {
     caughtBy: 'fixed-snapshots',
     plant: (node) =>
       watchServed(node, (served) => {
-        served.claimAll = () => Promise.resolve();
+        served.fenceAll = () => Promise.resolve();
         Object.defineProperty(served.map, 'hasUnclean', { get: () => false });
       }),
   },
@@ -156,11 +156,11 @@ export const FENCE_BUGS = {
     plant(node) {
       const known = new Set<string>();
       watchServed(node, (served) => {
-        const { claims } = insideServed(served);
-        if (claims === null) return;
+        const { fencer } = insideServed(served);
+        if (fencer === null) return;
         const name = (index: number) => `${served.map.store.volume}/${index}`;
-        wrap(claims, 'has', (has) => (index) => known.has(name(index)) || has(index));
-        wrap(claims, 'add', (add) => (index) => {
+        wrap(fencer, 'has', (has) => (index) => known.has(name(index)) || has(index));
+        wrap(fencer, 'add', (add) => (index) => {
           known.add(name(index));
           add(index);
         });
@@ -173,7 +173,7 @@ export const FENCE_BUGS = {
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
-        wrap(insideServed(served), 'claim', (claim) => (block, writable) => {
+        wrap(insideServed(served), 'fence', (claim) => (block, writable) => {
           claim(block, writable);
           block.exclusive = false;
         });

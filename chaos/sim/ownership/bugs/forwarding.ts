@@ -1,5 +1,5 @@
 /** Bugs in which an owner treats a resent request as a new one. */
-import type { AnsweredWindow, AnsweredWindows } from '../../../../src/volume/forwarding/sequences.ts';
+import type { DedupWindow, DedupWindows } from '../../../../src/volume/forwarding/sequences.ts';
 import { type Bug, type Patient, watchServed, wrap } from './bug.ts';
 
 /** Private members of the session server. */
@@ -9,7 +9,7 @@ interface ServerInside {
 }
 
 /** Calls `opened` with each ownership's record of completed forwarded writes. */
-function watchAnswered(node: Patient, opened: (answered: AnsweredWindows) => void): void {
+function watchAnswered(node: Patient, opened: (answered: DedupWindows) => void): void {
   watchServed(node, (_, { ownership }) => {
     if (ownership !== null) opened(ownership.answered);
   });
@@ -23,7 +23,7 @@ export const FORWARDING_BUGS = {
     plant: (node) =>
       watchAnswered(node, (answered) => {
         wrap(answered, 'of', (of) => (name, origin) => {
-          const window: AnsweredWindow = of(name, origin);
+          const window: DedupWindow = of(name, origin);
           window.isDone = () => false;
           window.begin = () => undefined;
           return window;

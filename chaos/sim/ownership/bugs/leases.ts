@@ -7,7 +7,7 @@ import type { ServedVolume } from '../../../../src/volume/serving/served-volume.
 import { type Bug, type HistoryBug, insideVolume, watchServed, watchVolumes, wrap } from './bug.ts';
 
 interface ServedInside {
-  answer(io: VolumeIo, error: ArchipelagoError | null): void;
+  respond(io: VolumeIo, error: ArchipelagoError | null): void;
 }
 
 interface RegistryInside {
@@ -15,15 +15,15 @@ interface RegistryInside {
   execute(command: Command, term: number): unknown;
 }
 
-const insideServed = (served: ServedVolume) => (served as unknown as { readonly answers: ServedInside }).answers;
+const insideServed = (served: ServedVolume) => (served as unknown as { readonly responses: ServedInside }).responses;
 
 /** Completes the selected I/Os as if the lease were valid. */
 function withoutLease(served: ServedVolume, kinds: (io: VolumeIo) => boolean): void {
   const lease = served.owned?.lease as object;
-  wrap(insideServed(served), 'answer', (answer) => (io, error) => {
+  wrap(insideServed(served), 'respond', (respond) => (io, error) => {
     if (kinds(io)) Object.defineProperty(lease, 'valid', { value: true, configurable: true });
     try {
-      answer(io, error);
+      respond(io, error);
     } finally {
       delete (lease as { valid?: unknown }).valid;
     }

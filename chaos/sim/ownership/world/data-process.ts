@@ -8,7 +8,7 @@ import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
-import type { MergePace } from '../../../../src/volume/serving/merge.ts';
+import type { MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';
 import type { Host } from '../../host.ts';
 import type { DataPatient } from './bugs/bug.ts';
@@ -148,7 +148,7 @@ export class DataProcess {
   }
 }
 
-function paceOf({ clock }: Host): MergePace {
+function paceOf({ clock }: Host): MergeRateLimiter {
   return { take: () => pause(clock, MERGE_STEP_MS), pause: () => pause(clock, MERGE_WALK_MS) };
 }
 

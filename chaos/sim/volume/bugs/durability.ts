@@ -1,10 +1,10 @@
 /** Bugs in what makes writes and their records durable. */
-import type { LayeredEntry, OpenMap } from '../../../../src/mapper/index.ts';
+import type { OpenMap, PartialEntry } from '../../../../src/mapper/index.ts';
 import type { Bug } from './bug.ts';
 
 interface MapInside {
   recordChange: OpenMap['recordChange'];
-  readonly journal: { appendMark(writer: unknown, covered: number): Promise<void> };
+  readonly journal: { appendSyncMarker(writer: unknown, covered: number): Promise<void> };
   flush: OpenMap['flush'];
 }
 
@@ -55,8 +55,8 @@ export const DURABILITY_BUGS: readonly Bug[] = [
       map(map) {
         const record = map.recordChange.bind(map);
         inside(map).recordChange = (change) => {
-          if (change.kind !== 'layered') return record(change);
-          const wrong: LayeredEntry = {
+          if (change.kind !== 'partial') return record(change);
+          const wrong: PartialEntry = {
             ...change,
             presenceLow: (change.presenceLow | (change.presenceLow << 1)) >>> 0,
           };
@@ -84,7 +84,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
-        inside(map).journal.appendMark = () => Promise.resolve();
+        inside(map).journal.appendSyncMarker = () => Promise.resolve();
       },
     },
   },

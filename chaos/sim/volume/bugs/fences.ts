@@ -8,8 +8,8 @@ import type { Hooks } from '../setting.ts';
 import type { Bug } from './bug.ts';
 
 interface ServedInside {
-  claim(block: Block, writable: WritableBlockObject): void;
-  readonly claims: { has(index: number): boolean; add(index: number): void } | null;
+  fence(block: Block, writable: WritableBlockObject): void;
+  readonly fencer: { has(index: number): boolean; add(index: number): void } | null;
 }
 
 interface MapInside {
@@ -102,8 +102,8 @@ export const FENCE_BUGS: readonly Bug[] = [
       "B's claim and B's write under way; the write is acknowledged; the claim puts a copy without it in its place",
     hooks: {
       served: (served) => {
-        const claim = insideServed(served).claim.bind(served);
-        insideServed(served).claim = (block, writable) => {
+        const claim = insideServed(served).fence.bind(served);
+        insideServed(served).fence = (block, writable) => {
           claim(block, writable);
           block.exclusive = false;
         };
@@ -119,7 +119,7 @@ export const FENCE_BUGS: readonly Bug[] = [
       "A's v1 under way; takeover; B says that nothing is unclean; handover to C; C writes v2 unclaimed; v1 lands",
     hooks: {
       served: (served) => {
-        if (insideServed(served).claims !== null) void served.map.recordClaimed();
+        if (insideServed(served).fencer !== null) void served.map.recordFenced();
       },
     },
   },
@@ -129,15 +129,15 @@ function rememberForLife(): Hooks {
   const claimed = new WeakMap<object, Set<string>>();
   return {
     served: (served) => {
-      const { claims } = insideServed(served);
+      const { fencer } = insideServed(served);
       const { store } = served.map.store as unknown as { store: object };
-      if (claims === null) return;
+      if (fencer === null) return;
       const known = claimed.get(store) ?? new Set();
       claimed.set(store, known);
-      const [has, add] = [claims.has.bind(claims), claims.add.bind(claims)];
+      const [has, add] = [fencer.has.bind(fencer), fencer.add.bind(fencer)];
       const name = (index: number) => `${served.map.store.volume}/${index}`;
-      claims.has = (index) => known.has(name(index)) || has(index);
-      claims.add = (index) => {
+      fencer.has = (index) => known.has(name(index)) || has(index);
+      fencer.add = (index) => {
         known.add(name(index));
         add(index);
       };

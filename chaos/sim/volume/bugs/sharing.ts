@@ -1,6 +1,6 @@
 /** Bugs in cuts, merges and what a volume tells of its data. */
 import type { Generation } from '../../../../src/base/index.ts';
-import type { LayeredEntry, OpenMap } from '../../../../src/mapper/index.ts';
+import type { OpenMap, PartialEntry } from '../../../../src/mapper/index.ts';
 import type { Block } from '../../../../src/volume/serving/block.ts';
 import type { BlockMerge } from '../../../../src/volume/serving/merge.ts';
 import type { Bug } from './bug.ts';
@@ -66,14 +66,14 @@ export const SHARING_BUGS: readonly Bug[] = [
           .merger;
         const copyStep = merger.copyStep.bind(merger);
         // Goes by the presence of when the merge began.
-        const began = new WeakMap<BlockMerge, LayeredEntry>();
+        const began = new WeakMap<BlockMerge, PartialEntry>();
         merger.copyStep = async (block, merge) => {
-          const { layered } = block;
-          if (layered === null) return;
-          if (!began.has(merge)) began.set(merge, layered);
-          block.layered = began.get(merge) as LayeredEntry;
+          const { partial } = block;
+          if (partial === null) return;
+          if (!began.has(merge)) began.set(merge, partial);
+          block.partial = began.get(merge) as PartialEntry;
           await copyStep(block, merge).finally(() => {
-            block.layered = layered;
+            block.partial = partial;
           });
         };
       },

@@ -1,7 +1,7 @@
 /** A Bloom filter over the keys of a page. It has no false negatives, and a false positive rate below 1%. */
 import type { ByteString } from './byte-string.ts';
 
-const BITS_A_KEY = 12;
+const BITS_PER_KEY = 12;
 const PROBES = 5;
 const FNV_BASIS = 0x811c9dc5 | 0;
 const FNV_PRIME = 0x01000193;
@@ -11,7 +11,7 @@ export class BloomFilter {
   private readonly bits: Uint8Array;
 
   constructor(keys: number) {
-    this.bits = new Uint8Array(Math.ceil((keys * BITS_A_KEY) / 8));
+    this.bits = new Uint8Array(Math.ceil((keys * BITS_PER_KEY) / 8));
   }
 
   add(hash: number): void {

@@ -9,9 +9,9 @@ const PUT = 1;
 const REMOVED = 2;
 
 /** A null cell removes the key. */
-export type NameChange = readonly [key: ByteString, cell: ByteString | null];
+export type KeyChange = readonly [key: ByteString, cell: ByteString | null];
 
-export function encodeNames(changes: readonly NameChange[]): Uint8Array {
+export function encodeKeyChanges(changes: readonly KeyChange[]): Uint8Array {
   const length = changes.reduce((sum, [key, cell]) => sum + 3 + key.length + (cell === null ? 0 : 4 + cell.length), 0);
   const bytes = Buffer.allocUnsafe(length);
   let at = 0;
@@ -27,9 +27,9 @@ export function encodeNames(changes: readonly NameChange[]): Uint8Array {
 }
 
 /** Throws `corrupt` for an invalid record. The record has passed its checksum, so it was written incorrectly. */
-export function decodeNames(record: Uint8Array): NameChange[] {
+export function decodeKeyChanges(record: Uint8Array): KeyChange[] {
   const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
-  const changes: NameChange[] = [];
+  const changes: KeyChange[] = [];
   let at = 0;
   const text = (length: number): ByteString => {
     at += length;

@@ -1,11 +1,11 @@
 /** Merges two sorted sequences. If both have a key, the newer one wins. */
-import type { NameChange } from './change.ts';
+import type { KeyChange } from './change.ts';
 
-export function* overlaid(
-  older: Iterable<NameChange>,
-  newer: Iterable<NameChange>,
+export function* overlay(
+  older: Iterable<KeyChange>,
+  newer: Iterable<KeyChange>,
   order: 'ascending' | 'descending',
-): Generator<NameChange> {
+): Generator<KeyChange> {
   const [olds, news] = [older[Symbol.iterator](), newer[Symbol.iterator]()];
   let [old, recent] = [olds.next(), news.next()];
   while (!old.done && !recent.done) {

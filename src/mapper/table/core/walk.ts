@@ -4,7 +4,7 @@
 import type { Generation, PageRef } from '../../../base/index.ts';
 import type { ByteString } from './byte-string.ts';
 import { blocksOf } from './cell.ts';
-import { decodeNames } from './change.ts';
+import { decodeKeyChanges } from './change.ts';
 import { TablePage } from './page.ts';
 
 export type VisitBlock = (generation: Generation, index: number) => void;
@@ -40,8 +40,8 @@ export class TableWalk {
 }
 
 /** Visits the blocks that a table's journal record references. */
-export function visitNames(record: Uint8Array, visit: VisitBlock): void {
-  for (const [, cell] of decodeNames(record)) if (cell !== null) visitCell(cell, visit);
+export function visitKeyChanges(record: Uint8Array, visit: VisitBlock): void {
+  for (const [, cell] of decodeKeyChanges(record)) if (cell !== null) visitCell(cell, visit);
 }
 
 function visitCell(cell: ByteString, visit: VisitBlock): void {

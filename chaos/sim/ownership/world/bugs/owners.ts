@@ -18,7 +18,7 @@ export const OWNER_WORLD_BUGS: readonly WorldBug[] = [
     caughtBy: 'reads-are-current',
     data: (patient) =>
       watchServed(patient, (served) => {
-        Object.assign(served, { claims: null });
+        Object.assign(served, { fencer: null });
         // Otherwise a snapshot would wait forever for the fencing.
         Object.defineProperty(served.map, 'hasUnclean', { get: () => false });
       }),
