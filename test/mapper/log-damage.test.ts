@@ -1,15 +1,19 @@
-/** Damage that the segments of a journal alone would pass off as a torn end or as an empty map. */
+/** Damage that would look like a torn tail or an empty map from the journal segments alone. */
 import { describe, expect, it } from 'vitest';
 import type { Epoch } from '../../src/base/index.ts';
 import { encodeHeader } from '../../src/mapper/core/header.ts';
 import { applyGenerations, NO_GENERATIONS } from '../../src/mapper/core/live.ts';
 import { damageOf, type LogRules } from '../../src/mapper/log-damage.ts';
-import { cut, type Found, flip, lose, Segment, volume } from './core/segments.ts';
+import { cut, flip, lose, Segment, type StoredSegment, volume } from './core/segments.ts';
 import { generation, plain } from './core/support.ts';
 
 const RULES: LogRules = { volume, bootId: 'boot-a', isSelfContained: false, expected: 'anything' };
 
-function problemOf(segments: Found[], rules: Partial<LogRules> = {}, header: Uint8Array | null = null): string | null {
+function problemOf(
+  segments: StoredSegment[],
+  rules: Partial<LogRules> = {},
+  header: Uint8Array | null = null,
+): string | null {
   return damageOf({ header, segments }, { ...RULES, ...rules })?.message ?? null;
 }
 
@@ -27,7 +31,7 @@ describe('the last frame of a journal', () => {
     expect(bits.filter((bit) => problemOf([flip(found, bit)], { bootId: 'boot-b' }) !== null)).toEqual([]);
   });
 
-  it('is torn where it is cut, or reads as zeros', () => {
+  it('is torn if it is truncated or reads as zeros', () => {
     expect(lengths.filter((length) => problemOf([cut(found, length)]) !== null)).toEqual([]);
     expect(problemOf([lose(found, start)])).toBeNull();
   });
@@ -40,23 +44,23 @@ describe('the last frame of a journal', () => {
   });
 });
 
-describe('a journal that begins without a predecessor, as after a clean release', () => {
+describe('a journal that starts without a predecessor, as after a clean release', () => {
   const { found, bytes } = new Segment(3).append([plain(1, 1)]);
   const expected = { segment: 3, length: bytes.byteLength };
   const live = applyGenerations(NO_GENERATIONS, { kind: 'takeover', generation: generation(1) });
   const headerAt = (segment: number) => encodeHeader(volume, 1 as Epoch, { ...live, root: null, segment });
 
-  it('needs the header that names its first segment', () => {
+  it('needs the header that points to its first segment', () => {
     expect(problemOf([found], { expected }, headerAt(3))).toBeNull();
     expect(problemOf([found], { expected })).toContain('has lost its header');
     expect(problemOf([found], { expected }, headerAt(2))).toContain('has an outdated header');
   });
 
-  it('may begin behind a segment that was torn', () => {
+  it('may start after a torn segment', () => {
     expect(problemOf([{ number: 2, bytes: new Uint8Array(5) }, found], { expected }, headerAt(2))).toBeNull();
   });
 
-  it('is taken as it is once the loss is accepted', () => {
+  it('is used as it is once the loss is accepted', () => {
     expect(problemOf([found], { expected: null })).toBeNull();
   });
 });

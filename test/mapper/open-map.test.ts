@@ -1,6 +1,6 @@
 /**
- * What random histories of volumes reach rarely: a fold under records that never end, a drain that finds work which has
- * just begun.
+ * Cases that random volume histories rarely reach, such as a checkpoint under continuous appends or a drain that meets
+ * new work.
  */
 import { expect, test } from 'vitest';
 import { SimDisk } from '../../chaos/sim/volume/disk.ts';
@@ -12,7 +12,7 @@ import { OpenMap, PageCache, PagedTree } from '../../src/mapper/index.ts';
 const VOLUME = 1 as VolumeId;
 const GENERATION = 1 as Generation;
 
-/** A map over a store whose operations end when the test says so. */
+/** A map over a store whose operations complete under the test's control. */
 async function openMap(
   disk = new SimDisk(),
   number = 1,
@@ -44,7 +44,7 @@ async function turns(store: SimStore, count: number, until: () => boolean = () =
   return until();
 }
 
-test('a fold ends while each record is followed by the next', async () => {
+test('a checkpoint finishes under continuous appends', async () => {
   const { map, store } = await openMap();
   let index = 0;
   const next = (): void => map.record({ kind: 'plain', index: index++, generation: GENERATION }, { recorded: next });
@@ -58,7 +58,7 @@ test('a fold ends while each record is followed by the next', async () => {
   await fold;
 });
 
-test('a drain waits for the fold that the last append has started', async () => {
+test('a drain waits for the checkpoint that the last append started', async () => {
   const { map, store } = await openMap();
   let records = 0;
   for (let index = 0; index < 70_000; index++)
@@ -76,7 +76,7 @@ test('a drain waits for the fold that the last append has started', async () => 
   expect(map.pageSequence).toBe(sequence);
 });
 
-test('a drain waits for a flush that has waited for another', async () => {
+test('a drain waits for a flush that is queued behind another', async () => {
   const { map, store } = await openMap();
   void map.flush();
   void map.flush();
@@ -89,7 +89,7 @@ test('a drain waits for a flush that has waited for another', async () => {
   expect(busy).toBe(false);
 });
 
-test('a flush without a new record since the last mark appends none', async () => {
+test('a flush appends no sync marker if there is no new record', async () => {
   const { map, store } = await openMap();
   store.atOnce = 1;
   await map.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
@@ -99,7 +99,7 @@ test('a flush without a new record since the last mark appends none', async () =
   expect(journalBytes(store)).toBe(before);
 });
 
-test('a change whose append failed is not found by the next owner, though its bytes had arrived', async () => {
+test('the next owner does not replay a failed append, even if its bytes were written', async () => {
   const { map, store } = await openMap();
   store.atOnce = 1;
   await map.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
@@ -117,7 +117,7 @@ test('a change whose append failed is not found by the next owner, though its by
   expect(next.map.pages.generationOf(1)).toBe(GENERATION);
 });
 
-test('a mark does not cover what was recorded while its flush was under way', async () => {
+test('a sync marker does not cover records appended during its flush', async () => {
   let dropped = 0;
   for (let seed = 1; seed <= 12; seed++) {
     const { map, store } = await openMap(new SimDisk(), seed);
@@ -150,13 +150,13 @@ function journalBytes(store: SimStore): number {
   return bytes;
 }
 
-test('no record comes without the record of its generation, whose append has failed', async () => {
+test('after a failed append of a naming record, no later record is appended without it', async () => {
   const { map, store } = await openMap();
   store.atOnce = 1;
   const { store: log } = map;
   const append = log.appendJournal.bind(log);
   const full = new ArchipelagoError('no-space', 'planted');
-  // Neither the record of the cut nor its header reaches the store; only the journal is left to tell.
+  // Neither the snapshot point's record nor its header reaches the store, so only the journal can carry the change.
   let failures = 1;
   log.appendJournal = (segment, position, bytes, waiter) => {
     if (bytes.byteLength === 0 || failures-- <= 0) return append(segment, position, bytes, waiter);
@@ -173,10 +173,10 @@ test('no record comes without the record of its generation, whose append has fai
   expect(next.isUnclean(next.naming)).toBe(false);
 });
 
-test('what has to be claimed is passed on until it was claimed, also by an owner that did not come far', async () => {
+test('generations stay unclean until fenced, even across an owner that died early', async () => {
   const unclean = (map: OpenMap) => [1, 2, 3, 4].filter((generation) => map.isUnclean(generation as Generation));
   const { store: first } = await openMap();
-  // The first is only paused; the second dies as soon as it has the log, or after it has recorded its start.
+  // The first owner is only paused. The second dies as soon as it has the log, or after it has recorded its start.
   const early = new SimStore(first.disk, 2);
   early.atOnce = 1;
   await early.takeOver(VOLUME, 2 as Epoch, false);
@@ -196,9 +196,8 @@ test('what has to be claimed is passed on until it was claimed, also by an owner
   expect(unclean(sixth)).toEqual([1, 3, 4]);
 });
 
-// Counterexample: it goes on, and what it records later names objects by a generation that the journal has never heard
-// of.
-test('an owner whose start cannot be recorded does not begin', async () => {
+// Counterexample: the owner continues, and its later records use a generation that the journal never introduced.
+test('an owner that cannot record its start fails to open the map', async () => {
   const disk = new SimDisk();
   const store = new SimStore(disk, 1);
   store.faults.noSpace = 1;
@@ -207,9 +206,9 @@ test('an owner whose start cannot be recorded does not begin', async () => {
   await refused;
 });
 
-// Counterexample: a fold needs nothing before its own segment, but that one is not the last any more, and has no mark
-// yet.
-test('what was recorded during a fold is marked by the next flush, also when an append has failed since', async () => {
+// Counterexample: a checkpoint needs nothing before its own segment, but that segment is no longer the last and has no
+// sync marker yet.
+test('the next flush covers records made during a checkpoint, even after a failed append', async () => {
   const { map, store } = await openMap();
   store.atOnce = 1;
   const { store: log } = map;
@@ -245,8 +244,8 @@ test('what was recorded during a fold is marked by the next flush, also when an 
   expect([1, 2, 3].map((index) => next.map.pages.generationOf(index))).toEqual([GENERATION, GENERATION, 0]);
 });
 
-// Counterexample: its client is told that a change has failed, and the next owner finds it done.
-test('a map stops when a failed append cannot be cut off the journal', async () => {
+// Counterexample: the client gets an error for a change, and the next owner replays it.
+test('a map stops if a failed append cannot be truncated from the journal', async () => {
   const { map, store } = await openMap();
   store.atOnce = 1;
   store.faults.ioError = 1;
@@ -261,7 +260,7 @@ test('a map stops when a failed append cannot be cut off the journal', async () 
 });
 
 // Counterexample: as above.
-test('a map stops when a change is in the journal and cannot be in the tree', async () => {
+test('a map stops if a journaled change cannot be applied to the tree', async () => {
   const { map: before, store } = await openMap();
   store.atOnce = 1;
   await before.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
@@ -274,9 +273,9 @@ test('a map stops when a change is in the journal and cannot be in the tree', as
   expect(map.failed).toMatchObject({ code: 'io-error' });
 });
 
-// Counterexample: the next root names pages of the fold that failed, which are nowhere.
+// Counterexample: the next root references pages of the failed checkpoint, which were never written.
 test.each(['snapshot point', 'checkpoint'] as const)(
-  'a %s finishes the fold that has failed before it',
+  'a %s first finishes an earlier failed checkpoint',
   async (what) => {
     const { map, store } = await openMap();
     store.atOnce = 1;
@@ -299,7 +298,7 @@ test.each(['snapshot point', 'checkpoint'] as const)(
   },
 );
 
-test('an epoch is not used again before its earlier use has ended', async () => {
+test('an epoch is not reused before its earlier use has ended', async () => {
   const { store } = await openMap();
   await expect(openMap(store.disk, 1)).rejects.toMatchObject({ code: 'unavailable' });
 });

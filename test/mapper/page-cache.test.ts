@@ -1,4 +1,4 @@
-/** Pages of maps in memory: what clones share is read once, within its bytes, and damage does not stay. */
+/** The cache of map pages: shared pages are read once, the size limit holds, and damaged pages are not cached. */
 import { describe, expect, it } from 'vitest';
 import { crc32, type Generation, type PageRef } from '../../src/base/index.ts';
 import { BlockMap } from '../../src/mapper/core/block-map.ts';
@@ -7,7 +7,7 @@ import { END, PageCache, PagedTree } from '../../src/mapper/index.ts';
 const GENERATION = 1 as Generation;
 const LEAVES = 20;
 
-/** A store of pages that answers when it is told to, or in the next turn, and counts. */
+/** A page store that counts reads, and completes them on demand or in the next event loop iteration. */
 class CountingStore {
   readonly pages = new Map<number, Uint8Array>();
   readonly reads: number[] = [];
@@ -20,7 +20,7 @@ class CountingStore {
   }
 }
 
-/** The map of an image: a root, and leaves with a block each. */
+/** The map of an image: a root, and leaves with one block each. */
 function makeImage(): { store: CountingStore; root: PageRef } {
   const store = new CountingStore();
   const map = new BlockMap(null);
@@ -43,8 +43,8 @@ function page(number: number, byteLength: number) {
   return { bytes, ref: { generation: GENERATION, sequence: number, checksum: crc32(bytes), blocks: 1 } };
 }
 
-describe('the cache of pages', () => {
-  it('lets 32 clones of one image read each page of its map once, be they opened together or later', async () => {
+describe('the page cache', () => {
+  it('reads each map page once for 32 clones of an image, opened together or later', async () => {
     const { store, root } = makeImage();
     const cache = new PageCache();
     const clones = Array.from({ length: 32 }, () => open(store, root, cache));
@@ -56,7 +56,7 @@ describe('the cache of pages', () => {
     expect(store.reads.length).toBe(LEAVES + 1);
   });
 
-  it('makes one read of misses that meet', async () => {
+  it('coalesces concurrent misses into one read', async () => {
     const { store, root } = makeImage();
     store.held = [];
     const cache = new PageCache();
@@ -66,7 +66,7 @@ describe('the cache of pages', () => {
     for (const bytes of await Promise.all(reads)) expect(bytes).toEqual(store.pages.get(root.sequence));
   });
 
-  it('has changes of one clone in no other', async () => {
+  it('isolates the changes of each clone', async () => {
     const { store, root } = makeImage();
     const cache = new PageCache();
     const [mine, other] = [open(store, root, cache), open(store, root, cache)];
@@ -76,7 +76,7 @@ describe('the cache of pages', () => {
     expect(await readAll(open(store, root, cache))).toBe(LEAVES);
   });
 
-  it('stays within its bytes and drops what was used longest ago', async () => {
+  it('stays within its size limit and evicts the least recently used pages', async () => {
     const store = new CountingStore();
     const cache = new PageCache(1000);
     const [first, second, third, large] = [page(1, 400), page(2, 400), page(3, 300), page(4, 1001)];
@@ -92,7 +92,7 @@ describe('the cache of pages', () => {
     expect(cache.bytes).toBe(0);
   });
 
-  it('asks the store again for a page that was damaged or could not be read', async () => {
+  it('rereads a page that was damaged or unreadable', async () => {
     const { store, root } = makeImage();
     const cache = new PageCache();
     const whole = store.pages.get(root.sequence) as Uint8Array;

@@ -1,7 +1,4 @@
-/**
- * A small vocabulary for stories about collection: real maps over a store in memory, and a real registry, moved one
- * step at a time.
- */
+/** Fixture for GC tests: real maps over an in-memory store and a real registry, advanced one step at a time. */
 import { ArchipelagoError, type Clock, type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { Collection, type CollectionOptions } from '../../../src/mapper/collection/collector.ts';
@@ -12,7 +9,7 @@ import { Story as RegistryStory } from '../../registry/story.ts';
 const NOON = '2026-01-31T12:00:00.000Z';
 const BLOCK_BYTES = 64 * 1024;
 
-/** A clock whose timers run at the next turn, and move it. */
+/** A clock whose timers fire in the next event loop iteration and advance the time. */
 class HastyClock implements Clock {
   private now = 0;
   nowMs = () => this.now;
@@ -31,11 +28,11 @@ export class CollectionStory {
   readonly registry = new RegistryStory();
   readonly maps = new Map<VolumeId, OpenMap>();
   readonly closed = new ClosedLogs();
-  /** Called before each look at the registry, with its number in the cycle. */
+  /** Called before each registry read, with its number in the cycle. */
   onLook: (look: number) => Promise<void> = async () => undefined;
   /** Called before the sweep lists anything. */
   onSweep: () => Promise<void> = async () => undefined;
-  /** What a look shows, for planted bugs and strange histories. */
+  /** Overrides the result of a registry read, for planted bugs and unusual histories. */
   shown: (record: VolumeRecord) => VolumeRecord = (record) => record;
   readonly clock = new HastyClock();
 
@@ -103,7 +100,7 @@ export class CollectionStory {
     return commit();
   }
 
-  /** Up to the command that makes the snapshot known. */
+  /** Runs a snapshot up to the command that registers it. */
   async cut(id: VolumeId, name: string): Promise<() => VolumeId> {
     const generation = this.registry.reserve(id);
     const { epoch } = this.registry.volume(id);
@@ -118,7 +115,7 @@ export class CollectionStory {
     this.registry.release(id);
   }
 
-  /** The volume becomes what the snapshot is. */
+  /** Rolls the volume back to the snapshot. */
   async revert(id: VolumeId, snapshotId: VolumeId): Promise<void> {
     await this.release(id);
     if (this.registry.registry.level < 3) for (const level of [2, 3]) this.registry.do({ type: 'raiseLevel', level });
@@ -168,7 +165,7 @@ export class CollectionStory {
     });
   }
 
-  /** Runs a cycle; how many objects and pages it removed. */
+  /** Runs a cycle, and returns the number of block objects and pages that it removed. */
   async collect(options: Partial<CollectionOptions> = {}): Promise<number> {
     const collection = this.collection(options);
     await collection.run();

@@ -8,7 +8,7 @@ import type { EntryChange } from '../../../src/mapper/core/types.ts';
 import { absent, codeOf, generation, NaiveMap, PageStore, partial, partialEntry, plain, truncate } from './support.ts';
 
 describe('a map', () => {
-  it('is empty at first and after everything in it was dropped', () => {
+  it('is empty initially and after all entries are dropped', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     expect(map.generationOf(0)).toBe(0);
@@ -24,7 +24,7 @@ describe('a map', () => {
     expect(map.bytes).toBe(0);
   });
 
-  it('holds plain and layered entries, before and after a fold, and loaded again', () => {
+  it('holds plain and partial entries before a checkpoint, after it, and after a reload', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     store.apply(
@@ -52,7 +52,7 @@ describe('a map', () => {
     check(new BlockMap(checkpoint.root));
   });
 
-  it('says which pages are missing, from the root down, and reads no more than a path', () => {
+  it('reports missing pages from the root down, and reads only one path', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let index = 0; index < 300; index++) store.apply(first, plain(index * 1024, index + 1));
@@ -72,7 +72,7 @@ describe('a map', () => {
     expect(map.blocks).toBe(300);
   });
 
-  it('changes nothing where a page is missing', () => {
+  it('changes nothing if a page is missing', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     store.apply(first, plain(0, 1), plain(5000, 1), plain(2 ** 30, 1));
@@ -87,7 +87,7 @@ describe('a map', () => {
     expect(store.checkpoint(map).root).toBeNull();
   });
 
-  it('grows a level at a time, and is lowered when it shrinks', () => {
+  it('grows one level at a time, and loses levels when it shrinks', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     const pagesOf = (...changes: EntryChange[]) => {
@@ -114,7 +114,7 @@ describe('a map', () => {
     );
   });
 
-  it('truncates without reading what it drops', () => {
+  it('truncates without reading the dropped pages', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let leaf = 0; leaf < 600; leaf++) store.apply(first, plain(leaf * 1024, 1), plain(leaf * 1024 + 7, 1));
@@ -129,13 +129,13 @@ describe('a map', () => {
     store.apply(map, truncate(256 * 1024));
     expect(store.reads).toBe(3);
     expect(map.blocks).toBe(512);
-    // The leaf that begins there goes unread; only the page above it is needed.
+    // The leaf that starts there is not read; only its parent is needed.
     store.apply(map, truncate(200 * 1024));
     expect(store.reads).toBe(4);
     expect(map.blocks).toBe(400);
   });
 
-  it('forgets a leaf that was just read when it is dropped', () => {
+  it('does not reuse the last leaf after it is dropped', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (const cut of [1024, 0]) {
@@ -151,7 +151,7 @@ describe('a map', () => {
     expect(map.generationOf(0)).toBe(0);
   });
 
-  it('folds what changed, and nothing twice', () => {
+  it('checkpoints only the changed pages, each once', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 600; leaf++) store.apply(map, plain(leaf * 1024, 1));
@@ -169,7 +169,7 @@ describe('a map', () => {
     expect(checkpoint.root?.blocks).toBe(599);
   });
 
-  it('counts a change made while the pages of a fold are being written for the next one', () => {
+  it('includes a change made during a checkpoint in the next one', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     store.apply(map, plain(0, 1), plain(5000, 1));
@@ -187,7 +187,7 @@ describe('a map', () => {
     expect([...store.entries(map).keys()]).toEqual([0, 1, 5000]);
   });
 
-  it('costs 16 bytes or less for a block written in order, and is small before it is used', () => {
+  it('costs at most 16 bytes per sequentially written block, and is small before it is used', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let index = 0; index < 100_000; index++) map.apply(plain(index, 1 + (index >>> 10)));
@@ -200,7 +200,7 @@ describe('a map', () => {
 });
 
 describe('the page cache', () => {
-  it('lets go of what was used longest ago, never of changes, and shares its limit among maps', () => {
+  it('evicts the least recently used pages, never dirty ones, and shares its limit among maps', () => {
     const store = new PageStore();
     const cache = new LoadedPages();
     const map = new BlockMap(null, cache);
@@ -213,7 +213,7 @@ describe('the page cache', () => {
     for (let leaf = 9; leaf >= 0; leaf--) map.generationOf(leaf * 1024);
     const ofLeaf = (map.bytes - other.bytes) / 9;
     cache.evict(cache.bytes - 6 * ofLeaf);
-    // The leaf of the other map was used before these, and with it its root goes only when nothing older is left.
+    // The other map's leaf was used before these. Its root is evicted only when nothing older is left.
     expect([0, 1, 2, 3, 4].map((leaf) => map.generationOf(leaf * 1024))).toEqual([1, 1, 1, 1, 1]);
     expect(map.generationOf(9 * 1024)).toBe(MISSING);
     store.apply(map, plain(3 * 1024, 2));
@@ -228,7 +228,7 @@ describe('the page cache', () => {
     expect(cache.bytes).toBe(0);
   });
 
-  it('keeps a page that only memory has, whatever goes from below it', () => {
+  it('keeps an unwritten page even if its children are evicted', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let leaf = 0; leaf < 3; leaf++) store.apply(first, plain(leaf * 1024, 1));
@@ -245,7 +245,7 @@ describe('the page cache', () => {
     expect(store.get(map, 2048)).toBe(1);
   });
 
-  it('ignores a page that was asked for before it was replaced', () => {
+  it('ignores a page that was replaced after it was requested', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     for (let leaf = 0; leaf < 3; leaf++) store.apply(first, plain(leaf * 1024, 1));
@@ -261,7 +261,7 @@ describe('the page cache', () => {
     expect(store.get(map, 0)).toBe(2);
   });
 
-  it('forgets the memory of what a truncation drops', () => {
+  it('releases the memory of truncated pages', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 300; leaf++) store.apply(map, plain(leaf * 1024, 1));
@@ -274,7 +274,7 @@ describe('the page cache', () => {
     expect(map.evict(0)).toBe(0);
   });
 
-  it('refuses a page that is damaged or in the wrong place, and ignores one that is not needed', () => {
+  it('rejects a damaged or misplaced page, and ignores an unneeded one', () => {
     const store = new PageStore();
     const first = new BlockMap(null);
     store.apply(first, plain(0, 1), plain(1024, 2), plain(2048, 1));
@@ -302,7 +302,7 @@ describe('the page cache', () => {
   });
 });
 
-/** Indexes that crowd around the borders of leaves and of levels. */
+/** Indexes clustered around the boundaries of leaves and levels. */
 const indexes = fc.oneof(
   fc.nat(40),
   fc.nat(3000),
@@ -343,8 +343,8 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-describe('a map and its naive twin', () => {
-  it('agree after any sequence of changes, folds, evictions and reloads; old roots never change', () => {
+describe('a map and its reference model', () => {
+  it('agree after any changes, checkpoints, evictions and reloads; old roots never change', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 120 }), (sequence) => {
         const store = new PageStore();

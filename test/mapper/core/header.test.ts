@@ -17,8 +17,8 @@ const sample: VolumeHeader = {
   nextPageSequence: 10,
 };
 
-describe('the header of a volume', () => {
-  it('is on disk as documented', () => {
+describe('a volume header', () => {
+  it('has the documented byte layout', () => {
     const bytes = encodeHeader(volume, epoch, sample);
     expect(Buffer.from(bytes.subarray(0, -4)).toString('hex')).toBe(
       ['41725668', '0001', '0001', '0000007c', '00000000', '000000000000000c', '0000000000000022'].join('') +
@@ -29,7 +29,7 @@ describe('the header of a volume', () => {
     expect(viewOf(bytes).getUint32(bytes.byteLength - 4)).toBe(crc32(bytes.subarray(0, -4)));
   });
 
-  it('gives back what was put in', () => {
+  it('round-trips', () => {
     const counter = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
     const list = (minLength: number) =>
       fc.uniqueArray(counter, { minLength, maxLength: 9 }).map((of) => of.sort((a, b) => a - b).map(generation));
@@ -54,7 +54,7 @@ describe('the header of a volume', () => {
     );
   });
 
-  it('with any bit flipped or any byte missing is damage', () => {
+  it('is corrupt if any bit is flipped or any byte is missing', () => {
     const bytes = encodeHeader(volume, epoch, sample);
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
       const copy = bytes.slice();
@@ -66,7 +66,7 @@ describe('the header of a volume', () => {
     expect(codeOf(() => decodeHeader(bytes, 13 as VolumeId))).toBe('corrupt');
   });
 
-  it('of a newer version is refused, whatever else is in it', () => {
+  it('of a newer version is rejected, regardless of its content', () => {
     const bytes = new Uint8Array(40).fill(7);
     const view = viewOf(bytes);
     view.setUint32(0, 0x41725668);
@@ -81,7 +81,7 @@ describe('live generations', () => {
   const naming = (value: number, closeOthers = false) =>
     ({ kind: 'naming', generation: generation(value), closeOthers }) as const;
   const takeover = (value: number) => ({ kind: 'takeover', generation: generation(value) }) as const;
-  const claimed = { kind: 'fenced' } as const;
+  const fenced = { kind: 'fenced' } as const;
   const stateAfter = (...changes: GenerationChange[]): LiveState =>
     changes.reduce(applyGenerations<LiveState>, NO_GENERATIONS);
   const state = (live: number[], unclean: number[], namingGeneration: number): LiveState => ({
@@ -92,20 +92,20 @@ describe('live generations', () => {
   });
 
   it.each<[string, LiveState, LiveState]>([
-    ['begin with the first owner', stateAfter(naming(3)), state([3], [], 3)],
-    ['begin with a takeover where nobody was', stateAfter(takeover(3)), state([3], [], 3)],
-    ['a cut leaves one', stateAfter(naming(3), naming(7, true)), state([7], [], 7)],
+    ['start with the first owner', stateAfter(naming(3)), state([3], [], 3)],
+    ['start with a takeover without a previous owner', stateAfter(takeover(3)), state([3], [], 3)],
+    ['a snapshot point leaves one', stateAfter(naming(3), naming(7, true)), state([7], [], 7)],
     ['a clean takeover adds one', stateAfter(naming(3), naming(7)), state([3, 7], [], 7)],
     [
       'a takeover adds one and makes the others unclean',
       stateAfter(naming(3), takeover(7), takeover(5)),
       state([3, 5, 7], [3, 7], 5),
     ],
-    ['a handover passes on what is unclean', stateAfter(naming(3), takeover(7), naming(7)), state([3, 7], [3], 7)],
-    ['claimed, nothing is unclean', stateAfter(naming(3), takeover(7), claimed), state([3, 7], [], 7)],
+    ['a handover keeps them unclean', stateAfter(naming(3), takeover(7), naming(7)), state([3, 7], [3], 7)],
+    ['none is unclean after fencing', stateAfter(naming(3), takeover(7), fenced), state([3, 7], [], 7)],
     [
       'a further takeover makes it all unclean again',
-      stateAfter(naming(3), takeover(7), claimed, takeover(9)),
+      stateAfter(naming(3), takeover(7), fenced, takeover(9)),
       state([3, 7, 9], [3, 7], 9),
     ],
     [
@@ -115,7 +115,7 @@ describe('live generations', () => {
     ],
     [
       'the same takeover again changes nothing',
-      stateAfter(naming(3), takeover(7), claimed, takeover(7)),
+      stateAfter(naming(3), takeover(7), fenced, takeover(7)),
       state([3, 7], [], 7),
     ],
     [
@@ -127,7 +127,7 @@ describe('live generations', () => {
     expect(found).toEqual(expected);
   });
 
-  it('say what may be written in place, and what must be claimed', () => {
+  it('determine which objects may be written in place and which must be fenced', () => {
     const found = stateAfter(naming(3), takeover(7));
     expect([2, 3, 7].map((value) => isLive(found, generation(value)))).toEqual([false, true, true]);
     expect([2, 3, 7].map((value) => isUnclean(found, generation(value)))).toEqual([false, true, false]);

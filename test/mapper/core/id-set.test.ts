@@ -7,7 +7,7 @@ const generationOf = (value: number) => value as Generation;
 const isBefore = (a: BlockId, b: BlockId) =>
   a.generation < b.generation || (a.generation === b.generation && a.index < b.index);
 
-/** What the set must say, from a list of all that was added. */
+/** The reference model: a list of all added ids. */
 class NaiveIds {
   private readonly names = new Set<string>();
 
@@ -25,7 +25,7 @@ class NaiveIds {
 
 const name = fc.record({
   generation: fc.integer({ min: 1, max: 4 }).map(generationOf),
-  // Close together, at the borders of containers, and as high as indexes go.
+  // Clustered, at container boundaries, and up to the highest index.
   index: fc.oneof(
     fc.nat(200),
     fc.nat(300_000),
@@ -35,8 +35,8 @@ const name = fc.record({
   ),
 });
 
-describe('a set of names', () => {
-  it('agrees with a naive one while there is room', () => {
+describe('an id set', () => {
+  it('agrees with the reference model while it fits in memory', () => {
     fc.assert(
       fc.property(fc.array(name, { maxLength: 400 }), fc.array(name, { maxLength: 50 }), (added, asked) => {
         const set = new IdSet(Number.POSITIVE_INFINITY);
@@ -49,7 +49,7 @@ describe('a set of names', () => {
     );
   });
 
-  it('is a bitmap where it is dense, and stays exact on the way there', () => {
+  it('becomes a bitmap where it is dense, and stays exact', () => {
     const set = new IdSet(Number.POSITIVE_INFINITY);
     const prng = new Prng(5);
     const twin = new Set<number>();
@@ -64,7 +64,7 @@ describe('a set of names', () => {
   });
 
   it.each([1, 2, 3, 4])(
-    'forgets only the highest names when it is full, and says so; passes cover everything (seed %d)',
+    'drops only the highest ids when full and reports its limit; passes cover all ids (seed %d)',
     (seed) => {
       const prng = new Prng(seed);
       const names = Array.from({ length: 20_000 }, () => ({
@@ -96,7 +96,7 @@ describe('a set of names', () => {
     },
   );
 
-  it('holds ten million objects of full volumes in little memory', () => {
+  it('holds ten million block objects of full volumes in little memory', () => {
     const set = new IdSet(64 << 20);
     for (let generation = 1; generation <= 100; generation++)
       for (let index = 0; index < 100_000; index++) set.add(generationOf(generation), index);

@@ -1,8 +1,11 @@
 /**
- * Owners come and go: they append, flush, switch segments, are killed, and lose power; each new one goes on from what
- * it read. Verified: after a kill everything that was appended is there; after a power failure everything that was
- * flushed; what comes out is always a prefix of what went in; and what was decided once (kept or dropped) stays so. Not
- * verified: damage, which `journal.test.ts` does.
+ * Successive owners append, flush, switch segments, are killed and lose power. Each continues from the journal that it
+ * replayed.
+ *
+ * Verified: all appended changes survive a kill, and all flushed changes survive a power failure. Replay always yields
+ * a prefix of the appended changes, and a change that was once kept or dropped stays so.
+ *
+ * Not verified: damage, which `journal.test.ts` covers.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -24,7 +27,7 @@ class Host {
   boot = 1;
   epoch = 1;
   segment: Segment;
-  /** What the current owner holds to be in the journal. */
+  /** The changes that the current owner expects in the journal. */
   history: MapChange[] = [];
   /** How many of them must survive a power failure, and how many may. */
   flushed = 0;
@@ -46,10 +49,7 @@ class Host {
     this.flushed = this.marked;
   }
 
-  /**
-   * FLUSH: everything is made durable, while more is appended; then the mark is set for what was there before, and made
-   * durable.
-   */
+  /** A flush: syncs while more is appended, then appends a sync marker for the earlier frames and syncs it. */
   flush(meanwhile: readonly (readonly MapChange[])[], stopBefore: 'mark' | 'sync' | null): void {
     const covered = this.segment.writer.frames;
     const changes = this.history.length;
@@ -65,7 +65,7 @@ class Host {
     this.segment = this.segmentOf(this.segment.number + 1, this.segment.writer.tail);
   }
 
-  /** The owner dies in the middle of an append of which `share` gets through. */
+  /** The owner dies during an append, of which the fraction `share` is written. */
   kill(changes: readonly MapChange[], share: number): void {
     const before = this.segment.bytes;
     this.segment.append(changes);
@@ -79,7 +79,7 @@ class Host {
     expect(replay.changes).toEqual(this.history);
   }
 
-  /** Of what was not synced, the host loses what `fates` says: a byte each for a piece of 16 bytes. */
+  /** The host loses unsynced data according to `fates`, which has one byte for each 16-byte piece. */
   losePower(fates: readonly number[]): void {
     let place = 0;
     const fate = () => fates[place++ % fates.length] as number;
@@ -96,7 +96,7 @@ class Host {
     expect(replay.changes.length).toBeGreaterThanOrEqual(this.flushed);
     expect([this.flushed, this.marked]).toContain(replay.changes.length);
     expect(replay.changes).toEqual(this.history.slice(0, replay.changes.length));
-    // What was read after a power failure is on the disk.
+    // Data that was read after a power failure is on the disk.
     this.history = replay.changes as MapChange[];
     this.flushed = this.history.length;
     this.marked = this.history.length;
@@ -127,7 +127,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
           host.append(list),
     ),
   },
-  // One that stops before its last sync leaves a mark of which nobody knows whether it is there for good.
+  // A flush that stops before its last sync leaves a sync marker that may or may not be durable.
   {
     weight: 4,
     arbitrary: fc
@@ -158,7 +158,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-it('a journal outlives its owners and its hosts', () => {
+it('a journal survives owner crashes and power failures', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const host = new Host();

@@ -7,19 +7,19 @@ import type { MapChange } from '../../../src/mapper/core/types.ts';
 import {
   anyChange,
   cut,
-  type Found,
   flip,
   lose,
   naming,
   read,
   readSelfContained,
   Segment,
+  type StoredSegment,
   volume,
 } from './segments.ts';
 import { absent, codeOf, generation, partial, plain, truncate } from './support.ts';
 
 describe('a journal', () => {
-  it('gives back every kind of change, in order', () => {
+  it('replays every kind of change, in order', () => {
     const changes = [
       plain(0, 2 ** 53 - 1),
       partial(2 ** 40, 3, 0, 0xffff_ffff, 0x8000_0001),
@@ -42,7 +42,7 @@ describe('a journal', () => {
     });
   });
 
-  it('begins empty', () => {
+  it('starts empty', () => {
     expect(read([], 'boot-a', 5)).toEqual({
       changes: [],
       tail: null,
@@ -59,19 +59,19 @@ describe('a journal', () => {
     });
   });
 
-  it('tells the epoch of the last owner that wrote what counts', () => {
+  it('reports the epoch of the last owner that wrote a valid frame', () => {
     const one = new Segment(1, null, { epoch: 3 as Epoch }).append([plain(1, 1)], true);
     const two = new Segment(2, one.writer.tail, { epoch: 5 as Epoch }).append([
       { kind: 'takeover', generation: generation(9) },
     ]);
     expect(read([one.found, two.found]).epoch).toBe(5);
-    // Begun, and no more: of that one nothing is known.
+    // This owner only started a segment, so its epoch is not reported.
     expect(read([one.found, cut(two.found, two.bytes.byteLength - 1)]).epoch).toBe(3);
-    // Not durable, after a power failure.
+    // Not durable after a power failure.
     expect(read([one.found, two.found], 'boot-b').epoch).toBeNull();
   });
 
-  it('follows segments from the first that is not folded', () => {
+  it('follows segments from the first one after the checkpoint', () => {
     const one = new Segment(1).append([plain(1, 1)]);
     const two = new Segment(2, one.writer.tail).append([plain(2, 1)]);
     const three = new Segment(3, two.writer.tail).append([plain(3, 1)]);
@@ -83,7 +83,7 @@ describe('a journal', () => {
     expect(codeOf(() => read([three.found, two.found]))).toBe('corrupt');
   });
 
-  it('a segment that was switched to but never written to is skipped', () => {
+  it('skips a segment that was started but never written', () => {
     const one = new Segment(1).append([plain(1, 1)]);
     const two = new Segment(2, one.writer.tail);
     const three = new Segment(3, two.writer.tail).append([plain(3, 1)]);
@@ -91,7 +91,7 @@ describe('a journal', () => {
     expect(read([three.found], 'boot-a', 2).changes).toEqual([plain(3, 1)]);
   });
 
-  it('keeps the bytes of an append while the next frame is collected, and makes frames of any size', () => {
+  it('keeps the bytes of an append valid while the next frame is built, for frames of any size', () => {
     const writer = new Segment(1).writer;
     writer.begin();
     writer.add(plain(1, 1));
@@ -105,8 +105,8 @@ describe('a journal', () => {
     expect(read([{ number: 1, bytes: concatBytes([first, second]) }]).changes.length).toBe(5001);
   });
 
-  describe('after the death of a daemon', () => {
-    it('loses only an append that was not complete', () => {
+  describe('after a daemon crash', () => {
+    it('loses only an incomplete append', () => {
       const segment = new Segment(1)
         .append([plain(1, 1)])
         .append([plain(2, 1)], true)
@@ -123,7 +123,7 @@ describe('a journal', () => {
       }
     });
 
-    it('goes on behind the cut in a new segment, and the torn end stays void', () => {
+    it('continues in a new segment, and the torn tail stays void', () => {
       const one = new Segment(1).append([plain(1, 1)]).append([plain(2, 1)]);
       const torn = cut(one.found, one.bytes.byteLength - 1);
       const replay = read([torn]);
@@ -136,7 +136,7 @@ describe('a journal', () => {
       expect(read([one.found, two.found]).changes).toEqual([plain(1, 1), plain(5, 1), plain(6, 1)]);
     });
 
-    it('takes no damage for a torn end', () => {
+    it('does not mistake damage for a torn tail', () => {
       const one = new Segment(1)
         .append([plain(1, 1)])
         .append([plain(2, 1)])
@@ -151,7 +151,7 @@ describe('a journal', () => {
   });
 
   describe('after a power failure', () => {
-    it('counts what was there before the last mark, in whichever segment', () => {
+    it('keeps the frames that the last sync marker covers, in any segment', () => {
       const one = new Segment(1)
         .append([plain(1, 1)])
         .append([plain(2, 1)], true)
@@ -173,7 +173,7 @@ describe('a journal', () => {
       expect(read([one.found, unmarked.found], 'boot-b')).toMatchObject({ changes: [plain(1, 1)], droppedRecords: 3 });
     });
 
-    it('never takes back what was dropped, nor drops what was taken over', () => {
+    it('never restores a dropped change, and never drops one that was taken over', () => {
       const one = new Segment(1).append([plain(1, 1)]).append([plain(2, 1)], true);
       const { tail, nextSegment } = read([one.found], 'boot-b');
       const two = new Segment(nextSegment, tail, { bootId: 'boot-b', epoch: 2 as Epoch }).append([plain(3, 1)]);
@@ -183,7 +183,7 @@ describe('a journal', () => {
       expect(read([one.found, two.found], 'boot-c').changes).toEqual([plain(1, 1), plain(3, 1)]);
     });
 
-    it('keeps what a mark covers when what it does not cover is lost, wherever the mark is', () => {
+    it('keeps covered frames when uncovered ones are lost, wherever the sync marker is', () => {
       const one = new Segment(1)
         .append([plain(1, 1)])
         .append([plain(2, 1)])
@@ -198,7 +198,7 @@ describe('a journal', () => {
       });
       expect(codeOf(() => read([holed], 'boot-a'))).toBe('corrupt');
       expect(codeOf(() => read([lose(one.found, first - 20, second)], 'boot-b'))).toBe('corrupt');
-      // Even a mark for none of its own segment's frames is one for the segments before.
+      // A sync marker that covers no frame of its own segment still covers the earlier segments.
       const two = new Segment(2, one.writer.tail).append([plain(4, 1)]).append([], 0);
       expect(read([one.found, two.found], 'boot-b').changes).toEqual([plain(1, 1), plain(2, 1), plain(3, 1)]);
       const holedTwo = lose(two.found, 90, two.ends[0]);
@@ -206,7 +206,7 @@ describe('a journal', () => {
       expect(codeOf(() => read([cut(one.found, second), holedTwo], 'boot-b'))).toBe('corrupt');
     });
 
-    it('accepts holes in what no mark vouches for, and takes others for damage', () => {
+    it('accepts gaps in uncovered frames, and treats other gaps as damage', () => {
       const one = new Segment(1)
         .append([plain(1, 1)])
         .append([], true)
@@ -229,7 +229,7 @@ describe('a journal', () => {
       });
     });
 
-    it('ends where a whole segment was lost that nothing vouches for', () => {
+    it('ends at a lost segment that no sync marker covers', () => {
       const one = new Segment(1).append([plain(1, 1)]).append([], true);
       const two = new Segment(2, one.writer.tail).append([plain(2, 1)]);
       const three = new Segment(3, two.writer.tail).append([plain(3, 1)]);
@@ -247,7 +247,7 @@ describe('a journal', () => {
         expect(codeOf(() => read([one.found, ...lost, marked.found], 'boot-b'))).toBe('corrupt');
         const resumed = new Segment(3, two.writer.tail, { bootId: 'boot-b' }).append([plain(3, 1)]);
         expect(codeOf(() => read([one.found, ...lost, resumed.found], 'boot-c'))).toBe('corrupt');
-        // What goes on from here does not fall over what was lost.
+        // The loss does not affect a journal that continues from here.
         const four = new Segment(4, replay.tail, { bootId: 'boot-b' }).append([plain(4, 1)], true);
         expect(read([one.found, ...lost, three.found, four.found], 'boot-b').changes).toEqual([
           plain(1, 1),
@@ -257,7 +257,7 @@ describe('a journal', () => {
     });
   });
 
-  it('refuses what belongs to another segment, volume or epoch', () => {
+  it('rejects data from another segment, volume or epoch', () => {
     const one = new Segment(1).append([plain(1, 1)]);
     expect(codeOf(() => read([{ number: 2, bytes: one.bytes }]))).toBe('corrupt');
     expect(codeOf(() => decodeSegments([one.found], { volume: 8 as VolumeId, bootId: 'boot-a', fromSegment: 1 }))).toBe(
@@ -272,13 +272,13 @@ describe('a journal', () => {
     const newer = new Segment(1, null, { epoch: 3 as Epoch }).append([plain(1, 1)]);
     const older = new Segment(2, newer.writer.tail).append([plain(2, 1)]);
     expect(codeOf(() => read([newer.found, older.found]))).toBe('corrupt');
-    // A frame of the same number and place, but of another epoch.
+    // A frame with the same number and position, but from another epoch.
     const other = new Segment(1, null, { epoch: 2 as Epoch }).append([plain(1, 1)]).append([plain(6, 6)], true);
     const mixed = concatBytes([one.bytes, other.bytes.subarray(other.ends[0])]);
     expect(read([{ number: 1, bytes: mixed }])).toMatchObject({ changes: [plain(1, 1)], torn: true });
   });
 
-  it('refuses segments and marks that contradict what is there, whatever power failed', () => {
+  it('rejects inconsistent segments and sync markers, even after a power failure', () => {
     const one = new Segment(1).append([plain(1, 1)]).append([plain(2, 1)]);
     const tail = one.writer.tail as JournalTail;
     for (const wrong of [
@@ -300,7 +300,7 @@ describe('a journal', () => {
     expect(read([{ number: 1, bytes }], 'boot-b').changes).toEqual([plain(1, 1)]);
   });
 
-  it('refuses a frame that has more or fewer records than it says', () => {
+  it('rejects a frame whose record count is wrong', () => {
     for (const count of [0, 1, 3]) {
       const bytes = new Segment(1).append([plain(1, 1), absent(2)]).bytes.slice();
       const view = viewOf(bytes);
@@ -311,7 +311,7 @@ describe('a journal', () => {
     }
   });
 
-  it('refuses a newer version, and an unknown kind of record', () => {
+  it('rejects a newer version and an unknown record kind', () => {
     const one = new Segment(1).append([plain(1, 1)]);
     const header = one.bytes.slice();
     const view = viewOf(header);
@@ -339,10 +339,10 @@ const journals = fc.array(frames, { minLength: 1, maxLength: 4 });
 
 interface Written {
   readonly segments: Segment[];
-  /** All changes, and after how many of them each frame ends. */
+  /** All changes, and the number of changes at the end of each frame. */
   readonly changes: MapChange[];
   readonly frameEnds: number[];
-  /** Changes that a mark covers; a mark may be for fewer frames than there are before it. */
+  /** Changes that a sync marker covers. A marker may cover fewer frames than precede it. */
   readonly marked: number;
 }
 
@@ -366,8 +366,8 @@ function write(journal: readonly { changes: MapChange[]; lag: number | null }[][
   return { segments, changes, frameEnds, marked };
 }
 
-/** Reads a damaged journal: null for `corrupt`; else what came out must be a whole number of frames from the start. */
-function readPrefix(written: Written, found: readonly Found[], boot: string): Replay | null {
+/** Replays a damaged journal. Returns null for `corrupt`; any other result must be a prefix of whole frames. */
+function readPrefix(written: Written, found: readonly StoredSegment[], boot: string): Replay | null {
   let replay: Replay;
   try {
     replay = read(found, boot);
@@ -380,8 +380,8 @@ function readPrefix(written: Written, found: readonly Found[], boot: string): Re
   return replay;
 }
 
-describe('a journal and chance', () => {
-  it('whole, it gives everything under its boot, and what is marked under another', () => {
+describe('a random journal', () => {
+  it('if intact, replays everything under its own boot and the covered frames under another', () => {
     fc.assert(
       fc.property(journals, (journal) => {
         const written = write(journal);
@@ -392,12 +392,12 @@ describe('a journal and chance', () => {
     );
   });
 
-  it('cut at any byte of the last segment, it loses what is behind, and nothing that a mark vouches for', () => {
+  it('if truncated at any byte of the last segment, loses the tail but no covered frame', () => {
     fc.assert(
       fc.property(journals, fc.double({ min: 0, max: 1, noNaN: true }), (journal, share) => {
         const written = write(journal);
         const found = written.segments.map((segment) => segment.found);
-        const last = found.pop() as Found;
+        const last = found.pop() as StoredSegment;
         const length = Math.floor(last.bytes.byteLength * share);
         const replay = readPrefix(written, [...found, cut(last, length)], 'boot-a');
         const before = written.segments.slice(0, -1).reduce((sum, segment) => sum + segment.ends.length, 0);
@@ -408,13 +408,13 @@ describe('a journal and chance', () => {
     );
   });
 
-  it('with a flipped bit anywhere, no wrong change comes out, and only the last frame can be lost without an error', () => {
+  it('with any bit flipped, yields no wrong change, and can silently lose only the last frame', () => {
     fc.assert(
       fc.property(journals, fc.nat(), fc.nat(), (journal, which, where) => {
         const written = write(journal);
         const found = written.segments.map((segment) => segment.found);
         const place = which % found.length;
-        const victim = found[place] as Found;
+        const victim = found[place] as StoredSegment;
         const bit = where % (victim.bytes.byteLength * 8);
         found[place] = flip(victim, bit);
         const replay = readPrefix(written, found, 'boot-a');
@@ -429,12 +429,12 @@ describe('a journal and chance', () => {
     );
   });
 
-  it('after a power failure that took any ranges behind the last mark, all that is marked comes out', () => {
+  it('keeps all covered frames if a power failure loses any ranges after the last sync marker', () => {
     const ranges = fc.array(fc.tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.nat(200)), { maxLength: 3 });
     fc.assert(
       fc.property(journals, ranges, ranges, fc.boolean(), (journal, losses, moreLosses, goneWhole) => {
         const written = write(journal);
-        // The mark itself and all before it were synced.
+        // The sync marker and everything before it were synced.
         let markSegment = -1;
         let markEnd = 0;
         for (const [place, list] of journal.entries()) {
@@ -457,7 +457,7 @@ describe('a journal and chance', () => {
         if (goneWhole && found.length - 1 > markSegment) found = found.filter((_, place) => place !== markSegment + 1);
         const replay = readPrefix(written, found, 'boot-b');
         expect(replay?.changes.length).toBe(written.marked);
-        // Going on from there, everything stays as it was decided, whatever the next reader finds behind.
+        // Once the journal continues from there, the outcome is final, whatever the next reader finds after it.
         const next = new Segment(replay?.nextSegment ?? 0, replay?.tail ?? null, { bootId: 'boot-b' })
           .append([plain(1, 77)])
           .append([], true);
@@ -468,7 +468,7 @@ describe('a journal and chance', () => {
     );
   });
 
-  it('after a power failure that took any ranges behind the last sync, all that was synced comes out of a self-contained one', () => {
+  it('if self-contained, keeps all synced frames if a power failure loses any ranges after the last sync', () => {
     const steps = fc.array(
       fc.record({ changes: fc.array(anyChange, { maxLength: 4 }), syncs: fc.boolean(), cuts: fc.boolean() }),
       { minLength: 1 },

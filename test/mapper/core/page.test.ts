@@ -31,7 +31,7 @@ function changed(bytes: Uint8Array, at: number, width: 1 | 2 | 4, value: number)
 }
 
 describe('a page', () => {
-  it('is on disk as documented', () => {
+  it('has the documented byte layout', () => {
     expect(hex(encodeLeaf(leafOf({ 2: 0x1_0000_0007 }, [9], 2048)))).toBe(
       ['41725067', '0001', '00', '01', '0000000000000800', '0002', '0001', '00000000'].join('') +
         ['0002', '0000000100000007', '0009', '4000000000000000'].join('') +
@@ -45,7 +45,7 @@ describe('a page', () => {
     );
   });
 
-  it('takes the smaller of its forms', () => {
+  it('uses the smaller of its two forms', () => {
     const leaf = new Leaf(0);
     const lengths: number[] = [];
     for (let slot = 0; slot < 1024; slot++) {
@@ -58,7 +58,7 @@ describe('a page', () => {
     expect(lengths[1023]).toBe(24 + 8192);
   });
 
-  it('refuses a wrong checksum, a newer version and kinds that it does not know', () => {
+  it('rejects a wrong checksum, a newer version and unknown kinds', () => {
     const bytes = encodeLeaf(leafOf({ 1: 1, 3: 3 }, [2]));
     const decode = (of: Uint8Array, blocks = 3) => codeOf(() => decodePage(refOf(of, blocks), of));
     expect(codeOf(() => decodePage(refOf(bytes, 3), changed(bytes, 30, 1, 77)))).toBe('corrupt');
@@ -83,7 +83,7 @@ describe('a page', () => {
     expect(decode(encodeInner(inner), 10)).toBe('corrupt');
   });
 
-  it('gives back what was put in, whatever its form', () => {
+  it('round-trips in either form', () => {
     const slots = fc.uniqueArray(
       fc.tuple(fc.nat(1023), fc.oneof(fc.constant(0), fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }))),
       {
@@ -113,7 +113,7 @@ describe('a page', () => {
     );
   });
 
-  it('with any byte changed and a checksum to match, is a page or a typed error', () => {
+  it('with any byte changed and a matching checksum, decodes or throws a typed error', () => {
     const inner = new Inner(2, 0);
     for (const slot of [0, 3, 255])
       inner.children[slot] = { generation: generation(6), sequence: slot, checksum: slot, blocks: 4 };

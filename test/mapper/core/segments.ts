@@ -1,4 +1,4 @@
-/** Journal segments as they grow, and the damage that is done to them. */
+/** Helpers that build and damage journal segments. */
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { concatBytes, type Epoch, type VolumeId } from '../../../src/base/index.ts';
@@ -15,13 +15,13 @@ export const naming = (value: number, closeOthers: boolean): MapChange => ({
 });
 
 /**
- * A segment as it grows: each append is a list of changes, with a mark for all frames before or for so many, or
- * without.
+ * Builds a segment. Each append is a list of changes, optionally with a sync marker for all earlier frames or a given
+ * number.
  */
 export class Segment {
   readonly writer: FrameWriter;
   bytes = new Uint8Array(0);
-  /** Where each append ends. */
+  /** The end offset of each append. */
   readonly ends: number[] = [];
 
   constructor(segment: number, predecessor: JournalTail | null = null, identity: Partial<SegmentIdentity> = {}) {
@@ -48,20 +48,23 @@ export class Segment {
   }
 }
 
-export type Found = { number: number; bytes: Uint8Array };
-export const read = (segments: readonly Found[], bootId = 'boot-a', fromSegment = 1): Replay =>
+export type StoredSegment = { number: number; bytes: Uint8Array };
+export const read = (segments: readonly StoredSegment[], bootId = 'boot-a', fromSegment = 1): Replay =>
   decodeSegments(segments, { volume, bootId, fromSegment });
-/** Of a log whose changes speak of nothing that is lost with them. */
-export const readSelfContained = (segments: readonly Found[], bootId: string): Replay =>
+/** For a self-contained log, whose changes refer to nothing that can be lost with them. */
+export const readSelfContained = (segments: readonly StoredSegment[], bootId: string): Replay =>
   decodeSegments(segments, { volume, bootId, fromSegment: 1, isSelfContained: true });
-export const cut = ({ number, bytes }: Found, length: number): Found => ({ number, bytes: bytes.subarray(0, length) });
-export function flip({ number, bytes }: Found, bit: number): Found {
+export const cut = ({ number, bytes }: StoredSegment, length: number): StoredSegment => ({
+  number,
+  bytes: bytes.subarray(0, length),
+});
+export function flip({ number, bytes }: StoredSegment, bit: number): StoredSegment {
   const copy = bytes.slice();
   copy[bit >>> 3] = (copy[bit >>> 3] as number) ^ (1 << (bit & 7));
   return { number, bytes: copy };
 }
-/** As a power failure leaves a range that was not synced. */
-export function lose({ number, bytes }: Found, from: number, to = bytes.byteLength): Found {
+/** Simulates the loss of an unsynced range in a power failure. */
+export function lose({ number, bytes }: StoredSegment, from: number, to = bytes.byteLength): StoredSegment {
   return { number, bytes: bytes.slice().fill(0, from, to) };
 }
 

@@ -1,4 +1,4 @@
-/** A store of pages and short ways to make map changes, for the tests of the map. */
+/** A page store and shorthands for map changes, for the map tests. */
 import { expect } from 'vitest';
 import { ArchipelagoError, type ErrorCode, type Generation, type PageRef } from '../../../src/base/index.ts';
 import { type BlockMap, END, MISSING, type MissingPage, PARTIAL } from '../../../src/mapper/core/block-map.ts';
@@ -45,7 +45,7 @@ export class PageStore {
     this.nextSequence = checkpoint.nextSequence;
   }
 
-  /** Folds, writes and reports it written. */
+  /** Checkpoints the map, writes the pages and reports them as written. */
   checkpoint(map: BlockMap, name = generation(1)): Checkpoint {
     const checkpoint = map.checkpoint(name, this.nextSequence);
     this.write(checkpoint);
@@ -63,7 +63,7 @@ export class PageStore {
     map.install(missing, this.read(missing));
   }
 
-  /** 0, a generation, or the layered entry. */
+  /** Returns 0, a generation, or the partial entry. */
   get(map: BlockMap, index: number): number | PartialEntry {
     for (;;) {
       const value = map.generationOf(index);
@@ -81,7 +81,7 @@ export class PageStore {
     }
   }
 
-  /** All entries, by what the map says. */
+  /** Returns all entries of the map. */
   entries(map: BlockMap): Map<number, number | PartialEntry> {
     const entries = new Map<number, number | PartialEntry>();
     for (let index = this.next(map, 0); index !== END; index = this.next(map, index + 1))
@@ -90,7 +90,7 @@ export class PageStore {
   }
 }
 
-/** What a map must hold, the simple way. */
+/** The reference model of a map. */
 export class NaiveMap {
   readonly entries = new Map<number, number | PartialEntry>();
 
@@ -110,7 +110,7 @@ export class NaiveMap {
   }
 }
 
-/** The code of the error that `work` throws; fails when it throws none, or another one. */
+/** Returns the code of the error that `work` throws. Fails if it throws nothing or another type of error. */
 export function codeOf(work: () => unknown): ErrorCode {
   try {
     work();

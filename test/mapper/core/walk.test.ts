@@ -19,7 +19,7 @@ function diff(store: PageStore, older: PageRef | null, newer: PageRef | null, st
   return ranges;
 }
 
-/** Pages and objects that the roots lead to, with how often a page was read. */
+/** Returns the pages and block objects reachable from the roots, and how often each page was read. */
 function walk(
   store: PageStore,
   roots: readonly (PageRef | null)[],
@@ -32,7 +32,7 @@ function walk(
   });
   for (const root of roots) walked.add(root);
   while (!walked.done) {
-    // Two at a time, in the other order.
+    // Two at a time, in reverse order.
     const first = walked.next();
     const second = walked.next();
     if (second !== null) walked.supply(second, store.read(second));
@@ -41,7 +41,7 @@ function walk(
   return { pages, objects, walk: walked };
 }
 
-/** The generation that a sub-block is in; 0 for none. */
+/** Returns the generation that holds a sub-block, or 0 for none. */
 function sourceOf(entry: number | PartialEntry | undefined, sub: number): number {
   if (entry === undefined || typeof entry === 'number') return entry ?? 0;
   const word = sub < 32 ? entry.presenceLow : entry.presenceHigh;
@@ -92,7 +92,7 @@ function build(store: PageStore, changes: readonly EntryChange[][]): Version[] {
 }
 
 describe('a diff', () => {
-  it('tells exactly the blocks that differ, in order, between any two versions', () => {
+  it('reports exactly the blocks that differ between any two versions, in order', () => {
     fc.assert(
       fc.property(versions, (changes) => {
         const store = new PageStore();
@@ -114,7 +114,7 @@ describe('a diff', () => {
             const ranges = diff(store, older.root, newer.root);
             const got = ranges.flatMap(subBlocksOf);
             expect(got).toEqual(expected);
-            // Going on from the middle gives the rest.
+            // Resuming in the middle yields the rest.
             const [start] = expected[Math.floor(expected.length / 2)] ?? [0];
             expect(diff(store, older.root, newer.root, start).flatMap(subBlocksOf)).toEqual(
               expected.filter(([at]) => at >= start),
@@ -130,7 +130,7 @@ describe('a diff', () => {
     );
   });
 
-  it('reads what changed, not what is shared', () => {
+  it('reads changed pages but not shared ones', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 1000; leaf++) store.apply(map, plain(leaf * 1024, 1));
@@ -156,7 +156,7 @@ describe('a diff', () => {
 });
 
 describe('a walk', () => {
-  it('reaches every object of every root, and reads a page once', () => {
+  it('reaches every block object of every root, and reads each page once', () => {
     fc.assert(
       fc.property(versions, (changes) => {
         const store = new PageStore();
@@ -186,7 +186,7 @@ describe('a walk', () => {
     );
   });
 
-  it('goes on behind a page that is damaged or gone', () => {
+  it('continues past a damaged or missing page', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
     for (let leaf = 0; leaf < 3; leaf++) store.apply(map, plain(leaf * 1024, 1));

@@ -1,6 +1,4 @@
-/**
- * Nobody hears of a change that a power failure could take back, and none is decided on what has been changed since.
- */
+/** No change is visible while a power failure could undo it, and no change is decided on stale state. */
 import { beforeEach, expect, test } from 'vitest';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../../chaos/sim/volume/store.ts';
@@ -9,7 +7,7 @@ import { PageCache } from '../../../src/mapper/page-cache.ts';
 import type { Decision, TableEntry } from '../../../src/mapper/table/core/types.ts';
 import { OpenTable } from '../../../src/mapper/table/open-table.ts';
 
-/** Calls that wait until the test lets the next one go. */
+/** Blocks calls until the test releases the next one. */
 class Gate {
   isClosed = false;
   private readonly waiting: (() => void)[] = [];
@@ -88,7 +86,7 @@ const look = (found: readonly (TableEntry | null)[]): Decision<TableEntry | null
 });
 const everything = { from: key('a'), to: key('z'), limit: 10 };
 
-/** What has been told so far. */
+/** The results reported so far. */
 function told<Value>(asked: Promise<Value>): { value?: Value } {
   const seen: { value?: Value } = {};
   void asked.then((value) => {
@@ -112,7 +110,7 @@ test.each([
   expect(answer).toEqual({ value: 'new' });
 });
 
-test('a sync counts for nothing that came after it had begun', async () => {
+test('a sync does not cover changes made after it started', async () => {
   syncs.isClosed = true;
   void put('b', 'first');
   await turns(20);
@@ -126,7 +124,7 @@ test('a sync counts for nothing that came after it had begun', async () => {
   expect(textOf(second.value)).toBe('second');
 });
 
-test('a list waits for the last change in it, whichever name that has', async () => {
+test('a scan waits for the last change to any key in its range', async () => {
   syncs.isClosed = true;
   for (const [name, value] of [
     ['b', 'old'],
@@ -144,9 +142,9 @@ test('a list waits for the last change in it, whichever name that has', async ()
   expect(list.value?.entries.map(textOf)).toEqual(['new', 'one']);
 });
 
-// Counterexample: one of two names is looked up at once, the other one takes long. Meanwhile the first is changed, and
-// folded.
-test('a change is decided on what is there when it is decided', async () => {
+// Counterexample: one of two keys is looked up at once, and the other slowly. Meanwhile the first is changed and
+// checkpointed.
+test('a change is decided on the current entries', async () => {
   for (let number = 0; number < 100; number++) await put(`m${String(number).padStart(3, '0')}`, 'old');
   await table.fold();
   table = await open(2);

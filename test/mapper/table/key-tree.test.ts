@@ -8,7 +8,7 @@ import { TableCheckpoint } from '../../../src/mapper/table/table-checkpoint.ts';
 const NAMES = Array.from({ length: 2000 }, (_, place) => `photos/${place}\xe4`);
 
 it.each(['has written', 'has read'])(
-  'reads hardly any leaf for new names once it %s them, and finds all that are there',
+  'rarely reads a leaf for a new key once it %s the leaves, and finds all existing keys',
   async (how) => {
     const pages = new Map<number, Uint8Array>();
     let reads = 0;
@@ -27,7 +27,7 @@ it.each(['has written', 'has read'])(
 
     reads = 0;
     for (const name of NAMES) expect(await tree.find(`${name}.new`)).toBeNull();
-    // Without a cache each reads the root.
+    // Without a cache, each lookup reads the root.
     expect(reads - NAMES.length).toBeLessThan(NAMES.length / 100);
     for (const name of NAMES) expect(await tree.find(name)).toBe(name);
   },

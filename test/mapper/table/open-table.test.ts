@@ -1,6 +1,6 @@
 /**
- * A table's tree and what is not folded yet, as one ordered map; `chaos/sim/table` has what happens when processes and
- * disks fail.
+ * A table's tree and its changes since the last checkpoint act as one sorted map. `chaos/sim/table` covers process and
+ * disk failures.
  */
 import { expect, test } from 'vitest';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
@@ -33,7 +33,7 @@ async function open(disk: SimDisk, number: number): Promise<OpenTable> {
   });
 }
 
-/** Names that share much and little, some of them the beginning of others, with all bytes there are. */
+/** Keys with long and short common prefixes, some of them prefixes of others, using all byte values. */
 function drawKey(prng: Prng): Uint8Array {
   const length = prng.below(4) === 0 ? prng.below(3) : 3 + prng.below(30);
   const common = prng.below(3);
@@ -50,7 +50,7 @@ function drawEntry(prng: Prng, key: Uint8Array): TableEntry {
   return { key, value, blocks: Array.from({ length: prng.below(3) }, run) };
 }
 
-/** All that a scan finds, piece by piece. */
+/** Collects all pages of a scan. */
 async function all(table: Table, query: ScanQuery): Promise<TableEntry[]> {
   const found: TableEntry[] = [];
   for (let next: Uint8Array | null = query.reverse ? query.to : query.from; next !== null; ) {
@@ -74,7 +74,7 @@ const plain = (entries: readonly (TableEntry | null)[]) =>
 async function change(table: Table, seed: number): Promise<unknown> {
   const prng = new Prng(seed);
   const drawn = Array.from({ length: 1 + prng.below(4) }, () => drawKey(prng));
-  // Each once.
+  // Without duplicates.
   const keys = drawn.filter((key, place) => drawn.findIndex((other) => Buffer.compare(key, other) === 0) === place);
   return table.change(keys, (found) => {
     const isRemoval = prng.chance(0.3);
@@ -83,7 +83,7 @@ async function change(table: Table, seed: number): Promise<unknown> {
   });
 }
 
-test.each([1, 2, 3, 4])('history %i: it answers as a sorted array does, through folds and owners', async (seed) => {
+test.each([1, 2, 3, 4])('history %i: the table matches a sorted array across checkpoints and owners', async (seed) => {
   const prng = new Prng(seed);
   const disk = new SimDisk();
   const model = new SortedTable();
