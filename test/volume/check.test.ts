@@ -1,4 +1,4 @@
-/** What a check and a comparison make of a store that collection works on meanwhile. */
+/** Checks and diffs that run concurrently with garbage collection. */
 import { expect, it } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../chaos/sim/ownership/cluster.ts';
 import { flush, write } from '../../chaos/sim/ownership/io.ts';
@@ -15,12 +15,12 @@ async function writtenVolume() {
   return { cluster, id, volumes, store, device };
 }
 
-it('a check reports no object that the volume has given up since, and every one that is really missing', async () => {
+it('a check reports every missing block object, but none that the volume has dropped since', async () => {
   const { cluster, id, volumes, store, device } = await writtenVolume();
   await cluster.until(volumes.snapshot(id, 's'));
   const exists = store.objectExists.bind(store);
   let looked = 0;
-  // After the first look at the map the volume gives block 1 up, and collection removes its object.
+  // After the first pass over the map, the volume drops block 1 and GC removes its object.
   const giveUp = async () => {
     for (let at = 0; at < BLOCK_BYTES; at += BLOCK_BYTES / 4) await write(device, BLOCK_BYTES + at, 9, BLOCK_BYTES / 4);
     await volumes.root(id);
@@ -50,7 +50,7 @@ it('a check reports objects that another volume may change', async () => {
   await cluster.until(volumes.root(other));
   expect((await cluster.until(volumes.check(snapshot))).problems).toEqual([]);
   expect((await cluster.until(volumes.check(other))).problems).toEqual([]);
-  // As if the registry had given one generation out twice.
+  // Simulates a registry that allocated one generation twice.
   volumes.update({
     ...cluster.record('other'),
     openGenerations: cluster.record('other').openGenerations.map(() => 1 as Generation),
@@ -60,7 +60,7 @@ it('a check reports objects that another volume may change', async () => {
   expect(problems).toHaveLength(4);
 });
 
-it('a comparison whose map was collected fails, and says why', async () => {
+it('a diff fails with a clear error if GC has removed its map', async () => {
   const { cluster, id, volumes, store } = await writtenVolume();
   const root = await cluster.until(volumes.root(id));
   cluster.disk.pages.clear();
@@ -71,7 +71,7 @@ it('a comparison whose map was collected fails, and says why', async () => {
   });
 });
 
-it('a client of a snapshot that was removed while it attached is told so', async () => {
+it('a client gets an error if its snapshot was removed while it attached', async () => {
   const { cluster, id, volumes } = await writtenVolume();
   const { id: snapshot } = await cluster.until(volumes.snapshot(id, 's'));
   const device = await volumes.attach('s');

@@ -1,4 +1,4 @@
-/** Who is told of writes that a disk did not take. */
+/** Which clients get an error after a disk has lost writes. */
 import { afterEach, expect, test } from 'vitest';
 import type { Cluster } from '../../chaos/sim/ownership/cluster.ts';
 import { flush } from '../../chaos/sim/ownership/io.ts';
@@ -16,7 +16,7 @@ function upgrade(of: Cluster): void {
   for (let level = 2; level <= LATEST_LEVEL; level++) of.apply({ type: 'raiseLevel', level });
 }
 
-/** The node's store finds out, with its next takeover, that the owner before has lost writes. */
+/** At its next takeover, the node's store detects that the previous owner lost writes. */
 function findsLoss(node: string): void {
   const store: BlockStore = cluster.node(node).store;
   const takeOver = store.takeOver.bind(store);
@@ -34,7 +34,7 @@ function ownerDies(): void {
   cluster.voidOwnerships('a');
 }
 
-test('each client that was attached, at any node, by its next flush; and nobody twice, nor who comes later', async () => {
+test('each attached client on any node gets one flush error, and later clients get none', async () => {
   upgrade(await ownedByA());
   const clients = [await attach('b'), await attach('b'), await attach('c')];
   ownerDies();
@@ -46,7 +46,7 @@ test('each client that was attached, at any node, by its next flush; and nobody 
   await cluster.until(flush(await attach('c')));
 });
 
-test('the next one that attaches, where nobody was', async () => {
+test('the next client to attach gets the error if none was attached', async () => {
   upgrade(await ownedByA());
   ownerDies();
   const next = await attach('c');
@@ -55,7 +55,7 @@ test('the next one that attaches, where nobody was', async () => {
   await cluster.until(flush(await attach('b')));
 });
 
-test('nobody but who asked, while an older node is there', async () => {
+test('only the flushing client gets the error while an older node is in the cluster', async () => {
   await ownedByA();
   const client = await attach('b');
   ownerDies();

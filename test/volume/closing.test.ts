@@ -1,10 +1,10 @@
-/** What an owner leaves open when its volume goes to another node. */
+/** How an owner closes its map when the volume moves to another node. */
 import { expect, test } from 'vitest';
 import { Cluster, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
 import type { Epoch, VolumeId } from '../../src/base/index.ts';
 
-/** A volume 'v' of node a, whose store takes as long to close as the story says. */
+/** A volume 'v' on node a, whose store closes under the test's control. */
 class SlowToClose {
   readonly cluster = new Cluster(['a', 'b']);
   /** Epochs under which node a has taken the volume's log over. */
@@ -46,7 +46,7 @@ class SlowToClose {
   }
 }
 
-test('guests find the next owner before the map of the last one is closed', async () => {
+test("guests reach the next owner before the previous owner's map is closed", async () => {
   const story = new SlowToClose();
   const { cluster } = story;
   await story.own('a');
@@ -56,7 +56,7 @@ test('guests find the next owner before the map of the last one is closed', asyn
   cluster.node('b').behind = behind;
   const moved = story.handOver('a', 'b');
   await cluster.turns(50);
-  // The ownership has passed, and the next owner does not serve yet.
+  // The ownership has moved, and the next owner does not serve yet.
   expect(cluster.record('v').owner?.node).toBe('b');
   expect(story.beganToClose).toBe(false);
   cluster.node('b').behind = null;
@@ -68,7 +68,7 @@ test('guests find the next owner before the map of the last one is closed', asyn
   story.closed();
 });
 
-test('a map is closed even if nobody serves the volume', async () => {
+test('a map is closed even if no node serves the volume', async () => {
   const story = new SlowToClose();
   const { cluster } = story;
   await story.own('a');
@@ -82,7 +82,7 @@ test('a map is closed even if nobody serves the volume', async () => {
   story.closed();
 });
 
-test('a volume that comes back is opened when what was open before is closed', async () => {
+test('a volume that returns is opened only after its previous map is closed', async () => {
   const story = new SlowToClose();
   const { cluster } = story;
   await story.own('a');

@@ -1,4 +1,4 @@
-/** A volume follows the first write of a client, and nothing else. */
+/** Only a client's first write moves a volume automatically. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../chaos/sim/ownership/cluster.ts';
 import { flush, read, write } from '../../chaos/sim/ownership/io.ts';
@@ -22,7 +22,7 @@ afterEach(() => {
 const volumeId = () => cluster.record('v').id;
 const owner = () => cluster.record('v').owner?.node;
 const attach = (node: string) => cluster.until(cluster.node(node).volumes.attach('v'));
-/** Time for whatever is going to move. */
+/** Allows time for any pending move. */
 const pass = (ms = 3 * MIN_STAY_MS) => cluster.turns(200, ms);
 const migrate = (from: string, to: string) =>
   cluster.until(cluster.node(from).volumes.handOver(volumeId(), cluster.node(to)));
@@ -33,7 +33,7 @@ const hold = (type: 'open' | 'lock', node: string) => {
 };
 const store = (device: Device, value: number) => cluster.until(write(device, 0, value));
 
-test('the first write of a client moves the volume to its node, after a second with the owner before', async () => {
+test("a client's first write moves the volume to its node once the owner has had it for a second", async () => {
   const b = await attach('b');
   await store(b, 1);
   expect(owner()).toBe('a');
@@ -42,7 +42,7 @@ test('the first write of a client moves the volume to its node, after a second w
   await pass(MIN_STAY_MS);
   expect(owner()).toBe('b');
   expect(await cluster.until(read(b, 0))).toBe(1);
-  // At once, if it has been there for long.
+  // The move is immediate if the owner has had the volume long enough.
   await pass();
   await b.close();
   const c = await attach('c');
@@ -51,7 +51,7 @@ test('the first write of a client moves the volume to its node, after a second w
   expect(owner()).toBe('c');
 });
 
-test('reads and flushes move nothing', async () => {
+test('reads and flushes do not move the volume', async () => {
   const b = await attach('b');
   await pass();
   await cluster.until(read(b, 0));
@@ -60,7 +60,7 @@ test('reads and flushes move nothing', async () => {
   expect(owner()).toBe('a');
 });
 
-test('a client that writes at the owner keeps the volume there; later writes of others do not move it when that one has gone', async () => {
+test('a writer on the owner keeps the volume there, and later writes of others never move it', async () => {
   const [a, b] = [await attach('a'), await attach('b')];
   await pass();
   await store(a, 1);
@@ -71,7 +71,7 @@ test('a client that writes at the owner keeps the volume there; later writes of 
   await store(b, 3);
   await pass();
   expect(owner()).toBe('a');
-  // One that only reads does not keep it.
+  // A client that only reads does not keep it.
   const reader = await attach('a');
   await cluster.until(read(reader, 0));
   await b.close();
@@ -80,7 +80,7 @@ test('a client that writes at the owner keeps the volume there; later writes of 
   expect(owner()).toBe('b');
 });
 
-test('where it was migrated to, it stays until a client attaches anew', async () => {
+test('a migrated volume stays until a client attaches again', async () => {
   const [early, late] = [await attach('b'), await attach('b')];
   await store(early, 1);
   await pass();
@@ -96,7 +96,7 @@ test('where it was migrated to, it stays until a client attaches anew', async ()
   expect(owner()).toBe('b');
 });
 
-test('a migration to where it is calls off what a first write was going to bring about', async () => {
+test('a migration to the current owner cancels the pending move of a first write', async () => {
   const b = await attach('b');
   await store(b, 1);
   expect(await migrate('a', 'a')).toMatchObject({ pauseMs: 0 });
@@ -104,7 +104,7 @@ test('a migration to where it is calls off what a first write was going to bring
   expect(owner()).toBe('a');
 });
 
-test('a migration that comes first wins over a first write', async () => {
+test('an earlier migration wins over a first write', async () => {
   const b = await attach('b');
   await pass();
   const held: (() => void)[] = [];
@@ -120,7 +120,7 @@ test('a migration that comes first wins over a first write', async () => {
   expect(owner()).toBe('c');
 });
 
-test('a handover that has to wait its turn does not take back what was given up meanwhile', async () => {
+test('a queued handover does not reacquire a volume that was released meanwhile', async () => {
   const b = await attach('b');
   await store(b, 1);
   const { volumes } = cluster.node('a');
@@ -142,7 +142,7 @@ test('a handover that has to wait its turn does not take back what was given up 
   expect(owner()).toBe('b');
 });
 
-test('clients that come to write at two nodes in turn move it once a second at most', async () => {
+test('new writers on two alternating nodes move the volume at most once per second', async () => {
   const { epoch } = cluster.record('v');
   const startedMs = cluster.host.clock.nowMs();
   for (let round = 0; round < 60; round++) {
@@ -157,7 +157,7 @@ test('clients that come to write at two nodes in turn move it once a second at m
   expect(moves).toBeLessThanOrEqual(seconds * (1000 / MIN_STAY_MS));
 });
 
-test('two clients that write in turn move it once', async () => {
+test('two clients that write alternately move the volume once', async () => {
   const { epoch } = cluster.record('v');
   const devices = [await attach('b'), await attach('c')];
   for (let round = 0; round < 40; round++) {
@@ -168,13 +168,13 @@ test('two clients that write in turn move it once', async () => {
   expect(owner()).toBe('b');
 });
 
-test('who has gone before the second was over, or has no right to write, gets nothing', async () => {
+test('a writer that detaches within the second, or may not write, does not get the volume', async () => {
   const gone = await attach('b');
   await store(gone, 1);
   await gone.close();
   await pass();
   expect(owner()).toBe('a');
-  // A write that is refused is no first write.
+  // A rejected write does not count as a first write.
   const b = await attach('b');
   hold('open', 'a');
   await expect(store(b, 2)).rejects.toMatchObject({ code: 'read-only' });
@@ -186,13 +186,13 @@ test('who has gone before the second was over, or has no right to write, gets no
   await pass(MIN_STAY_MS / 10);
   expect(owner()).toBe('b');
   await b.close();
-  // Opened at another node while it waits for the end of the stay.
+  // Opened on another node while the move waits for the minimum stay.
   const c = await attach('c');
   await store(c, 4);
   hold('open', 'b');
   await pass();
   expect(owner()).toBe('b');
-  // The holder of a lock gets it as others do.
+  // The holder of a lock gets the volume like any other writer.
   cluster.apply({ type: 'close', id: volumeId(), node: 'b' });
   const again = await attach('c');
   hold('lock', 'c');
@@ -201,13 +201,13 @@ test('who has gone before the second was over, or has no right to write, gets no
   expect(owner()).toBe('c');
 });
 
-test('an owner that dies before it has heard of a first write leaves it to the next one', async () => {
+test('a first write is reported to the next owner if the owner dies before receiving it', async () => {
   await pass();
   const b = await attach('b');
   cluster.link('b', 'a').slow = [];
   const written = write(b, BLOCK_BYTES, 1);
   await cluster.turns(10);
-  // C takes it over, because it is quicker.
+  // Node c takes the volume over, because it is faster.
   cluster.node('b').behind = [];
   cluster.kill('a');
   cluster.voidOwnerships('a');
@@ -220,12 +220,12 @@ test('an owner that dies before it has heard of a first write leaves it to the n
   expect(owner()).toBe('b');
 });
 
-test('a handover that is refused leaves it where it is, and I/O goes on', async () => {
+test('a rejected handover leaves the volume in place, and I/O continues', async () => {
   await pass();
   const b = await attach('b');
   const { owner: before } = cluster.record('v');
   const { livenessEpoch } = cluster.node('b');
-  // B lives, and has not heard that it counts as dead: nothing can be given to it.
+  // Node b is alive and has not yet seen that it was declared dead, so it cannot receive the volume.
   cluster.apply({ type: 'expireNode', node: 'b', livenessEpoch, term: 1 });
   await store(b, 1);
   await pass();
@@ -234,7 +234,7 @@ test('a handover that is refused leaves it where it is, and I/O goes on', async 
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-test('the node that has a volume open goes over to sharing it without a pause, and back', async () => {
+test('the node that has a volume open switches to shared mode and back without a pause', async () => {
   const a = await attach('a');
   hold('open', 'a');
   await store(a, 1);
@@ -247,7 +247,7 @@ test('the node that has a volume open goes over to sharing it without a pause, a
   const { epoch } = cluster.record('v');
   for (let round = 0; round < 10; round++) {
     const before = writes;
-    // One turn, in which nothing but this happens.
+    // One event loop iteration, in which nothing else happens.
     cluster.apply({ type: 'open', id: volumeId(), node: 'a', livenessEpoch, shared: round % 2 === 0 });
     await cluster.turns(4);
     expect(writes).toBeGreaterThan(before);
@@ -257,7 +257,7 @@ test('the node that has a volume open goes over to sharing it without a pause, a
   expect(cluster.record('v')).toMatchObject({ epoch, hold: { mode: 'exclusive' } });
 });
 
-test('an owner that could not be asked is asked again, until the clients that write have gone', async () => {
+test('a failed ownership request is retried until the writing clients have detached', async () => {
   const asked: number[] = [];
   const deaf = {
     requestOwnership(attachedEpoch: Epoch): Promise<boolean> {

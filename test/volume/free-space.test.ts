@@ -1,4 +1,4 @@
-/** Changes that find no room in a store which refuses them as a whole. */
+/** Changes on a full store that rejects them atomically. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { SimDisk } from '../../chaos/sim/volume/disk.ts';
@@ -15,7 +15,7 @@ const WAIT_MS = 10_000;
 const VOLUME = 1 as VolumeId;
 
 class Io extends VolumeIo {
-  /** `undefined` without an answer. */
+  /** `undefined` until there is a response. */
   result: ArchipelagoError | null | undefined = undefined;
   isGone = false;
 
@@ -53,7 +53,7 @@ class Guest {
     });
   }
 
-  /** A takeover, when there was an owner before. */
+  /** A takeover, if there was a previous owner. */
   static async start(disk = new SimDisk('guard', true), number = 1): Promise<Guest> {
     const store = new SimStore(disk, number);
     store.atOnce = 1;
@@ -95,7 +95,7 @@ class Guest {
     return new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** How changes end that are recorded in one turn. */
+  /** Returns the outcomes of changes recorded in one event loop iteration. */
   async record(...changes: MapChange[]): Promise<string[]> {
     const ends: string[] = [];
     changes.forEach((change, place) => {
@@ -131,7 +131,7 @@ class Guest {
   }
 }
 
-test('a write waits for room while reads, flushes and what needs none go on, and is done when there is some', async () => {
+test('a write waits for free space while I/O that needs none continues, and then completes', async () => {
   const guest = await Guest.start();
   expect(await guest.ended(guest.write(0, 1))).toBe('done');
   guest.disk.isFull = true;
@@ -158,8 +158,8 @@ test('a write waits for room while reads, flushes and what needs none go on, and
   expect(found).toEqual([0, 2, 3, 4, 4]);
 });
 
-// Counterexample: the store keeps the write, and does it when there is room, over what its client has written since.
-test('a write that was told that there is no room is never done', async () => {
+// Counterexample: the store keeps the write and executes it once there is free space, over the client's later data.
+test('a write that failed with no-space is never executed', async () => {
   const guest = await Guest.start();
   guest.disk.isFull = true;
   const [first, later] = [guest.write(0, 1), guest.write(BLOCK_BYTES, 2)];
@@ -172,7 +172,7 @@ test('a write that was told that there is no room is never done', async () => {
   expect([await guest.read(0), await guest.read(BLOCK_BYTES)]).toEqual([3, 0]);
 });
 
-test('what waits for room keeps nobody from stopping the volume, and goes on or moves with it', async () => {
+test('a write waiting for free space does not block a drain, and resumes or moves with the volume', async () => {
   const guest = await Guest.start();
   guest.disk.isFull = true;
   const whole = guest.write(0, 1);
@@ -196,7 +196,7 @@ test('what waits for room keeps nobody from stopping the volume, and goes on or 
   expect(moving.result).toBeUndefined();
 });
 
-test('what waits for room is not done for a client that has gone, nor past the end of a volume that has shrunk', async () => {
+test('a write waiting for free space is not executed if abandoned or beyond a shrunk end', async () => {
   const guest = await Guest.start();
   guest.disk.isFull = true;
   const [gone, beyond] = [guest.write(0, 1), guest.write(4 * BLOCK_BYTES, 2)];
@@ -209,8 +209,8 @@ test('what waits for room is not done for a client that has gone, nor past the e
   expect(await guest.read(0)).toBe(0);
 });
 
-// Counterexample: each refused record leaves a segment behind, until the journal has too many.
-test('owners follow one another in a full store, and each finds what was answered', async () => {
+// Counterexample: each rejected record leaves a segment behind, until the journal has too many.
+test('successive owners on a full store each find all acknowledged writes', async () => {
   const first = await Guest.start();
   for (let block = 0; block < 4; block++)
     expect(await first.ended(first.write(block * BLOCK_BYTES, 1 + block))).toBe('done');
@@ -220,7 +220,7 @@ test('owners follow one another in a full store, and each finds what was answere
   for (let number = 2; number < 30; number++) {
     guest = await Guest.start(disk, number);
     const plain = { kind: 'plain', index: 7, generation: guest.map.naming } as const;
-    // In one frame both fail, and from then on only what needs room.
+    // In one frame both fail. From then on, only the change that needs free space fails.
     expect(await guest.record(plain, { kind: 'absent', index: 6 })).toEqual(['no-space', 'no-space']);
     expect(await guest.record(plain, { kind: 'absent', index: 3 })).toEqual(['no-space', 'done']);
     expect(await guest.ended(guest.submit(IO_FLUSH, 0))).toBe('done');

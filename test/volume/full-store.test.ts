@@ -1,6 +1,6 @@
 /**
- * Random histories of volumes on stores that are full now and then: nothing acknowledged is lost, and nothing refused
- * comes back.
+ * Random volume histories on stores that are sometimes full: no acknowledged write is lost, and no rejected write
+ * appears.
  */
 import { expect, test } from 'vitest';
 import { type FullStore, worldOfFullStore } from '../../chaos/sim/volume/full.ts';
@@ -10,7 +10,7 @@ const SEEDS = Number(process.env['VOLUME_MODEL_SEEDS'] ?? 12);
 test.each<FullStore & { like: string }>([
   { like: 'rados', fence: 'guard', isExact: true },
   { like: 'file', fence: 'copy', isExact: false },
-])('volumes on a full store like `$like` hold what a naive disk would', async ({ fence, isExact }) => {
+])('volumes on a full store like `$like` match the reference disk', async ({ fence, isExact }) => {
   let [acknowledged, waits, refusals] = [0, 0, 0];
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { world, counts } = worldOfFullStore({ seed, steps: 700, faults: true }, { fence, isExact });

@@ -1,4 +1,4 @@
-/** What a data process makes of the deadlines that it is told. */
+/** How a data process handles the lease deadlines that it receives. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import type { LivenessEpoch } from '../../src/base/index.ts';
@@ -6,7 +6,7 @@ import { Lease, NodeLease, OwnershipLease } from '../../src/volume/lease.ts';
 
 const life = (value: number) => value as LivenessEpoch;
 
-test('the latest deadline counts, in whatever order they come', () => {
+test('the latest deadline wins, regardless of arrival order', () => {
   const clock = new ManualClock();
   const lease = new Lease(clock);
   expect(lease.valid).toBe(false);
@@ -20,7 +20,7 @@ test('the latest deadline counts, in whatever order they come', () => {
 
 // Counterexample: A expired, heartbeats, gets a new lease, has not yet applied its expiry, and acknowledges under its
 // old ownership.
-test('what was acquired under one liveness epoch is never answered for under the lease of another', () => {
+test('a volume acquired under one liveness epoch is never served under the lease of another', () => {
   const clock = new ManualClock();
   const leases = new NodeLease(clock, 1000);
   leases.begin(life(1));
@@ -36,7 +36,7 @@ test('what was acquired under one liveness epoch is never answered for under the
   expect(owned.valid).toBe(false);
 });
 
-test('who waits for an extension hears of it, or that it has taken too long', () => {
+test('a caller waiting for an extension is notified of it, or of the timeout', () => {
   const clock = new ManualClock();
   const lease = new Lease(clock, 1000);
   const heard: boolean[] = [];
@@ -49,9 +49,9 @@ test('who waits for an extension hears of it, or that it has taken too long', ()
   expect(heard).toEqual([true, false]);
 });
 
-// Counterexample: a lock is broken, then the volume gets a label, so its owner hears of the revocation again. The
+// Counterexample: a lock is broken, then the volume gets a label, so its owner receives the revocation again. The
 // leader counts from the first time.
-test('hearing of a revocation again gives no more time', () => {
+test('a repeated revocation does not extend the deadline', () => {
   const clock = new ManualClock();
   const lease = new Lease(clock);
   lease.extend(100);

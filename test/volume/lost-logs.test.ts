@@ -81,7 +81,7 @@ class Host {
     });
   }
 
-  /** Ends the node without a release. */
+  /** Stops the node without a release. */
   async halt(): Promise<void> {
     await this.detach();
     this.stopListening();
@@ -127,7 +127,7 @@ class Host {
     }).run();
   }
 
-  /** Returns what undoes the damage, by putting the files back at their paths. */
+  /** Returns a function that undoes the damage by restoring the files. */
   damage(how: (files: { logs: string; header: string; journal: string }) => void): () => void {
     cpSync(this.logs, `${this.directory}.saved`, { recursive: true });
     const files = filesBelow(this.logs).sort();
@@ -157,7 +157,7 @@ describe.each([
   [3, 'released', 'the header is missing'],
   [3, 'killed', 'the log is missing'],
 ])('at level %i, after the owner was %s, when %s', (level, end, damage) => {
-  it('refuses clients and garbage collection over restarts, until the files are back', async () => {
+  it('rejects clients and garbage collection across restarts, until the files are restored', async () => {
     const host = await Host.start(level);
     await host.fill(0);
     if (level === 4) await expect.poll(() => host.record.logEnd?.segment).toBe(1);

@@ -1,11 +1,11 @@
-/** What is counted of clients' I/O: times, bytes, failures, and what waits. */
+/** Statistics of client I/O: latency, bytes, failures and requests in flight. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { type ArchipelagoError, TIMING_BOUNDS_MS } from '../../src/base/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { FAILURES, IoMeter } from '../../src/volume/meter.ts';
 
-class Asked extends VolumeIo {
+class TestIo extends VolumeIo {
   isGone = false;
 
   constructor(kind: IoKind, length: number) {
@@ -21,18 +21,18 @@ class Asked extends VolumeIo {
   }
 }
 
-function begin(meter: IoMeter, kind: IoKind = IO_READ, length = 4096): Asked {
-  const io = new Asked(kind, length);
+function begin(meter: IoMeter, kind: IoKind = IO_READ, length = 4096): TestIo {
+  const io = new TestIo(kind, length);
   meter.began(io);
   return io;
 }
 
-it('adds up times and bytes by what was asked for', () => {
+it('sums latency and bytes by the requested kind of I/O', () => {
   const clock = new ManualClock();
   const meter = new IoMeter(clock);
   const read = begin(meter);
   const write = begin(meter, IO_WRITE, 8192);
-  // As a device does with a write of zeros.
+  // A device does this with a write of zeros.
   write.kind = IO_ZERO;
   clock.advance(3);
   meter.ended(read, null);
@@ -45,7 +45,7 @@ it('adds up times and bytes by what was asked for', () => {
   expect(io[IO_WRITE]!.counts.indexOf(1)).toBe(TIMING_BOUNDS_MS.length);
 });
 
-it('counts failures, but not refusals, nor what nobody waits for any more', () => {
+it('counts failures, but not rejected or abandoned requests', () => {
   const meter = new IoMeter(new ManualClock());
   meter.ended(begin(meter), 'io-error');
   meter.ended(begin(meter), 'read-only');
@@ -57,7 +57,7 @@ it('counts failures, but not refusals, nor what nobody waits for any more', () =
   expect(bytes[IO_READ]).toBe(0);
 });
 
-it('knows the oldest of any number that wait', () => {
+it('reports the oldest of any number of requests in flight', () => {
   const clock = new ManualClock();
   const meter = new IoMeter(clock);
   expect(meter.figures()).toMatchObject({ waiting: 0, oldestMs: 0 });

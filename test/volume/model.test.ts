@@ -1,10 +1,14 @@
 /**
- * Random histories of served volumes over the simulated disk, against a naive twin. Verified: what is acknowledged
- * survives the death of the process, what is flushed survives the power, and what is not is then old or new, never torn
- * or foreign; snapshots never change and hold what was acknowledged at their cut; clones are independent; overlapping
- * I/O is linearizable for each sector; full and failing disks lose nothing acknowledged; nothing is flushed after a
- * failed sync; collection removes nothing that any of this needs, and in the end all that nothing refers to. Not
- * verified: ownership between nodes, and leases.
+ * Random histories of served volumes on the simulated disk, compared with a reference model. Verified:
+ *
+ * - Acknowledged writes survive a process crash, and flushed writes survive a power failure. Unflushed data is then old
+ *   or new, never torn or foreign.
+ * - Snapshots never change, and hold the writes acknowledged at their snapshot point. Clones are independent.
+ * - Overlapping I/O is linearizable for each sector.
+ * - Full and failing disks lose no acknowledged write, and no flush succeeds after a failed sync.
+ * - GC removes nothing that any of this needs, and eventually removes everything unreferenced.
+ *
+ * Not verified: ownership between nodes, and leases.
  */
 import { describe, expect, test } from 'vitest';
 import { World } from '../../chaos/sim/volume/world.ts';
@@ -17,7 +21,7 @@ describe.each([
   { faults: false, name: 'a disk that works' },
   { faults: true, name: 'a disk that fills up and fails' },
 ])('volumes on $name', ({ faults }) => {
-  test('hold what a naive disk would', async () => {
+  test('match the reference disk', async () => {
     let [ios, merges, extents, collected] = [0, 0, 0, 0];
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
       const world = new World({ seed, steps: STEPS, faults });
@@ -36,9 +40,9 @@ describe.each([
   });
 });
 
-test('what may be lost with the power may be lost, also where the next owner has been paused before it opened anything', async () => {
+test('unflushed writes may be lost in a power failure, even if the next owner paused before opening', async () => {
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
-    // Often enough that the two fall together.
+    // Often enough for the two to coincide.
     await new World({ seed, steps: 200, faults: false, deaths: 0.1, failovers: 0.1 }).run().catch((error: unknown) => {
       throw new Error(`seed ${seed}`, { cause: error });
     });

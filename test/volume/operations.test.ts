@@ -1,7 +1,4 @@
-/**
- * What an owner does to a whole volume while its store fails: nothing is declared done that a power failure could take
- * back.
- */
+/** Whole-volume operations while the store fails: none reports success while a power failure could undo it. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { BLOCK_BYTES } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
@@ -33,7 +30,7 @@ test('a shrink is not finished before it is durable', async () => {
   expect(cluster.record('v').zeroFromBytes).toBe(BLOCK_BYTES);
 });
 
-// Counterexample: the power fails, and the snapshot's map is not there.
+// Counterexample: the power fails, and the snapshot's map is lost.
 test('a snapshot whose map could not be made durable is not registered', async () => {
   const { volumes, store } = cluster.node('a');
   store.faults.syncError = 1;
@@ -41,19 +38,20 @@ test('a snapshot whose map could not be made durable is not registered', async (
   expect([...cluster.registry.volumes()].map(({ name }) => name)).toEqual(['v']);
 });
 
-test('a snapshot stays what it was, though its blocks were open for writing', async () => {
+test('a snapshot does not change, although its blocks were open for writing', async () => {
   await cluster.until(cluster.node('a').volumes.snapshot(volumeId(), 's'));
   await cluster.until(write(a, 0, 1));
   const snapshot = await cluster.until(cluster.node('a').volumes.attach('s'));
   expect(await cluster.until(read(snapshot, 0))).toBe(9);
 });
 
-// Counterexample: who has released a volume syncs it no more, and the next owner does not know what to sync.
-test('a volume is released with everything durable, also what was written while it was folded', async () => {
+// Counterexample: the previous owner no longer syncs a released volume, and the next owner has no list of its unsynced
+// objects.
+test('a release makes everything durable, including writes during its checkpoint', async () => {
   const { volumes, store } = cluster.node('a');
   store.atOnce = 0;
   const released = volumes.release(volumeId());
-  // The fold's page, then its sync.
+  // The checkpoint's page, then its sync.
   for (let operation = 0; operation < 2; operation++) {
     store.land();
     store.holding = 1;
@@ -68,7 +66,7 @@ test('a volume is released with everything durable, also what was written while 
   expect([...cluster.disk.objects.values()].filter(({ isDirty }) => isDirty)).toEqual([]);
 });
 
-test('a shrink under clients is refused, wherever they are attached, unless it is forced', async () => {
+test('a shrink is rejected while clients are attached on any node, unless it is forced', async () => {
   const { volumes } = cluster.node('a');
   const shrink = { sizeBytes: BLOCK_BYTES, shrink: true, force: false };
   await expect(cluster.until(volumes.resize(volumeId(), shrink))).rejects.toMatchObject({ code: 'in-use' });
@@ -81,7 +79,7 @@ test('a shrink under clients is refused, wherever they are attached, unless it i
   expect(cluster.record('v').sizeBytes).toBe(BLOCK_BYTES);
 });
 
-test('a removal that is refused takes nothing away', async () => {
+test('a rejected removal deletes nothing', async () => {
   await expect(cluster.until(cluster.node('a').volumes.removeVolume(volumeId()))).rejects.toMatchObject({
     code: 'in-use',
   });
@@ -91,7 +89,7 @@ test('a removal that is refused takes nothing away', async () => {
 });
 
 /**
- * Node b has taken the volume over from a, which may still be writing, and cannot claim anything until the result is
+ * Node b has taken the volume over from a, which may still be writing. Fencing fails until the returned function is
  * called.
  */
 async function takenOverWithoutFencing(): Promise<() => void> {
@@ -105,8 +103,8 @@ async function takenOverWithoutFencing(): Promise<() => void> {
   return () => claim.mockRestore();
 }
 
-// Counterexample: what the owner before has under way lands in the snapshot.
-test('a snapshot is not taken while blocks cannot be claimed', async () => {
+// Counterexample: the previous owner's writes in flight change the snapshot.
+test('a snapshot is not taken while blocks cannot be fenced', async () => {
   const thereIsSpace = await takenOverWithoutFencing();
   const { volumes } = cluster.node('b');
   await expect(cluster.until(volumes.snapshot(volumeId(), 's'))).rejects.toMatchObject({ code: 'no-space' });
@@ -116,7 +114,7 @@ test('a snapshot is not taken while blocks cannot be claimed', async () => {
 });
 
 // Counterexample: the rest of the last block is not zeroed, and old data is back when the volume is grown.
-test('a shrink is not finished while the block that it cuts cannot be claimed', async () => {
+test('a shrink is not finished while its last block cannot be fenced', async () => {
   const thereIsSpace = await takenOverWithoutFencing();
   const { volumes } = cluster.node('b');
   const sizeBytes = BLOCK_BYTES + 512;
@@ -131,15 +129,15 @@ test('a shrink is not finished while the block that it cuts cannot be claimed', 
   expect(await cluster.until(read(b, sizeBytes, BLOCK_BYTES))).toBe(0);
 });
 
-// Counterexample: the walk over the map passes a block whose page was evicted a moment ago, and what the owner before
-// has under way lands in it.
-test('a block is claimed also when its page has to be loaded again', async () => {
+// Counterexample: the scan skips a block whose page was just evicted, and the previous owner's writes in flight change
+// it.
+test('a block is fenced even if its page must be reloaded', async () => {
   const { store } = cluster.node('a');
   [store.atOnce, store.holding] = [0, 1];
   void write(a, 0, 1);
   await cluster.turns(10);
   expect(store.heldOperations).toBe(1);
-  // The walk begins with the opening, and again when the volume is served.
+  // The scan starts when the volume is opened, and again when it is served.
   let evictions = 2;
   const { generationOf } = PagedTree.prototype;
   const looks = vi.spyOn(PagedTree.prototype, 'generationOf').mockImplementation(function (this: PagedTree, index) {
@@ -153,7 +151,7 @@ test('a block is claimed also when its page has to be loaded again', async () =>
   expect(await cluster.until(read(await cluster.until(cluster.node('b').volumes.attach('s')), 0))).toBe(9);
 });
 
-test('a volume that was opened for an operation is closed behind it, and one that somebody uses is not', async () => {
+test('a volume opened for an operation is closed afterwards, unless it is in use', async () => {
   const { volumes } = cluster.node('a');
   await cluster.until(volumes.snapshot(volumeId(), 'used'));
   await a.close();

@@ -1,4 +1,4 @@
-/** Stories of nodes that share volumes: leases that end, exclusive use, and locks that are broken. */
+/** Nodes that share volumes: lease expiry, exclusive mode and broken locks. */
 import { afterEach, expect, test } from 'vitest';
 import { IO_TIMEOUT_MS } from '../../chaos/sim/ownership/cluster.ts';
 import { flush, read, write } from '../../chaos/sim/ownership/io.ts';
@@ -8,7 +8,7 @@ afterEach(() => {
   expect(cluster.internalErrors).toEqual([]);
 });
 
-test('I/O that nobody can serve in time fails', async () => {
+test('I/O fails if no node can serve it in time', async () => {
   await ownedByA();
   const b = await attach('b');
   cluster.kill('a');
@@ -27,7 +27,7 @@ test('I/O that nobody can serve in time fails', async () => {
   expect(await io).toBe('failed');
 });
 
-test('a frozen lease answers nothing until it is extended', async () => {
+test('no I/O is acknowledged under a frozen lease until it is extended', async () => {
   await ownedByA();
   const a = await attach('a');
   await cluster.until(write(a, 0, 1));
@@ -44,7 +44,7 @@ test('a frozen lease answers nothing until it is extended', async () => {
   expect(await cluster.until(io)).toBe(1);
 });
 
-test('an expired owner answers nothing of what its store has done, and its clients go on at the next owner', async () => {
+test('an expired owner acknowledges no completed I/O, and its clients continue at the next owner', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
@@ -65,7 +65,7 @@ test('an expired owner answers nothing of what its store has done, and its clien
   expect(await cluster.until(read(a, 0))).toBe(3);
 });
 
-test('only clients of the node that has a volume open exclusively change it, wherever its owner is', async () => {
+test('only clients on the node with exclusive access change a volume, regardless of its owner', async () => {
   await ownedByA();
   const [a, b, c] = [await attach('a'), await attach('b'), await attach('c')];
   const open = (name: string, shared = false) =>
@@ -85,7 +85,7 @@ test('only clients of the node that has a volume open exclusively change it, whe
   await expect(cluster.until(write(c, 0, 3))).rejects.toMatchObject({ code: 'read-only' });
   expect(await cluster.until(read(c, 0))).toBe(1);
   await cluster.until(flush(c));
-  // A node that does not know of it yet is refused by the owner.
+  // The owner rejects a node that has not seen the change yet.
   open('b', true);
   cluster.node('c').behind = [];
   open('b');
@@ -95,7 +95,7 @@ test('only clients of the node that has a volume open exclusively change it, whe
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-test('the holder of a broken lock gives the volume up, and changes it no longer', async () => {
+test('the holder of a broken lock releases the volume and can no longer change it', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
@@ -112,7 +112,7 @@ test('the holder of a broken lock gives the volume up, and changes it no longer'
   expect(await cluster.until(read(a, 0))).toBe(2);
 });
 
-test('I/O that an expired owner holds is not waited for', async () => {
+test('clients do not wait for I/O that an expired owner holds', async () => {
   await ownedByA();
   const b = await attach('b');
   await cluster.until(write(b, 0, 1));
@@ -130,14 +130,14 @@ test('I/O that an expired owner holds is not waited for', async () => {
   expect(await cluster.until(read(b, 4096))).toBe(3);
 });
 
-test('an owner whose end was never told is not waited for', async () => {
+test('clients do not wait for an owner whose expiry their node has missed', async () => {
   await ownedByA();
   const b = await attach('b');
   await cluster.until(write(b, 0, 1));
   controlStandsStill('a');
   const io = write(b, 0, 2);
   await cluster.turns(50);
-  // b was behind by so much that it gets the whole registry at once, in which c is the owner already.
+  // Node b was so far behind that it receives the whole registry at once, in which c is already the owner.
   const { volumes } = cluster.node('b');
   cluster.node('b').behind = [];
   cluster.expire('a');
@@ -148,9 +148,9 @@ test('an owner whose end was never told is not waited for', async () => {
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-// Counterexample: the leader has waited for the lease that there was, and given the volume to others; the write is
-// answered, and gone.
-test('what is held for want of a lease is not answered under one that is granted after the lock was broken', async () => {
+// Counterexample: the leader has waited out the old lease and reassigned the volume. The write is acknowledged and then
+// lost.
+test('held I/O is not acknowledged under a lease granted after the lock was broken', async () => {
   await ownedByA();
   const a = await attach('a');
   await cluster.until(write(a, 0, 1));
@@ -171,7 +171,7 @@ test('what is held for want of a lease is not answered under one that is granted
 });
 
 // Counterexample: as above, but the owner had not opened the volume yet when its lock was broken.
-test('a volume that was taken away while it was being opened is not answered for', async () => {
+test('no I/O is acknowledged for a volume that was revoked while it was being opened', async () => {
   startCluster(['a', 'b']);
   const { id } = cluster.create('v', 8);
   const { store, livenessEpoch } = cluster.node('a');

@@ -1,9 +1,9 @@
-/** The cluster of a story of ownership. */
+/** The cluster fixture for ownership tests. */
 import { Cluster, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import type { VolumeId } from '../../src/base/index.ts';
 import type { Volume } from '../../src/volume/volume.ts';
 
-/** Of the test that runs. */
+/** The cluster of the current test. */
 export let cluster: Cluster;
 
 export function startCluster(nodes: readonly string[]): Cluster {
@@ -19,9 +19,7 @@ export async function ownedByA(nodes = ['a', 'b', 'c']): Promise<Cluster> {
   return cluster;
 }
 
-/**
- * A node whose control process stands still from now on: its data process learns nothing, and holds what it has done.
- */
+/** Stalls a node's control process: its data process receives no updates, and holds its responses. */
 export function controlStandsStill(name: string): Node & { behind: (() => void)[] } {
   const node = cluster.node(name);
   Object.assign(node.lease, { deadlineMs: 0 });
@@ -32,6 +30,6 @@ export const attach = (node: string) => cluster.until(cluster.node(node).volumes
 export const volumeId = () => cluster.record('v').id;
 export const target = (name: string): Node & { name: string } => cluster.node(name);
 export const handOver = (from: string, to: string) => cluster.node(from).volumes.handOver(volumeId(), target(to));
-/** The volume 'v' as a node's process sees it. */
+/** Returns the volume 'v' in a node's process. */
 export const volumeAt = (node: string) =>
   (cluster.node(node).volumes as unknown as { volumeById(id: VolumeId): Volume }).volumeById(volumeId());

@@ -1,4 +1,4 @@
-/** Stories of nodes that share volumes: forwarding, handover, takeover, and what goes wrong on the way. */
+/** Nodes that share volumes: forwarding, handover, takeover and their failure cases. */
 import { afterEach, expect, test } from 'vitest';
 import { BLOCK_BYTES, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import { flush, read, write } from '../../chaos/sim/ownership/io.ts';
@@ -11,7 +11,7 @@ afterEach(() => {
   expect(cluster.internalErrors).toEqual([]);
 });
 
-test('a node that is not the owner forwards', async () => {
+test('a node that is not the owner forwards I/O', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(b, 0, 1));
@@ -24,7 +24,7 @@ test('a node that is not the owner forwards', async () => {
   });
 });
 
-test('where there is data is told at every node, wherever the volume goes meanwhile', async () => {
+test('every node reports the extents, even while the volume moves', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(b, 2 * BLOCK_BYTES + 1024, 1, 1024));
@@ -37,7 +37,7 @@ test('where there is data is told at every node, wherever the volume goes meanwh
     expect(await cluster.until(device.extents(0, 8 * BLOCK_BYTES))).toEqual(expected);
     expect(await cluster.until(device.extents(0, 8 * BLOCK_BYTES, 2))).toEqual(expected.slice(0, 2));
   }
-  // Asked while it moves, and while the link is away.
+  // Requested during a move, and while the link is down.
   const [asked, moved] = [b.extents(0, 8 * BLOCK_BYTES), handOver('a', 'c')];
   await cluster.until(moved);
   expect(await cluster.until(asked)).toEqual(expected);
@@ -52,7 +52,7 @@ test('where there is data is told at every node, wherever the volume goes meanwh
   expect(await cluster.until(late)).toEqual(expected);
 });
 
-test('writers on two nodes lose nothing while the volume goes to and fro', async () => {
+test('writers on two nodes lose nothing while the volume moves back and forth', async () => {
   await ownedByA();
   const devices = [await attach('a'), await attach('b'), await attach('c')];
   let stop = false;
@@ -78,7 +78,7 @@ test('writers on two nodes lose nothing while the volume goes to and fro', async
   expect(writes).toBeGreaterThan(100);
 });
 
-test('a handover to a node that does not know the volume yet is refused, and the owner goes on', async () => {
+test("a handover to a node without the volume's record is rejected, and the owner continues", async () => {
   startCluster(['a', 'b']);
   cluster.node('b').behind = [];
   const { id } = cluster.create('v', 8);
@@ -89,7 +89,7 @@ test('a handover to a node that does not know the volume yet is refused, and the
   expect(cluster.record('v').owner?.node).toBe('a');
 });
 
-test('the old owner forwards at once, also when the new one hears of the handover later', async () => {
+test('the previous owner forwards at once, even if the new owner sees the handover later', async () => {
   await ownedByA();
   const a = await attach('a');
   await cluster.until(write(a, 0, 1));
@@ -102,7 +102,7 @@ test('the old owner forwards at once, also when the new one hears of the handove
   expect(cluster.record('v').owner?.node).toBe('b');
   cluster.node('b').behind = null;
   for (const see of behind) see();
-  // Time stands still: what is tried again after a pause would never come.
+  // The clock is stopped, so a delayed retry would never run.
   await cluster.turns(50);
   await io;
   expect(cluster.link('a', 'b').sent.get(ATTACH)).toBe(1);
@@ -122,7 +122,7 @@ test('a handover waits for a link that comes up a little later', async () => {
   expect(await cluster.until(read(a, 0))).toBe(1);
 });
 
-test('a handover whose message was lost with the link was not made, and says so', async () => {
+test('a handover whose message was lost with the link fails with a clear error', async () => {
   await ownedByA();
   const a = await attach('a');
   cluster.link('a', 'b').slow = [];
@@ -135,7 +135,7 @@ test('a handover whose message was lost with the link was not made, and says so'
   expect(cluster.record('v').owner?.node).toBe('a');
 });
 
-test('the next owner is told of what becomes unsynced while it is told, and of nothing that an attempt before said', async () => {
+test('the next owner receives objects unsynced during the preparation, but none from an earlier attempt', async () => {
   await ownedByA();
   const a = await attach('a');
   for (const block of [0, 1]) await cluster.until(write(a, block * BLOCK_BYTES, 1));
@@ -162,14 +162,15 @@ test('the next owner is told of what becomes unsynced while it is told, and of n
   expect(new Set(served?.map.store.unsynced().map(({ index }) => index))).toEqual(new Set([2, 3]));
 });
 
-// Counterexample: the sync fails after the handover. The next owner's succeeds, for what the page cache has dropped.
-test('a handover waits for a sync that is under way, and is not made when that fails', async () => {
+// Counterexample: the sync fails after the handover. The next owner's sync succeeds, although the page cache has
+// dropped the data.
+test('a handover waits for a sync in flight, and fails if the sync does', async () => {
   await ownedByA();
   const a = await attach('a');
   await cluster.until(write(a, 0, 1));
   const { store } = cluster.node('a');
   [store.atOnce, store.holding] = [0, 1];
-  // As a merge syncs, for nobody who waits for an answer.
+  // Like the sync of a merge, for which no client waits.
   const synced = expect(volumeAt('a').served?.map.flush()).rejects.toMatchObject({ code: 'io-error' });
   const moved = expect(handOver('a', 'b')).rejects.toMatchObject({ code: 'io-error' });
   await cluster.turns(200, 1000);
@@ -183,8 +184,8 @@ test('a handover waits for a sync that is under way, and is not made when that f
   expect(cluster.record('v').epoch).toBe(2);
 });
 
-// Counterexample: the next owner has started anew since it was prepared, and does not know what is unsynced.
-test('a handover whose last word was refused is not made', async () => {
+// Counterexample: the next owner has restarted since the preparation, and has lost the list of unsynced objects.
+test('a handover fails if its final message is rejected', async () => {
   await ownedByA();
   const a = await attach('a');
   await cluster.until(write(a, 0, 1));
@@ -203,16 +204,16 @@ test('a handover whose last word was refused is not made', async () => {
   await cluster.until(write(a, 0, 2));
 });
 
-// Counterexample: a fold of the owner before has begun to write pages that no header names. The next one writes others
-// under the same names.
-test('the next owner numbers pages from where the last one has stopped', async () => {
+// Counterexample: a checkpoint of the previous owner has written pages that no header references. The next owner writes
+// other pages with the same ids.
+test("the next owner continues the previous owner's page sequence", async () => {
   await ownedByA();
   Object.defineProperty(volumeAt('a').served?.map, 'pageSequence', { value: 1000 });
   await cluster.until(handOver('a', 'b'));
   expect(volumeAt('b').served?.map.pageSequence).toBe(1000);
 });
 
-test('an owner whose sync has failed gives the volume up, and its next owner takes it over', async () => {
+test('an owner releases the volume after a failed sync, and the next owner takes it over', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
@@ -223,7 +224,7 @@ test('an owner whose sync has failed gives the volume up, and its next owner tak
   const generation = failing.naming;
   failing.store.sync = () => Promise.reject(new ArchipelagoError('io-error', 'the disk is gone'));
   const before = cluster.record('v');
-  // Nobody can tell what is durable, so whoever asked is told, and nothing more is written here.
+  // The durable state is unknown, so the client gets an error and this owner writes nothing more.
   await expect(cluster.until(flush(b))).rejects.toMatchObject({ code: 'io-error' });
   expect(failing.failed).toMatchObject({ code: 'io-error' });
   await cluster.until(write(b, 1024, 3));
@@ -246,7 +247,7 @@ test('an owner whose sync has failed gives the volume up, and its next owner tak
   expect((await cluster.until(cluster.node(owner?.node ?? '').volumes.check(volumeId()))).problems).toEqual([]);
 });
 
-test('what is forwarded to an owner whose sync has failed waits for the next owner', async () => {
+test('I/O forwarded to an owner whose sync has failed waits for the next owner', async () => {
   await ownedByA();
   const b = await attach('b');
   await cluster.until(write(b, 0, 1));
@@ -254,12 +255,12 @@ test('what is forwarded to an owner whose sync has failed waits for the next own
   const failing = volumeAt('a').served?.map;
   if (failing === undefined) throw new Error('a serves the volume');
   failing.store.sync = () => Promise.reject(new ArchipelagoError('io-error', 'the disk is gone'));
-  // The registry takes its time with what the owner says then.
+  // The registry is slow to apply the owner's next command.
   const held: (() => void)[] = [];
   a.heldProposals = held;
   await expect(cluster.until(flush(b))).rejects.toMatchObject({ code: 'io-error' });
   const later = Promise.all([write(b, BLOCK_BYTES, 2), flush(b), read(b, 0), b.extents(0, BLOCK_BYTES)]);
-  later.catch(() => undefined); // looked at below
+  later.catch(() => undefined); // checked below
   await cluster.turns(100, 1000);
   expect(held).toHaveLength(1);
   for (const commit of held.splice(0)) commit();
@@ -268,7 +269,7 @@ test('what is forwarded to an owner whose sync has failed waits for the next own
   expect(await cluster.until(read(b, BLOCK_BYTES))).toBe(2);
 });
 
-test('I/O waits while the outcome of a handover is unknown, and goes on with it', async () => {
+test('I/O waits while the outcome of a handover is unknown, and then continues', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
@@ -280,7 +281,7 @@ test('I/O waits while the outcome of a handover is unknown, and goes on with it'
   const io = write(a, 0, 2).then(() => {
     answered = true;
   });
-  // Nor does the attach of a third node make the owner go round in circles.
+  // An attach from a third node does not make the owner loop either.
   const c = cluster.node('c').volumes.attach('v');
   await cluster.turns(50, 5000);
   expect(answered).toBe(false);
@@ -292,7 +293,7 @@ test('I/O waits while the outcome of a handover is unknown, and goes on with it'
   expect(await cluster.until(read(await cluster.until(c), 0))).toBe(2);
 });
 
-test('what was told for a handover that was refused does not count at the failover after it', async () => {
+test('the state of a rejected handover is ignored in the following failover', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
@@ -315,7 +316,7 @@ test('what was told for a handover that was refused does not count at the failov
   expect(await cluster.until(read(b, BLOCK_BYTES))).toBe(4);
 });
 
-test('a first attempt never lands over the write that came after its retry', async () => {
+test('a first attempt never overwrites a write that followed its retry', async () => {
   await ownedByA();
   const b = await attach('b');
   await cluster.until(write(b, 0, 1));
@@ -348,7 +349,7 @@ class KilledClientsWrite extends VolumeIo {
   }
 }
 
-test('what a client has left behind is not begun once its guest may go on elsewhere', async () => {
+test('an abandoned write is not started once its guest may have restarted elsewhere', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(b, 0, 1));
@@ -362,12 +363,12 @@ test('what a client has left behind is not begun once its guest may go on elsewh
   await cluster.turns(200, 5000);
   expect(left.ended).toMatchObject({ code: 'unavailable' });
   expect(await cluster.until(read(a, 0))).toBe(3);
-  // It keeps nobody waiting, and its number none of those that follow.
+  // It blocks no other I/O, and its sequence number blocks no later change.
   await cluster.until(write(b, 0, 4));
   expect(await cluster.until(read(a, 0))).toBe(4);
 });
 
-test('what a client has left behind is not sent either when it waits for room in an open session', async () => {
+test('an abandoned write is not sent if it is queued in an open session', async () => {
   await ownedByA();
   const b = await attach('b');
   Object.assign(cluster.link('b', 'a'), { maxRequests: 1 });
@@ -375,12 +376,12 @@ test('what a client has left behind is not sent either when it waits for room in
   const left = new KilledClientsWrite();
   b.submit(left);
   await cluster.until(first);
-  // Behind it, so its turn has come.
+  // This I/O is queued behind it, so the abandoned write has been dequeued.
   expect(await cluster.until(read(b, 0))).toBe(1);
   expect(left.ended).toMatchObject({ code: 'unavailable' });
 });
 
-test('the death of the owner loses nothing acknowledged', async () => {
+test('a crash of the owner loses no acknowledged write', async () => {
   await ownedByA();
   const b = await attach('b');
   for (let block = 0; block < 8; block++) await cluster.until(write(b, block * BLOCK_BYTES, 10 + block, 2048));
@@ -396,7 +397,7 @@ test('the death of the owner loses nothing acknowledged', async () => {
     expect(await cluster.until(read(b, block * BLOCK_BYTES, 2048))).toBe(10 + block);
 });
 
-test('an owner that loses lease and volume during a snapshot lets go of what it holds', async () => {
+test('an owner that loses its lease and volume during a snapshot releases its held I/O', async () => {
   await ownedByA();
   const [a] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
@@ -412,18 +413,18 @@ test('an owner that loses lease and volume during a snapshot lets go of what it 
   expect(await cluster.until(read(a, 0))).toBe(2);
 });
 
-test('a snapshot is made of the volume that has the name, not of one that had it', async () => {
+test('a snapshot by name uses the volume that has the name now', async () => {
   await ownedByA();
   const { volumes } = cluster.node('a');
   const id = volumeId();
   cluster.apply({ type: 'rename', id, name: 'w' });
   await expect(cluster.until(volumes.snapshot(id, 's', 'v'))).rejects.toMatchObject({ code: 'stale-epoch' });
-  // Collection would wait for it for ever.
+  // GC would wait for it forever.
   expect(cluster.record('w').reservation).toBeNull();
   expect((await cluster.until(volumes.snapshot(id, 's', 'w'))).name).toBe('s');
 });
 
-test('maintenance that loses the volume before its turn is refused', async () => {
+test('queued maintenance is rejected if the volume is lost first', async () => {
   await ownedByA();
   const held: (() => void)[] = [];
   cluster.node('a').heldProposals = held;
@@ -439,11 +440,11 @@ test('maintenance that loses the volume before its turn is refused', async () =>
   expect(await cluster.until(snapshot)).toBe('stale-epoch');
 });
 
-test('what an old session gives back after the volume has come here is served here', async () => {
+test('I/O that an old session returns after the volume has moved here is served locally', async () => {
   await ownedByA();
   const b = await attach('b');
   await cluster.until(write(b, 0, 1));
-  // The answer is on its way for long; meanwhile a is dead, and b does not notice.
+  // The response is delayed for a long time. Meanwhile a dies, and b does not detect that.
   cluster.link('a', 'b').slow = [];
   const io = write(b, 0, 2);
   await cluster.turns(20);
@@ -456,7 +457,7 @@ test('what an old session gives back after the volume has come here is served he
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-test('a node whose attach is refused asks again at a pace', async () => {
+test('a node retries a rejected attach with backoff', async () => {
   await ownedByA();
   cluster.node('b').behind = [];
   await cluster.until(cluster.node('a').volumes.release(volumeId()));
@@ -473,7 +474,7 @@ test('a node whose attach is refused asks again at a pace', async () => {
   await cluster.until(write(device, 0, 5));
 });
 
-test('shrunk space reads as zeros when it is grown again', async () => {
+test('shrunk space reads as zeros after the volume grows again', async () => {
   await ownedByA();
   const [a, b] = [await attach('a'), await attach('b')];
   for (let block = 0; block < 8; block++) await cluster.until(write(b, block * BLOCK_BYTES, 9, BLOCK_BYTES));
@@ -500,7 +501,7 @@ test('shrunk space reads as zeros when it is grown again', async () => {
   expect(await cluster.until(read(snapshot, 5 * BLOCK_BYTES, BLOCK_BYTES))).toBe(9);
 });
 
-test('shrunk space that could not be dropped is dropped when there is room, before anything is served', async () => {
+test('shrunk space left on a full store is dropped once there is free space, before any I/O', async () => {
   await ownedByA();
   const a = await attach('a');
   for (let block = 0; block < 8; block++) await cluster.until(write(a, block * BLOCK_BYTES, 9, 4096));
@@ -524,7 +525,7 @@ test('shrunk space that could not be dropped is dropped when there is room, befo
   expect(await cluster.until(read(b, 4 * BLOCK_BYTES, BLOCK_BYTES))).toBe(0);
 });
 
-test('a volume is removed only when nobody is attached, and then fails what comes at once', async () => {
+test('a volume is removed only without attached clients, and later I/O fails at once', async () => {
   await ownedByA();
   const b = await attach('b');
   const { volumes } = cluster.node('a');

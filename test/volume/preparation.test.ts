@@ -11,10 +11,10 @@ const message = (attempt: number, told: number, epoch = 7) => ({
 });
 const name = (index: number) => ({ generation: 3 as Generation, index });
 
-test('names count only in the order of one attempt', () => {
+test('ids are accepted only in order and within one attempt', () => {
   const preparation = new Preparation(message(2, 0), {});
   expect(preparation.add(message(2, 0), [name(1), name(2)])).toBe(true);
-  // Of an attempt that was given up, of another epoch, said twice, and with something missing in between.
+  // From an abandoned attempt, from another epoch, duplicated, and after a gap.
   for (const other of [message(1, 2), message(2, 2, 6), message(2, 0), message(2, 3)])
     expect(preparation.add(other, [name(9)])).toBe(false);
   expect(preparation.add(message(2, 2), [name(2), name(3)])).toBe(true);
@@ -23,7 +23,7 @@ test('names count only in the order of one attempt', () => {
   expect(preparation.add(message(2, 4), [])).toBe(false);
 });
 
-test('the store holds what was told, until that is synced or nothing comes of it', () => {
+test('the store holds the received objects until they are synced or the attempt is dropped', () => {
   const held = new Set<number>();
   const hold = (names: Iterable<{ readonly index: number }>) => {
     const its = Array.from(names, ({ index }) => index);
@@ -49,7 +49,7 @@ test('the store holds what was told, until that is synced or nothing comes of it
   expect([...held]).toEqual([]);
 });
 
-test('a later attempt, and one for a later epoch, take the place of an earlier one', () => {
+test('a later attempt, or one for a later epoch, replaces an earlier one', () => {
   const preparation = new Preparation(message(2, 0), {});
   expect([message(1, 0), message(2, 0), message(9, 0, 6)].map((other) => preparation.isOlderThan(other))).toEqual([
     false,
@@ -59,7 +59,7 @@ test('a later attempt, and one for a later epoch, take the place of an earlier o
   expect([message(3, 0), message(1, 0, 8)].map((other) => preparation.isOlderThan(other))).toEqual([true, true]);
 });
 
-test('the last word counts only when nothing before it is missing', async () => {
+test('the final message is accepted only if no earlier one is missing', async () => {
   await ownedByA();
   const { preparations, record } = volumeAt('b');
   const of = (told: number) => ({ ...message(1, told, record.epoch + 1), volume: record.id });
@@ -69,7 +69,7 @@ test('the last word counts only when nothing before it is missing', async () => 
   expect([...(preparations.finish(of(2), [name(3)])?.names ?? [])].map(({ index }) => index)).toEqual([1, 2, 3]);
 });
 
-test('an attempt that was given up and is heard of late changes nothing', async () => {
+test('a late message from an abandoned attempt changes nothing', async () => {
   await ownedByA();
   const { preparations, record } = volumeAt('b');
   const of = (attempt: number, told: number) => ({ ...message(attempt, told, record.epoch + 1), volume: record.id });

@@ -1,6 +1,6 @@
 /**
- * Random sequences of operations on volumes in a memory store, each answered before the next, against arrays of bytes:
- * at least a million of them. What is under way at the same time, faults and crashes are for the simulator.
+ * At least a million random, sequential operations on volumes in a memory store, compared with byte arrays. The
+ * simulator covers concurrency, faults and crashes.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -43,7 +43,7 @@ class Io extends VolumeIo {
   }
 }
 
-/** A byte for each sector: what all of it is filled with. */
+/** The fill byte of each sector. */
 type Model = Uint8Array;
 
 interface OpenVolume {
@@ -76,7 +76,7 @@ class Machine {
     this.lease.extend(Number.POSITIVE_INFINITY);
   }
 
-  /** The bits of `code` say what is done, where and with what. */
+  /** The bits of `code` select the operation, its position and its data. */
   async run(code: number): Promise<void> {
     this.operations++;
     const lot = code % 1000;
@@ -147,7 +147,7 @@ class Machine {
     model.fill(value, first, first + count);
   }
 
-  /** Anew, or from a snapshot. */
+  /** Empty, or cloned from a snapshot. */
   private async create(value: number): Promise<void> {
     const from = value % 3 === 0 ? undefined : this.snapshots[value % Math.max(1, this.snapshots.length)];
     const [id, sectors, model] = [
@@ -194,7 +194,7 @@ class Machine {
     if (this.snapshots.length > MAX_VOLUMES) this.snapshots.shift();
   }
 
-  /** What a shrink cuts off is gone for good. */
+  /** Data beyond a shrink is lost permanently. */
   private async resize(volume: OpenVolume, sectors: number): Promise<void> {
     const { served, map, model } = volume;
     await served.stopAdmitting();
@@ -228,7 +228,7 @@ class Machine {
   }
 }
 
-it('a million random operations show what arrays of bytes would', async () => {
+it('a million random operations match the byte array model', async () => {
   let operations = 0;
   const codes = fc.uint32Array({ minLength: 1, maxLength: 3000, size: 'max' });
   await fc.assert(

@@ -1,4 +1,4 @@
-/** What may have changed while somebody waited: whose a volume is, how it came here, and how large it is. */
+/** State that must be checked again after a wait: the volume's owner, how it was acquired, and its size. */
 import { afterEach, expect, test, vi } from 'vitest';
 import { BLOCK_BYTES } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
@@ -10,10 +10,7 @@ afterEach(() => {
   expect(cluster.internalErrors).toEqual([]);
 });
 
-/**
- * As node b takes the volume's log over: under which epochs, and whether it takes the owner before for one that has
- * left nothing.
- */
+/** Records node b's takeovers of the log: the epoch, and whether b treats the takeover as clean. */
 function takeoversOfB(): { epochs: number[]; clean: boolean[] } {
   const seen = { epochs: [] as number[], clean: [] as boolean[] };
   const { store } = cluster.node('b');
@@ -26,7 +23,7 @@ function takeoversOfB(): { epochs: number[]; clean: boolean[] } {
   return seen;
 }
 
-/** The owner before has told b all of a handover that was never agreed, and has died. */
+/** The previous owner has sent b the whole state of a handover that was never committed, and has died. */
 async function diedOverAHandover(): Promise<void> {
   const { preparations, record } = volumeAt('b');
   const message = { volume: record.id, epoch: (record.epoch + 1) as Epoch, attempt: 1, told: 0 };
@@ -34,12 +31,11 @@ async function diedOverAHandover(): Promise<void> {
   expect(volumeAt('b').receiveHandOver(message, [], { nextPageSequence: 0, answered: [], placed: false })).toBe(true);
 }
 
-// Counterexample: b takes itself for the heir of the handover, and claims nothing of what the owner before has under
-// way.
+// Counterexample: b treats the acquisition as that handover, and does not fence the previous owner's writes in flight.
 test.each([
-  ['by an answer that was lost', true],
+  ['with a lost response', true],
   ['while the owner before has told it everything', false],
-])('a node that has acquired a volume %s was not handed it', async (_, isResponseLost) => {
+])('a node that has acquired a volume %s does not treat that as a handover', async (_, isResponseLost) => {
   await ownedByA();
   const b = await attach('b');
   const takeovers = takeoversOfB();
@@ -51,7 +47,7 @@ test.each([
     const isFirst = command.type === 'acquire' && ++acquisitions === 1;
     if (isFirst && !isResponseLost) await diedOverAHandover();
     const value = await propose(node, command);
-    if (isFirst && isResponseLost) throw new ArchipelagoError('unavailable', 'the answer was lost');
+    if (isFirst && isResponseLost) throw new ArchipelagoError('unavailable', 'the response was lost');
     return value;
   };
   cluster.voidOwnerships('a');
@@ -59,7 +55,7 @@ test.each([
   expect(takeovers.clean).toEqual([false]);
 });
 
-test('who hears of lost writes gives the volume up before he serves it', async () => {
+test('an owner that detects lost writes releases the volume before serving it', async () => {
   await ownedByA();
   cluster.raiseLevel();
   const b = await attach('b');
@@ -86,7 +82,7 @@ test('who hears of lost writes gives the volume up before he serves it', async (
   expect(cluster.record('v').lostWrites?.epoch).toBe(first - 1);
 });
 
-// What the kernel has forgotten of a journal looks like damage, and it tells who syncs.
+// Journal pages that the kernel has dropped look like damage, and only a sync reports the error.
 test('a log that cannot be read is synced before it counts as damaged', async () => {
   const damaged = new ArchipelagoError('corrupt', 'a record is damaged');
   const forgotten = new ArchipelagoError('io-error', 'the disk did not take it');
@@ -107,7 +103,7 @@ test('a log that cannot be read is synced before it counts as damaged', async ()
   ).rejects.toBe(damaged);
 });
 
-test('what has waited while a volume was shrunk is not written beyond its end', async () => {
+test('I/O held during a shrink is not written beyond the new end', async () => {
   await ownedByA();
   const a = await attach('a');
   const node = cluster.node('a');
@@ -125,7 +121,7 @@ test('what has waited while a volume was shrunk is not written beyond its end', 
   expect(await cluster.until(read(a, 7 * BLOCK_BYTES))).toBe(0);
 });
 
-test('what is sent for an earlier ownership of the same node is not taken', async () => {
+test('I/O sent for an earlier ownership of the same node is rejected', async () => {
   await ownedByA();
   const b = await attach('b');
   await cluster.until(write(b, 0, 1));
@@ -146,9 +142,9 @@ test('what is sent for an earlier ownership of the same node is not taken', asyn
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-// Counterexample: the last of the shrunk space is dropped while the volume is being released, and then it takes I/O
-// that its next owner does not know of.
-test('what is released before it was served takes nothing any more', async () => {
+// Counterexample: the last shrunk space is dropped during the release, and the volume then accepts I/O that its next
+// owner never sees.
+test('a volume released before it was served accepts no I/O', async () => {
   await ownedByA();
   const { store, volumes } = cluster.node('a');
   const a = await attach('a');
@@ -177,6 +173,6 @@ test('what is released before it was served takes nothing any more', async () =>
   expect(volumeAt('b').admission.target).toBeNull();
   held.get('release')?.();
   await cluster.until(released);
-  // Who has asked for it gets it under the next epoch.
+  // The requester gets the volume under the next epoch.
   await cluster.until(opened);
 });

@@ -1,4 +1,4 @@
-/** What the histories over the simulated disk rely on. */
+/** The properties of the simulated disk that the random histories rely on. */
 import { expect, test } from 'vitest';
 import { type Fence, SimDisk } from '../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../chaos/sim/volume/store.ts';
@@ -8,7 +8,7 @@ import { type StoreWaiter, storeCall } from '../../src/blocker/index.ts';
 const VOLUME = 1 as VolumeId;
 const GENERATION = 1 as Generation;
 
-/** Lets the store work on the call until nothing is under way. */
+/** Runs the store until the call has nothing in flight. */
 async function call(store: SimStore, start: (waiter: StoreWaiter) => boolean): Promise<void> {
   const done = storeCall(start);
   while (store.step());
@@ -16,7 +16,7 @@ async function call(store: SimStore, start: (waiter: StoreWaiter) => boolean): P
 }
 
 test.each<Fence>(['guard', 'copy'])(
-  'fence %s: a sync covers what a paused owner wrote after the sync before and until the claim',
+  "fence %s: a sync covers a paused owner's writes between the previous sync and the fence",
   async (fence) => {
     for (let seed = 1; seed <= 20; seed++) {
       const disk = new SimDisk(fence);
@@ -30,7 +30,7 @@ test.each<Fence>(['guard', 'copy'])(
       await call(before.store, (waiter) => before.object.create(0, new Uint8Array(512).fill(1), waiter));
       const next = await own(2);
       await next.volume.sync();
-      // One that opens the object by name finds that it was superseded.
+      // An owner that opens the object by its id finds that it was superseded.
       await call(before.store, (waiter) => before.object.write(0, new Uint8Array(512).fill(2), waiter)).catch(
         () => undefined,
       );

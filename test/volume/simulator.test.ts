@@ -1,4 +1,4 @@
-/** The volume scenario of the simulator: that it replays, and a few clean seeds. */
+/** The simulator's volume scenario: deterministic replay, and a few clean seeds. */
 import { describe, expect, it } from 'vitest';
 import { SCENARIOS, scenarioOf } from '../../chaos/sim/scenarios.ts';
 import { itRunsClean, seedRange } from '../chaos/seeds.ts';
@@ -6,13 +6,13 @@ import { itRunsClean, seedRange } from '../chaos/seeds.ts';
 const volume = scenarioOf('volume');
 
 describe('simulated volumes', () => {
-  it('live the same life again from their seed', async () => {
+  it('replay identically from their seed', async () => {
     const first = await volume.run(3, null);
     expect(await volume.run(3, null)).toEqual(first);
     expect(first.totals.events).toBeGreaterThan(500);
   });
 
-  it('have bugs by names of their own, in all scenarios', () => {
+  it('have planted bugs with unique names across all scenarios', () => {
     const names = SCENARIOS.flatMap(({ bugs }) => bugs.map(({ name }) => name));
     expect(new Set(names).size).toBe(names.length);
   });

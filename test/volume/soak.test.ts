@@ -1,8 +1,11 @@
 /**
- * Random stories of three nodes: each has clients that write to sectors of their own and to shared ones while links are
- * cut and slow, owners change, snapshot, fold and die. Verified: every I/O is answered without an error, each client
- * reads what it wrote last in its own sectors, a shared sector shows something that was written to it, and flushed or
- * not nothing acknowledged is lost with a process. Not verified: power failures and full disks, which `world.ts` has.
+ * Random runs of three nodes. Each has clients that write to private and shared sectors, while links fail or slow down
+ * and owners change, take snapshots, checkpoint and die.
+ *
+ * Verified: every I/O succeeds, each client reads its last write in its private sectors, a shared sector holds a value
+ * that was written to it, and a process crash loses no acknowledged write, flushed or not.
+ *
+ * Not verified: power failures and full disks, which `world.ts` covers.
  */
 import { expect, test } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../chaos/sim/ownership/cluster.ts';
@@ -23,7 +26,7 @@ class Soak {
   private readonly prng: Prng;
   private stop = false;
   private failure: unknown = null;
-  /** Of each client's own sectors, by offset. */
+  /** The content of each client's private sectors, by offset. */
   private readonly own = new Map<number, number>();
   private readonly shared = new Map<number, Set<number>>();
   private readonly clients: Promise<void>[] = [];
@@ -58,7 +61,7 @@ class Soak {
     return this.cluster.node(this.cluster.record('v').owner?.node ?? 'a');
   }
 
-  /** Clients of the node's present process; they end with it. */
+  /** The clients of the node's current process, which end with it. */
   private startClients(name: string): void {
     const node = this.cluster.node(name);
     for (let i = 0; i < 2; i++) {
@@ -157,7 +160,7 @@ class Soak {
     await this.whileAlive(owner, owner.volumes.snapshot(this.cluster.record('v').id, `s${this.prng.below(1000)}`));
   }
 
-  /** What a dead process was asked is never answered. */
+  /** Requests to a dead process never complete. */
   private async whileAlive(node: { alive: boolean }, work: Promise<unknown>): Promise<void> {
     const died = new Promise<void>((resolve) => {
       const look = () => (node.alive ? this.cluster.host.clock.setTimer(50, look) : resolve());
@@ -193,7 +196,7 @@ class Soak {
   }
 }
 
-test('three nodes under disturbances lose nothing', async () => {
+test('three nodes lose no data under faults', async () => {
   let writes = 0;
   let handOvers = 0;
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {

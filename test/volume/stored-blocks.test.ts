@@ -1,10 +1,10 @@
-/** What the store tells of volumes that nobody has open. */
+/** The block counts of closed volumes, read from the store. */
 import { expect, it } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../chaos/sim/ownership/cluster.ts';
 import { write } from '../../chaos/sim/ownership/io.ts';
 import type { VolumeId } from '../../src/base/index.ts';
 
-it('tells of every volume, also beside one whose header is damaged', async () => {
+it('reports every volume, even if one header is damaged', async () => {
   const cluster = new Cluster(['a']);
   const { volumes, store } = cluster.node('a');
   const ids: VolumeId[] = [];

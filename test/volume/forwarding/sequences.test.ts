@@ -1,6 +1,6 @@
 /**
- * The numbers of forwarded changes: what the sender gives, what the owner remembers, and what both do when answers are
- * lost.
+ * Sequence numbers of forwarded changes: how the sender assigns them, how the owner tracks them, and how both handle
+ * lost responses.
  */
 import { afterEach, describe, expect, test } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../../chaos/sim/ownership/cluster.ts';
@@ -16,7 +16,7 @@ class Change extends VolumeIo {
 }
 
 describe('windows', () => {
-  test('sender and owner agree with plain sets, whatever is lost', () => {
+  test('sender and owner match a reference model under any message loss', () => {
     const prng = new Prng(7);
     const sent = new SentSequences(1);
     const window = new DedupWindow(1);
@@ -51,7 +51,7 @@ describe('windows', () => {
           done.add(sequence);
         }
       }
-      // Its answer arrives, or does not.
+      // Its response arrives or is lost.
       if (done.has(sequence) && prng.below(3) > 0) {
         sent.retire(change);
         assert(change.sequence === 0, 'what is answered has no number');
@@ -67,7 +67,7 @@ describe('windows', () => {
     expect(newest).toBeGreaterThan(3 * SEQUENCE_WINDOW);
   });
 
-  test('a change keeps its number, and whoever begins it twice has made a mistake', () => {
+  test('a change keeps its sequence number, and starting it twice fails an assertion', () => {
     const sent = new SentSequences(1);
     const change = new Change();
     sent.number(change);
@@ -81,7 +81,7 @@ describe('windows', () => {
     expect(sent.oldest).toBe(2);
   });
 
-  test('a handover passes on what was done, to the last number of the window, and only of the same process', () => {
+  test('a handover transfers the completed numbers of the whole window, for the same process only', () => {
     const windows = new DedupWindows();
     const far = windows.of('far', 77);
     far.confirm(1_000_000);
@@ -118,12 +118,12 @@ describe('nodes', () => {
       await cluster.until(cluster.node('a').volumes.attach('v')),
       await cluster.until(cluster.node('b').volumes.attach('v')),
     ];
-    // From here on it stays with a, which has a writing client.
+    // From here on the volume stays on a, which has a writing client.
     await cluster.until(write(a, 7 * BLOCK_BYTES, 1));
     return { id, a, b };
   }
 
-  test('what was done before its answer was lost is not done again, however often the link goes', async () => {
+  test('a change whose response was lost is not repeated, however often the link fails', async () => {
     const { a, b } = await start();
     cluster.link('a', 'b').slow = [];
     const lost = write(b, 0, 1);
@@ -141,12 +141,12 @@ describe('nodes', () => {
     cluster.restore('a', 'b');
     await cluster.until(lost);
     expect(await cluster.until(read(b, 0))).toBe(2);
-    // What comes after is done.
+    // Later changes are executed.
     await cluster.until(write(b, 0, 3));
     expect(await cluster.until(read(a, 0))).toBe(3);
   });
 
-  test('what the owner has never seen is done once the link is back', async () => {
+  test('a change that never reached the owner is executed once the link is back', async () => {
     const { a, b } = await start();
     cluster.link('b', 'a').slow = [];
     const delayed = write(b, 0, 1);
@@ -157,13 +157,13 @@ describe('nodes', () => {
     cluster.restore('a', 'b');
     await cluster.until(delayed);
     await cluster.until(write(a, 0, 2));
-    // The first attempt arrives in the end, from a connection that is no more.
+    // The first attempt finally arrives, from a closed connection.
     for (const frame of frames) frame();
     await cluster.turns(40);
     expect(await cluster.until(read(a, 0))).toBe(2);
   });
 
-  test('a change whose failure was never heard of is tried again', async () => {
+  test('a change whose error response was lost is retried', async () => {
     const { a, b } = await start();
     const { store } = cluster.node('a');
     store.faults.noSpace = 1;
@@ -178,7 +178,7 @@ describe('nodes', () => {
     expect(await cluster.until(read(a, BLOCK_BYTES))).toBe(1);
   });
 
-  test('a change that failed may be tried again', async () => {
+  test('a failed change may be retried', async () => {
     const { a, b } = await start();
     const { store } = cluster.node('a');
     store.faults.noSpace = 1;
@@ -188,7 +188,7 @@ describe('nodes', () => {
     expect(await cluster.until(read(a, BLOCK_BYTES))).toBe(2);
   });
 
-  test('one change without an answer stops the others at the end of the window, and not before', async () => {
+  test('an unacknowledged change blocks later ones only at the end of the window', async () => {
     const { b } = await start();
     const link = cluster.link('b', 'a');
     link.maxRequests = 4 * SEQUENCE_WINDOW;

@@ -1,4 +1,4 @@
-/** Where a volume says that it has data: exact to sub-blocks of 64 KiB, whatever became of a block. */
+/** The allocated extents of a volume, exact to sub-blocks of 64 KiB, for every state of a block. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import {
@@ -111,7 +111,7 @@ async function read(opened: Opened, offset: number, length: number): Promise<Uin
   return data;
 }
 
-/** All of them, as [from, to] in sub-blocks, of what holds data. */
+/** Returns all allocated extents as [from, to], in sub-blocks. */
 async function dataOf({ served }: { served: Pick<ServedVolume, 'extents'> }, max = 4096): Promise<string> {
   const runs: [number, number][] = [];
   for (let at = 0; at < SIZE; ) {
@@ -128,12 +128,12 @@ async function dataOf({ served }: { served: Pick<ServedVolume, 'extents'> }, max
   return runs.map(([from, to]) => (to === from + 1 ? `${from}` : `${from}-${to}`)).join(' ');
 }
 
-test('of a plain block, the sub-blocks that were written', async () => {
+test('a plain block reports the sub-blocks that were written', async () => {
   const volume = await open();
   expect(await dataOf(volume)).toBe('');
   await write(volume, 0, 512);
   await write(volume, 3 * SUB + 100, 10);
-  // The last bytes of one sub-block, and the first of the next: it begins with zeros.
+  // The last bytes of one sub-block, which therefore starts with zeros, and the first bytes of the next.
   await write(volume, 6 * SUB - 2, 4);
   await write(volume, 2 * BLOCK, BLOCK + SUB);
   expect(await dataOf(volume)).toBe('0 3 5-7 128-193');
@@ -143,7 +143,7 @@ test('of a plain block, the sub-blocks that were written', async () => {
   expect(await dataOf(volume)).toBe('0 5-7 128-132 134-193');
 });
 
-test('of a range that begins and ends anywhere', async () => {
+test('a range may start and end at any offset', async () => {
   const volume = await open();
   await write(volume, BLOCK + 700, 100);
   expect(await volume.served.extents(BLOCK + 600, 150, 10)).toEqual([{ lengthBytes: 150, allocated: true }]);
@@ -151,7 +151,7 @@ test('of a range that begins and ends anywhere', async () => {
   expect(await volume.served.extents(SIZE - 5, 5, 10)).toEqual([{ lengthBytes: 5, allocated: false }]);
 });
 
-test('of a clone: its own sub-blocks and those that it shares, without what it zeroed', async () => {
+test('a clone reports its own and its shared sub-blocks, except those that it zeroed', async () => {
   const volume = await open();
   await write(volume, 0, 4 * SUB);
   await write(volume, BLOCK, 2 * SUB);
@@ -165,7 +165,7 @@ test('of a clone: its own sub-blocks and those that it shares, without what it z
   expect((await read(clone, BLOCK, SUB + 101)).findIndex((byte) => byte !== 0)).toBe(SUB + 100);
 });
 
-test('zeros store nothing, and give back what was there', async () => {
+test('zeros allocate nothing, and free existing data', async () => {
   const volume = await open();
   const used = async () => (await volume.store.status()).usedBytes / SUB;
   await submit(volume, IO_WRITE, 0, new Uint8Array(2 * BLOCK));
@@ -181,12 +181,12 @@ test('zeros store nothing, and give back what was there', async () => {
   expect(await used()).toBe(53 + 2);
   expect((await read(clone, SUB - 101, 2)).join()).toBe('1,0');
   expect((await read(clone, 41 * SUB - 101, 2)).join()).toBe('0,1');
-  // Over some that are its own and some that are not.
+  // Across both its own and shared sub-blocks.
   await write(clone, 50 * SUB, 512, 7);
   await zero(clone, 49 * SUB, 3 * SUB);
   expect((await read(clone, 49 * SUB, 3 * SUB)).every((byte) => byte === 0)).toBe(true);
   await write(clone, 49 * SUB, 3 * SUB);
-  // Zeros over what is its own already, and data that is zeros over what is not.
+  // Zeroes its own sub-blocks, and writes zeros as data over shared ones.
   await zero(clone, 0, SUB);
   await submit(clone, IO_WRITE, 41 * SUB, new Uint8Array(SUB));
   expect(await used()).toBe(53 + 3 + 1);
@@ -194,7 +194,7 @@ test('zeros store nothing, and give back what was there', async () => {
   expect(await dataOf(volume)).toBe('0-2 3 14-64');
 });
 
-test('a block that is zeroed bit by bit goes in the end', async () => {
+test('a block that is zeroed piece by piece is eventually dropped', async () => {
   const volume = await open();
   for (const index of [0, BLOCKS - 1]) {
     const end = Math.min(BLOCK, SIZE - index * BLOCK);
@@ -211,7 +211,7 @@ test('a block that is zeroed bit by bit goes in the end', async () => {
   }
 });
 
-test('is told only under the ownership that it was found under', async () => {
+test('extents are returned only under the ownership that found them', async () => {
   const volume = await open(undefined, null, 0);
   let told: unknown = null;
   const asked = volume.served.extents(0, SIZE, 1).then((extents) => {
@@ -232,9 +232,9 @@ test('is told only under the ownership that it was found under', async () => {
   await expect(other.served.extents(0, SIZE, 1)).rejects.toMatchObject({ code: 'stale-epoch' });
 });
 
-test('an error is told only under the ownership that it was met under', async () => {
+test('an error is returned only under the ownership that encountered it', async () => {
   const volume = await open(undefined, null, 0);
-  // As of an owner that was paused: collection has removed the pages that its successor's map does without.
+  // Simulates a paused owner: GC has removed the pages that its successor's map no longer uses.
   volume.map.pages.nextAllocated = () => Promise.reject(new ArchipelagoError('corrupt', 'page 1 is missing'));
   let told: unknown = null;
   const asked = volume.served.extents(0, SIZE, 1).catch((error: unknown) => {

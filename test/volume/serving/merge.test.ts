@@ -1,6 +1,6 @@
 /**
- * The merge of layered blocks, step by step: what it copies, when, and in which order with syncs, records, cuts and
- * guests.
+ * The merge of partial blocks, step by step: what it copies, when, and its order relative to syncs, records, snapshot
+ * points and guest I/O.
  */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
@@ -37,7 +37,7 @@ class Io extends VolumeIo {
   }
 }
 
-/** A clone of a full volume, with the turns of its merge in the test's hand. */
+/** A clone of a full volume, whose merge steps the test controls. */
 class Clone {
   readonly store = openMemoryStore();
   readonly log: string[] = [];
@@ -91,7 +91,7 @@ class Clone {
     return root;
   }
 
-  /** Lets the merge take some steps; false when it waits for none. */
+  /** Runs some steps of the merge. Returns false if the merge is not waiting for one. */
   async turns(count: number): Promise<boolean> {
     for (let i = 0; i < count; i++) {
       if (this.waits.length === 0) return false;
@@ -125,7 +125,7 @@ class Clone {
     );
   }
 
-  /** Of the clone's block, where it differs from the base. */
+  /** The content of the clone's block, where it differs from the base. */
   async differs(index: number): Promise<number[]> {
     const data = await this.read(index * BLOCK, BLOCK);
     return Array.from({ length: BLOCK / SUB }, (_, sub) => sub).filter((sub) =>
@@ -134,10 +134,10 @@ class Clone {
   }
 }
 
-test('a block is merged once it has rested, and not while it grows', async () => {
+test('a block is merged once it is idle, not while it gains sub-blocks', async () => {
   const clone = await Clone.make();
   await clone.write(BLOCK, 512, 2);
-  // The first walk only notes that the block is new, and so does each one after it that finds it changed.
+  // The first scan only notes that the block is new, as does each later scan that finds it changed.
   for (let walk = 0; walk < 3; walk++) {
     await clone.turns(1);
     await clone.write(BLOCK + (walk + 2) * SUB, 512, 2);
@@ -156,7 +156,7 @@ test('a block is merged once it has rested, and not while it grows', async () =>
   expect(clone.map.pages.generationOf(1)).toBe(blocks);
 });
 
-test('what the guest writes meanwhile stays, before and after its sub-block was copied', async () => {
+test('guest writes during a merge are kept, before and after their sub-block is copied', async () => {
   const clone = await Clone.make();
   await clone.write(0, 512, 2);
   await clone.turns(1 + 1 + 4);
@@ -185,7 +185,7 @@ test('copies are synced before the entry is recorded as plain', async () => {
     log.push('synced');
   };
   store.appendJournal = (...call) => {
-    // A record of a plain entry makes the frame longer than a mark alone.
+    // A record of a plain entry makes the frame longer than a sync marker alone.
     if (call[2].byteLength > 50) log.push('record');
     return append(...call);
   };
@@ -196,9 +196,9 @@ test('copies are synced before the entry is recorded as plain', async () => {
   expect(log.slice(copies + 1)).toEqual(['synced', 'record']);
 });
 
-// Counterexample: a write fails half-way, over what the merge has copied. Its client reads what was before; then the
-// block is merged, and the write is back.
-test('what a failed change may lie over is copied again', async () => {
+// Counterexample: a write fails halfway, over data that the merge has copied. Its client reads the old data; then the
+// block is merged, and the write appears.
+test('sub-blocks that a failed change may have overwritten are copied again', async () => {
   const clone = await Clone.make();
   await clone.write(0, 512, 2);
   await clone.turns(1 + 1 + 4);
@@ -217,7 +217,7 @@ test('what a failed change may lie over is copied again', async () => {
   expect(await clone.differs(0)).toEqual([0]);
 });
 
-test('a snapshot ends the merge of what it takes', async () => {
+test('a snapshot ends the merge of its blocks', async () => {
   const clone = await Clone.make();
   await clone.write(0, 512, 2);
   await clone.turns(1 + 1 + 5);
@@ -225,19 +225,19 @@ test('a snapshot ends the merge of what it takes', async () => {
   while (await clone.turns(1));
   expect(clone.partial).toEqual([0]);
   expect(await clone.differs(0)).toEqual([0]);
-  // Shared again, it is copied whole at its next write: never more than two objects deep.
+  // The block is shared again, so its next write copies it whole: it is never more than two objects deep.
   await clone.write(BLOCK / 2, 512, 3);
   expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0, 32]);
 });
 
-test('an object that was never written to costs no walk', async () => {
+test('an object that was never written causes no scan', async () => {
   const clone = await Clone.make();
   await clone.read(0, 512);
   expect(await clone.turns(1)).toBe(false);
 });
 
-test('the pace is that of the process, and does not save up', async () => {
+test('the rate limit is per process, and unused time does not accumulate', async () => {
   const clock = new ManualClock();
   const pace = new ClockedMergePace(clock, 1000 * STEP);
   const done: number[] = [];

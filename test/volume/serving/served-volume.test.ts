@@ -1,4 +1,4 @@
-/** What a served volume promises beyond what a random history can show. */
+/** Guarantees of a served volume that random histories cannot show. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
@@ -71,7 +71,7 @@ async function settle(store: SimStore, ios: readonly Io[]): Promise<void> {
   expect(ios.filter(({ error }) => error !== null)).toEqual([]);
 }
 
-test('overlapping I/O is done in the order of its submission', async () => {
+test('overlapping I/O runs in submission order', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { served, store } = await serve(seed);
     store.atOnce = 0;
@@ -80,7 +80,7 @@ test('overlapping I/O is done in the order of its submission', async () => {
       .slice(0, 6)
       .map((bytes, place) => submit(served, IO_WRITE, BLOCK_BYTES - 2048 + 512 * (place % 3), bytes));
     await settle(store, ios);
-    // Again, over what is there now, with reads in between: each shows what was submitted last before it.
+    // Again over the existing data, with reads in between: each returns the last write submitted before it.
     const reads: Uint8Array[] = [];
     const more = data.slice(6).flatMap((bytes, place) => {
       const into = new Uint8Array(512);
@@ -95,7 +95,7 @@ test('overlapping I/O is done in the order of its submission', async () => {
   }
 });
 
-test('a long queue behind one operation is no deep recursion', async () => {
+test('a long queue behind one operation causes no deep recursion', async () => {
   const { served, store } = await serve(1);
   store.atOnce = 0;
   const ios = Array.from({ length: 30_000 }, (_, place) =>
@@ -105,7 +105,7 @@ test('a long queue behind one operation is no deep recursion', async () => {
   await settle(store, ios);
 });
 
-test('a hole is told of only by the owner who found it', async () => {
+test('only the owner that found a hole reports it', async () => {
   const read = (served: ServedVolume): Io => {
     const io = new Io();
     Object.assign(io, { kind: IO_READ, offset: 0, length: 512, data: new Uint8Array(512).fill(1), takesHoles: true });
@@ -116,7 +116,7 @@ test('a hole is told of only by the owner who found it', async () => {
   const answered = read(served);
   expect([answered.error, answered.hole, answered.data[0]]).toEqual([null, true, 1]);
 
-  // Found while the lease was over, and taken back: the next owner may have data there.
+  // Found while the lease was expired, and then returned: the next owner may have data there.
   const { served: stale } = await serve(2, 0);
   const held = read(stale);
   expect([held.error, held.hole]).toEqual([undefined, true]);
@@ -126,7 +126,7 @@ test('a hole is told of only by the owner who found it', async () => {
   expect(held.hole).toBe(false);
 });
 
-test('a write that has waited for a lease in vain fails, though the store has done it', async () => {
+test('a write fails if the wait for a lease times out, although the store has completed it', async () => {
   const clock = new ManualClock();
   const { served } = await serve(1, 0, new Lease(clock, 1000));
   const io = submit(served, IO_WRITE, 0, new Uint8Array(512).fill(1));
