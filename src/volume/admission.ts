@@ -106,7 +106,7 @@ export class Admission {
   private passForwarded(io: VolumeIo): void {
     const { sequence } = io;
     this.sequences?.retire(io);
-    if (this.volume.ownership?.answered.isDone(this.node, this.sequences?.origin ?? 0, sequence)) io.done(null);
+    if (this.volume.ownership?.completed.isDone(this.node, this.sequences?.origin ?? 0, sequence)) io.done(null);
     else this.passHeld(io);
   }
 

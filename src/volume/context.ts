@@ -24,7 +24,7 @@ export interface RegistryPort {
 export interface FinalHandOverState {
   readonly nextPageSequence: number;
   /** Completed changes that other nodes may resend. */
-  readonly answered: readonly CompletedChanges[];
+  readonly completed: readonly CompletedChanges[];
   /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
 }
@@ -42,7 +42,7 @@ export interface Ownership {
   /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
   /** Forwarded changes that completed under this ownership, or are known to have completed before it. */
-  readonly answered: DedupWindows;
+  readonly completed: DedupWindows;
 }
 
 export interface VolumeContext {

@@ -88,7 +88,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
     });
     const steps = new StepTimes(context);
     assert(volume.ownership !== null, 'a volume served here is owned');
-    const sender = new HandOverSender(link, volume.record.id, served, volume.ownership.answered, placed);
+    const sender = new HandOverSender(link, volume.record.id, served, volume.ownership.completed, placed);
     try {
       await sender.sendAhead();
       steps.ended('prepared');
@@ -144,18 +144,18 @@ class HandOverSender {
   private readonly link: Link;
   private readonly volume: VolumeId;
   private readonly served: ServedVolume;
-  private readonly answered: DedupWindows;
+  private readonly completed: DedupWindows;
   /** An administrator requested the handover. */
   private readonly placed: boolean;
   private readonly attempt = ++attempts;
   private watch: UnsyncedWatch | null = null;
 
-  constructor(link: Link, volume: VolumeId, served: ServedVolume, answered: DedupWindows, placed: boolean) {
+  constructor(link: Link, volume: VolumeId, served: ServedVolume, completed: DedupWindows, placed: boolean) {
     this.link = link;
     this.placed = placed;
     this.volume = volume;
     this.served = served;
-    this.answered = answered;
+    this.completed = completed;
   }
 
   private get map() {
@@ -202,7 +202,7 @@ class HandOverSender {
       attempt: this.attempt,
       told: this.told,
       nextPageSequence: this.map.pageSequence,
-      answered: encodeCompleted(this.answered.toHandOver()),
+      answered: encodeCompleted(this.completed.toHandOver()),
       placed: this.placed,
     });
     await this.call(HAND_OVER, message, names.slice(names.length - rest));

@@ -360,8 +360,8 @@ export class Volume {
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();
-    const answered = new DedupWindows(handedOver?.answered);
-    this.ownership = { epoch, sinceMs: context.clock.nowMs(), placed: handedOver?.placed ?? false, answered };
+    const completed = new DedupWindows(handedOver?.completed);
+    this.ownership = { epoch, sinceMs: context.clock.nowMs(), placed: handedOver?.placed ?? false, completed };
     this.forgetHandOver(epoch);
     return served;
   }

@@ -32,7 +32,7 @@ export class SentSequences {
   readonly origin: number;
   private next = 1;
   private oldestUnacknowledged = 1;
-  private readonly answered = new Uint8Array(SEQUENCE_WINDOW);
+  private readonly acknowledged = new Uint8Array(SEQUENCE_WINDOW);
 
   constructor(origin: number) {
     this.origin = origin;
@@ -53,7 +53,7 @@ export class SentSequences {
     if (io.sequence !== 0) return;
     assert(this.hasCapacity, 'a sequence number is within the window');
     io.sequence = this.next++;
-    this.answered[io.sequence % SEQUENCE_WINDOW] = 0;
+    this.acknowledged[io.sequence % SEQUENCE_WINDOW] = 0;
   }
 
   /** Releases the sequence number of a change that will never be resent. */
@@ -62,8 +62,11 @@ export class SentSequences {
     if (sequence === 0) return;
     io.sequence = 0;
     assert(sequence >= this.oldestUnacknowledged && sequence < this.next, 'a number is retired once');
-    this.answered[sequence % SEQUENCE_WINDOW] = 1;
-    while (this.oldestUnacknowledged < this.next && this.answered[this.oldestUnacknowledged % SEQUENCE_WINDOW] === 1)
+    this.acknowledged[sequence % SEQUENCE_WINDOW] = 1;
+    while (
+      this.oldestUnacknowledged < this.next &&
+      this.acknowledged[this.oldestUnacknowledged % SEQUENCE_WINDOW] === 1
+    )
       this.oldestUnacknowledged++;
   }
 }

@@ -195,9 +195,9 @@ export class SessionServer implements Handler {
       case HAND_OVER: {
         const { nextPageSequence, answered, placed, ...message } = handOverCodec.decode(metadata);
         const attempt = message as AttemptMessage;
-        const told = { nextPageSequence, answered: decodeCompleted(answered), placed };
+        const state = { nextPageSequence, completed: decodeCompleted(answered), placed };
         const taken =
-          this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), told) ?? false;
+          this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), state) ?? false;
         // A new owner without the handover state could never serve the volume.
         responder.reply(taken ? DONE : MOVED, EMPTY);
         return;
@@ -246,7 +246,7 @@ export class SessionServer implements Handler {
     }
     sessions.set(
       message.session,
-      new ForwardingSession(volume, ownership.answered.of(link.name, message.origin), link, message),
+      new ForwardingSession(volume, ownership.completed.of(link.name, message.origin), link, message),
     );
     return DONE;
   }
@@ -262,7 +262,7 @@ export class SessionServer implements Handler {
     }
     for (const session of this.sessions.get(link.peerId)?.values() ?? []) {
       if (session.volume.record.id !== volume || session.number > newest) continue;
-      session.volume.ownership?.answered.forget(link.name);
+      session.volume.ownership?.completed.forget(link.name);
       this.end(session);
     }
   }

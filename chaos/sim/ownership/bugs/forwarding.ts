@@ -9,9 +9,9 @@ interface ServerInside {
 }
 
 /** Calls `opened` with each ownership's record of completed forwarded writes. */
-function watchAnswered(node: Patient, opened: (answered: DedupWindows) => void): void {
+function watchCompleted(node: Patient, opened: (completed: DedupWindows) => void): void {
   watchServed(node, (_, { ownership }) => {
-    if (ownership !== null) opened(ownership.answered);
+    if (ownership !== null) opened(ownership.completed);
   });
 }
 
@@ -21,8 +21,8 @@ export const FORWARDING_BUGS = {
     mistake: 'a write that is resent after a lost response is executed again',
     caughtBy: 'linearizability',
     plant: (node) =>
-      watchAnswered(node, (answered) => {
-        wrap(answered, 'of', (of) => (name, origin) => {
+      watchCompleted(node, (completed) => {
+        wrap(completed, 'of', (of) => (name, origin) => {
           const window: DedupWindow = of(name, origin);
           window.isDone = () => false;
           window.begin = () => undefined;
@@ -35,8 +35,8 @@ export const FORWARDING_BUGS = {
     mistake: 'a handover does not pass on which forwarded writes have completed',
     caughtBy: 'linearizability',
     plant: (node) =>
-      watchAnswered(node, (answered) => {
-        answered.toHandOver = () => [];
+      watchCompleted(node, (completed) => {
+        completed.toHandOver = () => [];
       }),
   },
   sessionDoesNotWait: {
@@ -50,7 +50,7 @@ export const FORWARDING_BUGS = {
         inside.ending.clear();
       });
       // Also drops the record of the first attempt, which would otherwise detect the duplicate.
-      watchAnswered(node, (answered) => {
+      watchCompleted(node, (answered) => {
         wrap(answered, 'of', (of) => (name, origin) => {
           answered.forget(name);
           return of(name, origin);
