@@ -67,7 +67,7 @@ it('a diff fails with a clear error if GC has removed its map', async () => {
   const request = { from: null, to: root, sizeBytes: 8 * BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES, start: 0 };
   await expect(cluster.until(diffPage(store, request))).rejects.toMatchObject({
     code: 'unavailable',
-    hint: expect.stringContaining('begin again'),
+    hint: expect.stringContaining('start again'),
   });
 });
 
