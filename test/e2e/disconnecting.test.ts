@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 
 const BLOCKS = 16;
 const BLOCK_BYTES = 4096;

@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

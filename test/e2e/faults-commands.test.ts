@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startCluster, type VolumeInfo } from './support/cluster.ts';
 import { contentAt, firstDifference } from './support/content.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

@@ -1,7 +1,7 @@
 /** A data process is killed under load. Its control process must replace it, and no acknowledged write may be lost. */
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

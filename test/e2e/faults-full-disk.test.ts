@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { run } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

@@ -5,7 +5,7 @@
 import { expect } from 'vitest';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { contentAt, firstDifference } from './support/content.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { checkSnapshot, Writer } from './support/writer.ts';
 
 const ROUNDS = 10;

@@ -2,8 +2,8 @@
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { type FioResult, fioVerify } from './support/fio.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

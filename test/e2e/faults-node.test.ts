@@ -1,7 +1,7 @@
 /** One node of three is killed, paused or stopped. The others must take over its volumes without a client error. */
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

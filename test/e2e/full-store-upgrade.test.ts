@@ -10,9 +10,9 @@ import { expectBytes } from '../contract/store-support.ts';
 import { earlierVersion } from '../support/released.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
+import { stories } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 
 const MIB = 1 << 20;
 

@@ -8,9 +8,9 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { expectBytes } from '../contract/store-support.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
+import { stories } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 
 const MIB = 1 << 20;

@@ -5,7 +5,7 @@ import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

@@ -22,9 +22,9 @@ import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { FileWriter } from './support/files.ts';
 import { atTestEnd, run } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 
 interface Mapping {
   readonly name: string;

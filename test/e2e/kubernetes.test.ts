@@ -11,9 +11,9 @@ import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';
 import { Driver } from './support/csi.ts';
+import { stories } from './support/daemon-test.ts';
 import { FileWriter } from './support/files.ts';
 import { run } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 
 const MIB = 2 ** 20;
 /** The number of files written between two steps. */

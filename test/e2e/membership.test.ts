@@ -8,7 +8,7 @@ import { askAsGuest, ephemeralIdentity } from '../../src/net/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { decodeToken, encodeToken } from '../../src/node/joining.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 
 interface Members {

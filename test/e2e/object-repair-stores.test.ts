@@ -10,9 +10,9 @@ import { forEachBounded } from '../../src/base/index.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
+import { stories } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 
 const MIB = 1 << 20;
 const NAMES = Array.from({ length: 120 }, (_, number) => `box/${100 + number}-file`);

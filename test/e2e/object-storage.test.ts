@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { answers, run, signIn } from './support/object-clients.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 
 interface Key {

@@ -8,8 +8,8 @@ import { LAUNCHER } from '../../chaos/process/programs.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { earlierVersion } from '../support/released.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { replaceNodes } from './support/rolling-upgrade.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

@@ -2,8 +2,8 @@
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { stories } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, run } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 
 const BLOCK_BYTES = 65_536;

@@ -23,9 +23,9 @@ import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from './support/ceph.ts';
 import { nbdsh, temporaryDirectory } from './support/clients.ts';
 import { type Cluster, type ClusterStatus, startCluster, type VolumeInfo } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { atTestEnd, run } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
-import { stories } from './support/stories.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

@@ -9,10 +9,10 @@ import { done, epochOf, expectBytes, owner, pattern, readOf, volumeId } from '..
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from './support/ceph.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { atTestEnd } from './support/processes.ts';
 import { newPlace, openAt, type Place } from './support/rados.ts';
 import { FIRST, GENERATION, OBJECT_BYTES, OBJECTS, RECORD_BYTES, SECOND, type Told } from './support/rados-owner.ts';
-import { stories } from './support/stories.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

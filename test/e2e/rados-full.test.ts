@@ -22,10 +22,10 @@ import {
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

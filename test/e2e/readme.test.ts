@@ -4,8 +4,8 @@ import { dirname, join, resolve } from 'node:path';
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { requireTools } from '../support/tools.ts';
+import { stories } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, run } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 
 const CHECKOUT = resolve(import.meta.dirname, '../..');
 

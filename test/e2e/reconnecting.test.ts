@@ -7,8 +7,8 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { atTestEnd } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 
 const KILLS = 3;

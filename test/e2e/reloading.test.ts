@@ -14,8 +14,8 @@ import { requireTools } from '../support/tools.ts';
 import { waitFor } from '../support/wait.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
+import { stories } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, runBeside } from './support/processes.ts';
-import { stories } from './support/stories.ts';
 
 const NOBODY = 65_534;
 

@@ -5,7 +5,7 @@
 import { expect } from 'vitest';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 import { sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 

@@ -4,7 +4,7 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/stories.ts';
+import { stories } from './support/daemon-test.ts';
 
 const BLOCK = Buffer.alloc(64 * 1024, 9);
 
