@@ -29,11 +29,11 @@ program
     const count = Number(osds);
     if (!Number.isInteger(count) || count < 1 || count > 9)
       program.error(`--osds must be a number from 1 to 9, not '${osds}'`, { exitCode: 2 });
-    const told = foreground && toldToEnd();
+    const stopRequested = foreground && untilStopSignal();
     const { confFile, osdPids, monitorPid } = await startCeph({ directory: data, osds: count });
     process.stdout.write(`Ceph runs: monitor ${monitorPid}, OSDs ${osdPids.join(', ')}\nconfiguration: ${confFile}\n`);
-    if (told === undefined) return;
-    await told;
+    if (stopRequested === undefined) return;
+    await stopRequested;
     await stopCeph(data, false);
   });
 
@@ -46,7 +46,7 @@ program
 
 await program.parseAsync();
 
-async function toldToEnd(): Promise<void> {
+async function untilStopSignal(): Promise<void> {
   // A signal handler alone does not keep the process alive.
   const alive = setInterval(() => undefined, 60_000);
   await Promise.race(['SIGTERM', 'SIGINT'].map((signal) => once(process, signal)));

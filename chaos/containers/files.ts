@@ -5,7 +5,7 @@
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from '../process/cluster.ts';
 import { CONTAINER, FileClient } from '../process/file-client.ts';
-import { ACCOUNT, serveFiles } from '../process/file-service.ts';
+import { ACCOUNT, serveObjects } from '../process/file-service.ts';
 import type { HostContainer } from './host.ts';
 
 const CLIENTS = 2;
@@ -25,7 +25,7 @@ export class HostedFiles {
     prng: Prng,
     signal: AbortSignal,
   ): Promise<HostedFiles> {
-    const { token, storageUrls: urls } = await serveFiles(cluster, CONTAINER, (node) => hosts.get(node)?.address);
+    const { token, storageUrls: urls } = await serveObjects(cluster, CONTAINER, (node) => hosts.get(node)?.address);
     const storageUrls = [...urls];
     const clients = Array.from(
       { length: CLIENTS },

@@ -20,7 +20,7 @@ export const VOLUME_BYTES = BLOCKS * AREA_SECTORS * SECTOR_BYTES;
 const THINK_MS = 25;
 const RETRY_MS = 50;
 /** All nodes are healthy after a round. */
-const ANSWERED_WITHIN_MS = 30_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 
 interface Open extends Omit<Operation, 'return' | 'value' | 'optional'> {
   value: string | undefined;
@@ -58,7 +58,7 @@ export class Registers {
   private readonly options: RegistersOptions;
   readonly rounds: Round[] = [{ history: [], hasMoved: false }];
   private writes = 0;
-  private lastAnswerMs = performance.now();
+  private lastResponseMs = performance.now();
 
   constructor(options: RegistersOptions) {
     this.options = options;
@@ -77,11 +77,11 @@ export class Registers {
     const round = this.rounds.at(-1)!;
     round.hasMoved = hasMoved;
     this.rounds.push({ history: [], hasMoved: false });
-    const isAnswered = () =>
+    const isComplete = () =>
       round.history.every(
         (operation) => operation.return !== Number.POSITIVE_INFINITY || operation.failure !== undefined,
       );
-    await eventually('all requests have completed', isAnswered, ANSWERED_WITHIN_MS);
+    await eventually('all requests have completed', isComplete, RESPONSE_TIMEOUT_MS);
     check(round);
     return round.history.length;
   }
@@ -112,7 +112,7 @@ export class Registers {
           place: prng.below(SECTORS),
           kind: prng.chance(0.5) ? 'read' : 'write',
         });
-        this.answered();
+        this.recordResponse();
         await sleepUntilAborted(THINK_MS * prng.unit(), signal);
       } catch (error) {
         if (!(error instanceof ArchipelagoError)) throw error;
@@ -153,11 +153,11 @@ export class Registers {
     operation.return = performance.now();
   }
 
-  private answered(): void {
+  private recordResponse(): void {
     const nowMs = performance.now();
     this.answers++;
-    this.longestSilenceMs = Math.max(this.longestSilenceMs, nowMs - this.lastAnswerMs);
-    this.lastAnswerMs = nowMs;
+    this.longestSilenceMs = Math.max(this.longestSilenceMs, nowMs - this.lastResponseMs);
+    this.lastResponseMs = nowMs;
   }
 }
 

@@ -27,7 +27,7 @@ const FIRST_LINK_PORT = 18_081;
 const RATES = [0.985, 1, 1.015];
 export const FAULTS_A_MINUTE = 9;
 /** After the last fault, the NBD clients continue until they have had more responses than this. */
-const FEWEST_ANSWERS_A_MINUTE = 1000;
+const FEWEST_RESPONSES_A_MINUTE = 1000;
 
 export interface TortureOptions extends SoakOptions {
   readonly store: StartStore;
@@ -87,7 +87,7 @@ export async function torture({
       const requests = await registers.judge((await epochOf(cluster)) !== before);
       note(`${kind}: ${requests} requests are linearizable`);
     }
-    const hasEnough = () => registers.answers > countFor(minutes, FEWEST_ANSWERS_A_MINUTE);
+    const hasEnough = () => registers.answers > countFor(minutes, FEWEST_RESPONSES_A_MINUTE);
     await eventually('the clients have had enough responses', () => hasEnough() || !areWell || signal.aborted);
     ended.abort();
     await clients;

@@ -37,7 +37,7 @@ import { eventually } from './wait.ts';
 const LOG_TAIL_LINES = 25;
 const LOG_LINE_CHARACTERS = 300;
 /** A node that does not respond within this time is treated as paused. */
-const ANSWER_TIMEOUT_MS = 500;
+const RESPONSE_TIMEOUT_MS = 500;
 /** Allows for a busy machine. */
 const READY_TIMEOUT_MS = 60_000;
 
@@ -193,7 +193,7 @@ export class Cluster {
         `node ${name} is ready`,
         async () => {
           try {
-            await this.admin(name).call('GET', '/readyz', undefined, { timeoutMs: ANSWER_TIMEOUT_MS });
+            await this.admin(name).call('GET', '/readyz', undefined, { timeoutMs: RESPONSE_TIMEOUT_MS });
             return (await this.leader(name)) !== null;
           } catch (error) {
             // The node is not ready yet, and a timeout names it. Waiting does not help with any other error.
@@ -210,7 +210,7 @@ export class Cluster {
   /** Returns the leader according to one node. */
   async leader(via: string): Promise<string | null> {
     const { leader } = await this.admin(via).call<ClusterStatus>('GET', '/v1/cluster', undefined, {
-      timeoutMs: 4 * ANSWER_TIMEOUT_MS,
+      timeoutMs: 4 * RESPONSE_TIMEOUT_MS,
     });
     return leader;
   }

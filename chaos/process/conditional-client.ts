@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Prng } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
 import type { ConditionalOperation, ConditionalRequest, Outcome } from '../checkers/conditional-register.ts';
-import { type Answered, askFor, type FileRequest, type FileService } from './file-service.ts';
+import { type FileRequest, type FileService, type ObjectResponse, requestObject } from './file-service.ts';
 
 export const CONTAINER = 'locks';
 /** An object that never changes. Its name is its content. */
@@ -45,7 +45,7 @@ export interface ConditionalClientOptions {
 interface Exchange extends Pick<ConditionalOperation, 'outcome' | 'call' | 'return'> {
   /** False if the node refused the connection. */
   readonly wasSent: boolean;
-  readonly response: Answered | null;
+  readonly response: ObjectResponse | null;
 }
 
 export class ConditionalClient {
@@ -144,7 +144,7 @@ export class ConditionalClient {
   private async send(key: string, request: Omit<FileRequest, 'timeoutMs'>): Promise<Exchange> {
     const { service, node, log } = this.options;
     const call = performance.now();
-    const response = await askFor(service, node, `${CONTAINER}/${key}`, { ...request, timeoutMs: TIMEOUT_MS });
+    const response = await requestObject(service, node, `${CONTAINER}/${key}`, { ...request, timeoutMs: TIMEOUT_MS });
     const sent = { wasSent: response !== 'refused', call, return: performance.now() };
     if (typeof response === 'string' || response.status === 503) {
       if (sent.wasSent) log.counts.unknown++;

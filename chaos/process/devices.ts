@@ -13,7 +13,7 @@ import { prepareLinux } from './qemu/linux.ts';
 import { GuestShell } from './qemu/shell.ts';
 import { eventually } from './wait.ts';
 
-const KEEPER = join(import.meta.dirname, '../../src/integrations/host-device/keeper.pl');
+const DEVICE_HELPER = join(import.meta.dirname, '../../src/integrations/host-device/keeper.pl');
 
 /** A failure may leave devices without a device helper. */
 const CLEAN_UP = `cd "$1" || exit
@@ -30,7 +30,7 @@ export interface DeviceHost {
   /** Whether a device survives the death of its device helper, and waits for the next one. */
   readonly outlivesKeeper: boolean;
   /** The path of the device helper on that host. */
-  readonly keeper: string;
+  readonly helper: string;
   /** A directory for records and mount points. */
   readonly directory: string;
   /** The NBD address of a node, as seen from that host. */
@@ -46,7 +46,7 @@ export function hostHere(atEnd: AtEnd, cluster: Cluster): DeviceHost {
   return {
     driver: 'fuse',
     outlivesKeeper: false,
-    keeper: KEEPER,
+    helper: DEVICE_HELPER,
     directory,
     server: cluster.node('n1').nbdSocket,
     run: async (script) => (await run('bash', ['-c', `exec 2>&1; mkext4() { mke2fs "$@"; }; ${script}`])).trim(),
@@ -69,7 +69,7 @@ export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<Devic
   return {
     driver: 'nbd',
     outlivesKeeper: true,
-    keeper: '/bin/keeper.pl',
+    helper: '/bin/keeper.pl',
     directory,
     server: `10.0.2.2:${port}`,
     run: (script) => guest.run(script),
@@ -77,8 +77,8 @@ export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<Devic
 }
 
 /** Starts a device helper, and returns the path of its device. */
-export async function keep(
-  { driver, keeper, directory, server, run }: DeviceHost,
+export async function startHelper(
+  { driver, helper, directory, server, run }: DeviceHost,
   id: string,
   volume: string,
   readOnly = 'no',
@@ -87,11 +87,11 @@ export async function keep(
   const values = { driver: 'auto', directory, id, server, export: `device/${volume}`, readOnly, waitSeconds };
   const words = Object.entries(values).map(([name, value]) => `${name} ${encodeURIComponent(value)}`);
   const out = `${directory}/${id}.out`;
-  const said = await run(
-    `rm -f ${out}; perl ${keeper} ${words.join(' ')} > ${out} 2>&1 & while [ ! -s ${out} ] && kill -0 $!; ` +
+  const output = await run(
+    `rm -f ${out}; perl ${helper} ${words.join(' ')} > ${out} 2>&1 & while [ ! -s ${out} ] && kill -0 $!; ` +
       `do sleep 0.1; done; cat ${out}; rm ${out}`,
   );
-  if (said !== 'ready') throw new Error(`no device for ${volume}: ${said}`);
+  if (output !== 'ready') throw new Error(`no device for ${volume}: ${output}`);
   const chosen = await run(`sed -n 's/^driver //p' ${directory}/${id}`);
   if (chosen !== driver) throw new Error(`the driver of the device is ${chosen}, not ${driver}`);
   return decodeURIComponent(await run(`sed -n 's/^device //p' ${directory}/${id}`));
@@ -156,8 +156,8 @@ export class DeviceWriter {
     await run(`touch ${log}.enough; until grep -q end ${log}; do sleep 0.1; done; umount ${place}`);
     const failed = Number(await run(`grep -c lost ${log} || true`));
     const problems = failed > 0 ? [`${failed} files could not be written to ${device}`] : [];
-    const said = await run(`e2fsck -fn ${device} || echo DAMAGED`);
-    if (said.includes('DAMAGED')) problems.push(`the file system on ${device} is damaged: ${said}`);
+    const output = await run(`e2fsck -fn ${device} || echo DAMAGED`);
+    if (output.includes('DAMAGED')) problems.push(`the file system on ${device} is damaged: ${output}`);
     // Each of the last numbers must be in its file.
     const number = await this.written();
     const expected = Array.from({ length: Math.min(16, number) }, (_, back) => number - back);

@@ -8,7 +8,7 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { Violation } from '../checkers/checker.ts';
 import type { Cluster } from './cluster.ts';
 import { CONTAINER } from './file-client.ts';
-import { ACCOUNT, type Answered, askFor, type FileRequest, type FileService } from './file-service.ts';
+import { ACCOUNT, type FileRequest, type FileService, type ObjectResponse, requestObject } from './file-service.ts';
 import { eventually } from './wait.ts';
 
 const TIMEOUT_MS = 45_000;
@@ -221,19 +221,23 @@ export class DiskClient {
     more: Pick<FileRequest, 'body' | 'headers'>,
     expected: readonly number[],
     node = this.anyNode,
-  ): Promise<Answered> {
+  ): Promise<ObjectResponse> {
     return eventually(`${method} ${path} gets a response`, async () => {
-      const answered = await askFor(this.options.service, node(), path, { ...more, method, timeoutMs: TIMEOUT_MS });
-      if (typeof answered === 'string' || answered.status >= 500) return null;
-      if (expected.includes(answered.status)) return answered;
-      throw new Violation('files-are-whole', `${method} ${path} got status ${answered.status}: ${answered.body}`);
+      const response = await requestObject(this.options.service, node(), path, {
+        ...more,
+        method,
+        timeoutMs: TIMEOUT_MS,
+      });
+      if (typeof response === 'string' || response.status >= 500) return null;
+      if (expected.includes(response.status)) return response;
+      throw new Violation('files-are-whole', `${method} ${path} got status ${response.status}: ${response.body}`);
     });
   }
 
   /** Sends a request to the admin API. */
   private async admin(method: 'POST' | 'DELETE', path: string, body?: object): Promise<void> {
     const { cluster } = this.options;
-    await this.answered(`${method} ${path}`, () =>
+    await this.untilResponse(`${method} ${path}`, () =>
       cluster.admin(cluster.names[this.anyNode()]!).call(method, path, body, { timeoutMs: TIMEOUT_MS }),
     );
   }
@@ -244,7 +248,7 @@ export class DiskClient {
     work: (client: NbdClient) => Promise<Result>,
   ): Promise<Result> {
     const { cluster } = this.options;
-    return this.answered(`I/O of ${name}`, async () => {
+    return this.untilResponse(`I/O of ${name}`, async () => {
       const client = await NbdClient.connect(cluster.uri(name, cluster.names[node()]!));
       try {
         return await work(client);
@@ -254,7 +258,7 @@ export class DiskClient {
     });
   }
 
-  private async answered<Result>(what: string, ask: () => Promise<Result>): Promise<Result> {
+  private async untilResponse<Result>(what: string, ask: () => Promise<Result>): Promise<Result> {
     const { result } = await eventually(`${what} gets a response`, async () => {
       try {
         return { result: await ask() };

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { BLOCKS } from '../../src/blocker/file/layout.ts';
 import type { Cluster } from './cluster.ts';
-import { askFor, type FileService } from './file-service.ts';
+import { type FileService, requestObject } from './file-service.ts';
 import { filesBelow } from './store-files.ts';
 import { eventually } from './wait.ts';
 
@@ -25,11 +25,14 @@ export async function emptyStore(cluster: Cluster, service: FileService, contain
 }
 
 async function removeFiles(service: FileService, container: string): Promise<void> {
-  const list = await askFor(service, 0, container, { method: 'GET', timeoutMs: TIMEOUT_MS });
+  const list = await requestObject(service, 0, container, { method: 'GET', timeoutMs: TIMEOUT_MS });
   if (typeof list === 'string') return;
   const names = list.body.toString().split('\n').filter(Boolean);
   for (const name of names)
-    await askFor(service, 0, `${container}/${encodeURIComponent(name)}`, { method: 'DELETE', timeoutMs: TIMEOUT_MS });
+    await requestObject(service, 0, `${container}/${encodeURIComponent(name)}`, {
+      method: 'DELETE',
+      timeoutMs: TIMEOUT_MS,
+    });
 }
 
 async function removeVolumes(cluster: Cluster): Promise<void> {

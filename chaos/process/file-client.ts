@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { Prng } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
-import { type Answered, askFor, type FileRequest } from './file-service.ts';
+import { type FileRequest, type ObjectResponse, requestObject } from './file-service.ts';
 import { Register } from './register.ts';
 import { eventually } from './wait.ts';
 
@@ -127,25 +127,25 @@ export class FileClient {
     name: string,
     value: string | null,
     { target = name, ...request }: { body?: Buffer; headers?: Record<string, string>; target?: string },
-  ): Promise<Answered | null> {
+  ): Promise<ObjectResponse | null> {
     const object = this.of(target);
-    const answered = await this.ask(this.anyNode(), method, `${CONTAINER}/${name}`, request);
-    if (answered === 'refused') return null;
-    if (answered === 'unknown' || answered.status >= 500) {
+    const response = await this.ask(this.anyNode(), method, `${CONTAINER}/${name}`, request);
+    if (response === 'refused') return null;
+    if (response === 'unknown' || response.status >= 500) {
       object.unknown(value);
       this.counts.unknown++;
       return null;
     }
-    if (answered.status < 300) object.acknowledged(value);
-    return answered;
+    if (response.status < 300) object.acknowledged(value);
+    return response;
   }
 
   private async read(name: string, node = this.anyNode()): Promise<boolean> {
-    const answered = await this.ask(node, 'GET', `${CONTAINER}/${name}`, {});
-    if (typeof answered === 'string' || answered.status >= 500) return false;
-    expectStatus('GET', name, answered, [200, 404]);
-    const etag = answered.status === 404 ? null : (answered.headers.get('etag') ?? '');
-    if (etag !== null && md5(answered.body) !== etag)
+    const response = await this.ask(node, 'GET', `${CONTAINER}/${name}`, {});
+    if (typeof response === 'string' || response.status >= 500) return false;
+    expectStatus('GET', name, response, [200, 404]);
+    const etag = response.status === 404 ? null : (response.headers.get('etag') ?? '');
+    if (etag !== null && md5(response.body) !== etag)
       throw new Violation('files-are-whole', `the content of ${name} does not match its ETag`);
     const object = this.of(name);
     const allowed = object.describe();
@@ -176,10 +176,10 @@ export class FileClient {
 
   /** Null if there is no response. */
   async listed(node: number, prefix: string): Promise<Row[] | null> {
-    const answered = await this.ask(node, 'GET', `${CONTAINER}?format=json&prefix=${encodeURIComponent(prefix)}`, {});
-    if (typeof answered === 'string' || answered.status >= 500) return null;
-    expectStatus('GET', CONTAINER, answered, [200]);
-    return JSON.parse(answered.body.toString()) as Row[];
+    const response = await this.ask(node, 'GET', `${CONTAINER}?format=json&prefix=${encodeURIComponent(prefix)}`, {});
+    if (typeof response === 'string' || response.status >= 500) return null;
+    expectStatus('GET', CONTAINER, response, [200]);
+    return JSON.parse(response.body.toString()) as Row[];
   }
 
   /**
@@ -203,16 +203,16 @@ export class FileClient {
     method: string,
     path: string,
     more: Pick<FileRequest, 'body' | 'headers'>,
-  ): Promise<Answered | 'refused' | 'unknown'> {
+  ): Promise<ObjectResponse | 'refused' | 'unknown'> {
     const { prng } = this.options;
     const beganMs = performance.now();
-    const answered = await askFor(this.options, node, path, {
+    const response = await requestObject(this.options, node, path, {
       ...more,
       method,
       timeoutMs: TIMEOUTS_MS[prng.below(TIMEOUTS_MS.length)]!,
     });
-    if (typeof answered !== 'string') this.longestMs = Math.max(this.longestMs, performance.now() - beganMs);
-    return answered;
+    if (typeof response !== 'string') this.longestMs = Math.max(this.longestMs, performance.now() - beganMs);
+    return response;
   }
 }
 
@@ -224,7 +224,12 @@ function lost(name: string, object: Register<string | null>, found: string): Vio
   return new Violation('files-are-whole', `${name} is ${found}, and should be ${object.describe()}`);
 }
 
-function expectStatus(method: string, name: string, { status, body }: Answered, expected: readonly number[]): void {
+function expectStatus(
+  method: string,
+  name: string,
+  { status, body }: ObjectResponse,
+  expected: readonly number[],
+): void {
   if (!expected.includes(status))
     throw new Violation('files-are-whole', `${method} ${name} got status ${status}: ${body}`);
 }

@@ -5,7 +5,7 @@
 import type { Prng } from '../../src/base/index.ts';
 import { signalProcess } from '../../src/node/local/processes.ts';
 import type { Cluster } from './cluster.ts';
-import { ownerOfFiles } from './file-service.ts';
+import { indexOwner } from './file-service.ts';
 import { sleepUntilAborted } from './wait.ts';
 
 const KINDS = ['kill-owner', 'kill-data', 'kill-gateway', 'kill-node', 'pause-owner', 'pause-gateway'] as const;
@@ -36,7 +36,7 @@ export class FileFaults {
     if (this.deck.length === 0) this.deck = [...KINDS];
     const [kind] = this.deck.splice(prng.below(this.deck.length), 1) as [(typeof KINDS)[number]];
     const any = cluster.names[prng.below(cluster.names.length)] as string;
-    const owner = ownerOfFiles(cluster) ?? any;
+    const owner = indexOwner(cluster) ?? any;
     this.count++;
     if (kind === 'kill-node') {
       await cluster.kill(owner);

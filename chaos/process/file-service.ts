@@ -18,7 +18,7 @@ export interface FileService {
 }
 
 /** `addressOf` returns the address of a node that listens on a wildcard address. */
-export async function serveFiles(
+export async function serveObjects(
   cluster: Cluster,
   container: string,
   addressOf = (_node: string): string | undefined => undefined,
@@ -28,7 +28,7 @@ export async function serveFiles(
     const { host, port } = loadConfig(nodePaths(cluster.directory, node).config).objects!;
     return `http://${addressOf(node) ?? host}:${port}`;
   });
-  for (const origin of origins) await eventually(`objects are served at ${origin}`, () => answers(origin));
+  for (const origin of origins) await eventually(`objects are served at ${origin}`, () => isGatewayUp(origin));
   const authUrls = origins.map((origin) => `${origin}/auth/v1.0`);
   const { headers } = await fetch(authUrls[0]!, { headers: { 'x-auth-user': USER, 'x-auth-key': key } });
   const token = headers.get('x-auth-token') ?? '';
@@ -41,14 +41,14 @@ export async function serveFiles(
   return { key, authUrls, storageUrls, token };
 }
 
-function answers(origin: string): Promise<boolean> {
+function isGatewayUp(origin: string): Promise<boolean> {
   return fetch(`${origin}/healthcheck`).then(
     ({ ok }) => ok,
     () => false,
   );
 }
 
-export interface Answered {
+export interface ObjectResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Buffer;
@@ -62,22 +62,22 @@ export interface FileRequest {
 }
 
 /** `refused`: the request was not accepted. `unknown`: it may have been applied, or may be applied later. */
-export async function askFor(
+export async function requestObject(
   { storageUrls, token }: Pick<FileService, 'storageUrls' | 'token'>,
   node: number,
   path: string,
   { method, body: sent, headers = {}, timeoutMs }: FileRequest,
-): Promise<Answered | 'refused' | 'unknown'> {
+): Promise<ObjectResponse | 'refused' | 'unknown'> {
   try {
-    const answer = await fetch(`${storageUrls[node]}/${path}`, {
+    const response = await fetch(`${storageUrls[node]}/${path}`, {
       method,
       headers: { 'x-auth-token': token, ...headers },
       body: sent ?? null,
       signal: AbortSignal.timeout(timeoutMs),
     });
-    const body = Buffer.from(await answer.arrayBuffer());
+    const body = Buffer.from(await response.arrayBuffer());
     // A gateway that was paused mistakes its clients for slow ones.
-    return answer.status === 408 ? 'unknown' : { status: answer.status, headers: answer.headers, body };
+    return response.status === 408 ? 'unknown' : { status: response.status, headers: response.headers, body };
   } catch (error) {
     const { cause, name } = error as { cause?: { code?: string }; name: string };
     // Any other error is a bug in this client.
@@ -87,7 +87,7 @@ export async function askFor(
 }
 
 /** Returns the node that most recently logged that it owns the object index, or null if none has. */
-export function ownerOfFiles(cluster: Cluster): string | null {
+export function indexOwner(cluster: Cluster): string | null {
   let last = { epoch: 0, node: null as string | null };
   for (const node of cluster.names) {
     for (const line of readFileSync(nodePaths(cluster.directory, node).log, 'utf8').split('\n')) {

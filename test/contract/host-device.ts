@@ -3,7 +3,7 @@
  * failures.
  */
 import { expect, it } from 'vitest';
-import { type DeviceHost, DeviceWriter, keep, release, signal } from '../../chaos/process/devices.ts';
+import { type DeviceHost, DeviceWriter, release, signal, startHelper } from '../../chaos/process/devices.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { Cluster } from '../e2e/support/cluster.ts';
 import { eventually } from '../e2e/support/wait.ts';
@@ -17,7 +17,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
   it('writes to the volume, reads from it, and frees discarded ranges', { timeout: DEVICE_TIMEOUT_MS }, async () => {
     const { run } = host();
     await cluster().createVolume('plain', '16M');
-    const device = await keep(host(), '1', 'plain');
+    const device = await startHelper(host(), '1', 'plain');
     await run(`yes archipelago | dd of=${device} bs=64k count=64 seek=1 iflag=fullblock conv=fsync`);
     const client = await NbdClient.connect(cluster().uri('plain', 'n1'));
     const written = Buffer.from('archipelago\n'.repeat(MIB / 2)).subarray(0, 4 * MIB);
@@ -28,7 +28,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     await client.close();
     expect(await run(`dd if=${device} bs=4096 count=1 iflag=direct 2> /dev/null | head -c 14`)).toBe('from elsewhere');
     await release(host(), '1');
-    const reader = await keep(host(), '1', 'plain', 'yes');
+    const reader = await startHelper(host(), '1', 'plain', 'yes');
     await expect(run(`dd if=/dev/zero of=${reader} bs=4096 count=1 conv=fsync`)).rejects.toThrow(
       /denied|not permitted|[Rr]ead-only/,
     );
@@ -39,7 +39,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     timeout: DEVICE_TIMEOUT_MS,
   }, async () => {
     await cluster().createVolume('busy', '32M');
-    const device = await keep(host(), '2', 'busy');
+    const device = await startHelper(host(), '2', 'busy');
     const writer = await DeviceWriter.start(host(), device);
     await writer.progress(FILES);
     await cluster().killData('n1');
@@ -52,7 +52,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
       await signal('KILL', host(), '2');
       await writer.progress(FILES);
       await cluster().killData('n1');
-      expect(await keep(host(), '2', 'busy'), 'the next keeper takes it up').toBe(device);
+      expect(await startHelper(host(), '2', 'busy'), 'the next keeper takes it up').toBe(device);
       await writer.progress(FILES);
     }
     await cluster().terminate('n1');
@@ -66,7 +66,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     await writer.progress(FILES);
     expect(await writer.end()).toEqual([]);
     await signal('KILL', host(), '2');
-    const next = await keep(host(), '2', 'busy');
+    const next = await startHelper(host(), '2', 'busy');
     await host().run(`resize2fs -f ${next} && e2fsck -fn ${next}`);
     await release(host(), '2');
   });

@@ -31,7 +31,7 @@ const voters = (count: number, up: number): Series => ({
   cluster_voters: `${count}x60`,
   'cluster_voters_up{instance="n1"}': `${up}x60`,
 });
-const room = (available: number): Series => ({
+const freeSpace = (available: number): Series => ({
   store_available_bytes: `${available}x60`,
   store_used_bytes: `${100 - available}x60`,
 });
@@ -74,8 +74,8 @@ const CASES: Readonly<Record<string, Case>> = {
     quiet: { 'io_errors_total{op="write",code="no-space"}': '1x60' },
   },
   ArchipelagoWaiting: { fires: { io_oldest_seconds: '11x60' }, quiet: { io_oldest_seconds: '9x60' } },
-  ArchipelagoStoreNearlyFull: { fires: room(14), quiet: room(16) },
-  ArchipelagoStoreFull: { fires: room(4), quiet: room(6) },
+  ArchipelagoStoreNearlyFull: { fires: freeSpace(14), quiet: freeSpace(16) },
+  ArchipelagoStoreFull: { fires: freeSpace(4), quiet: freeSpace(6) },
   ArchipelagoStoreFillsUp: {
     fires: { store_available_bytes: '500-1x100' },
     quiet: { store_available_bytes: '10000-1x100' },
@@ -108,7 +108,7 @@ const CASES: Readonly<Record<string, Case>> = {
 };
 
 /** Returns a promtool test that checks whether the alert is firing at the given time. */
-function look(alert: string, series: Series, at: string, isThere: boolean, interval: string) {
+function alertTest(alert: string, series: Series, at: string, isThere: boolean, interval: string) {
   const firing = `ALERTS{alertname="${alert}",alertstate="firing"}`;
   return {
     interval,
@@ -125,8 +125,8 @@ requireTools(['promtool'])('alerts', () => {
   it('each have a test case', () => expect(Object.keys(CASES)).toEqual(ALERTS));
 
   it.each(Object.entries(CASES))('%s', async (alert, { fires, quiet, at = '30m', notYetAt, every = '1m' }) => {
-    const tests = [look(alert, fires, at, true, every), look(alert, quiet, at, false, every)];
-    if (notYetAt !== undefined) tests.push(look(alert, fires, notYetAt, false, every));
+    const tests = [alertTest(alert, fires, at, true, every), alertTest(alert, quiet, at, false, every)];
+    if (notYetAt !== undefined) tests.push(alertTest(alert, fires, notYetAt, false, every));
     const directory = mkdtempSync(join(tmpdir(), 'alerts-'));
     try {
       // JSON is valid YAML.

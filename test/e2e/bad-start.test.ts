@@ -265,16 +265,16 @@ suite('up', () => {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const ended = once(child, 'close');
-    let said = '';
+    let output = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      said += text;
+      output += text;
     });
     await once(child.stdout, 'data');
     await isThere();
     const { pid } = cluster().node('n1');
     child.kill('SIGINT');
     expect(await ended).toEqual([0, null]);
-    expect(said).toContain('Next steps:');
+    expect(output).toContain('Next steps:');
     expect(existsSync(`/proc/${pid}`)).toBe(false);
     expect(existsSync(file('cluster.json'))).toBe(false);
     await cluster().up();

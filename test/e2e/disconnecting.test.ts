@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 
 const BLOCKS = 16;
 const BLOCK_BYTES = 4096;
@@ -44,15 +44,15 @@ async function valuesAt(uri: string): Promise<Set<number>> {
   return content;
 }
 
-stories('writes queued at a paused node are dropped once their client is disconnected', async () => {
+daemonTest('writes queued at a paused node are dropped once their client is disconnected', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '16M', 'n1');
   const port = await serveTcp(cluster, 'n3');
-  const keeper = await NbdClient.connect(cluster.uri('disk', 'n1'));
+  const bystander = await NbdClient.connect(cluster.uri('disk', 'n1'));
   // The first two rounds pause a node that forwards, and the last two pause the owner.
-  await writeAll(keeper, 1);
+  await writeAll(bystander, 1);
   for (const owner of ['n1', 'n1', 'n3', 'n3']) {
-    if (owner === 'n3') await keeper.close();
+    if (owner === 'n3') await bystander.close();
     const lost = await NbdClient.connect(`nbd://127.0.0.1:${port}/disk`);
     await writeAll(lost, 2);
     await cluster.migrate('disk', owner);
@@ -76,7 +76,7 @@ stories('writes queued at a paused node are dropped once their client is disconn
     for (const node of cluster.names) expect(await valuesAt(cluster.uri('disk', node))).toEqual(new Set([5]));
     await successor.close();
     // The disconnect did not match this client, so it is unaffected.
-    if (owner === 'n1') await writeAll(keeper, 1);
+    if (owner === 'n1') await writeAll(bystander, 1);
   }
   const last = await NbdClient.connect(cluster.uri('disk', 'n2'));
   const { attached } = await cluster.json<{ attached: Client[] }>('volume', 'info', 'disk');

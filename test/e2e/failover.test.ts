@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
@@ -38,7 +38,7 @@ async function expectNothingLost(cluster: Cluster, writer: Writer): Promise<void
   writer.resume();
 }
 
-stories('a killed owner is replaced, whether or not it led the cluster, and nothing is lost', async () => {
+daemonTest('a killed owner is replaced, whether or not it led the cluster, and nothing is lost', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 1);
   for (const lead of ['n3', 'n1']) {
@@ -54,7 +54,7 @@ stories('a killed owner is replaced, whether or not it led the cluster, and noth
   await writer.stop();
 });
 
-stories('an owner is replaced when its control process or its data process stalls', async () => {
+daemonTest('an owner is replaced when its control process or its data process stalls', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 2);
   for (const part of ['control', 'data'] as const) {
@@ -77,50 +77,57 @@ stories('an owner is replaced when its control process or its data process stall
   await writer.stop();
 });
 
-stories('a paused owner serves nothing under its stale epoch, and its clients continue when it resumes', async () => {
-  const cluster = await startCluster();
-  const writer = await writerElsewhere(cluster, 3);
-  await writer.pause();
-  const half = 8 << 20;
-  const content = writer.content;
-  const [here, elsewhere] = await Promise.all([
-    Writer.start({
-      uri: cluster.uri('disk', 'n1'),
-      seed: 4,
-      content,
-      region: { start: 0, end: half },
-      sequence: { next: 1_000_000 },
-    }),
-    Writer.start({
-      uri: cluster.uri('disk', 'n2'),
-      seed: 5,
-      content,
-      region: { start: half, end: 2 * half },
-      sequence: { next: 2_000_000 },
-    }),
-  ]);
-  await Promise.all([here.progress(50), elsewhere.progress(50)]);
-  await cluster.migrate('disk', 'n1');
-  await Promise.all([here.progress(50), elsewhere.progress(50)]);
-  cluster.signal('n1', 'SIGSTOP');
-  try {
-    await eventually('another node is the owner', async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2');
-    await elsewhere.progress(50);
-  } finally {
-    cluster.signal('n1', 'SIGCONT');
-  }
-  await Promise.all([here.progress(100), elsewhere.progress(50)]);
-  expect((await cluster.info('disk', 'n2')).owner?.node, 'the node that was paused forwards').toBe('n2');
-  for (const each of [here, elsewhere]) {
-    await each.pause();
-    expect(each.errors).toEqual([]);
-    expect(each.disconnects).toBe(0);
-  }
-  for (const node of cluster.names) for (const each of [here, elsewhere]) await each.verify(cluster.uri('disk', node));
-  await Promise.all([here.stop(), elsewhere.stop(), writer.stop()]);
-});
+daemonTest(
+  'a paused owner serves nothing under its stale epoch, and its clients continue when it resumes',
+  async () => {
+    const cluster = await startCluster();
+    const writer = await writerElsewhere(cluster, 3);
+    await writer.pause();
+    const half = 8 << 20;
+    const content = writer.content;
+    const [here, elsewhere] = await Promise.all([
+      Writer.start({
+        uri: cluster.uri('disk', 'n1'),
+        seed: 4,
+        content,
+        region: { start: 0, end: half },
+        sequence: { next: 1_000_000 },
+      }),
+      Writer.start({
+        uri: cluster.uri('disk', 'n2'),
+        seed: 5,
+        content,
+        region: { start: half, end: 2 * half },
+        sequence: { next: 2_000_000 },
+      }),
+    ]);
+    await Promise.all([here.progress(50), elsewhere.progress(50)]);
+    await cluster.migrate('disk', 'n1');
+    await Promise.all([here.progress(50), elsewhere.progress(50)]);
+    cluster.signal('n1', 'SIGSTOP');
+    try {
+      await eventually(
+        'another node is the owner',
+        async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2',
+      );
+      await elsewhere.progress(50);
+    } finally {
+      cluster.signal('n1', 'SIGCONT');
+    }
+    await Promise.all([here.progress(100), elsewhere.progress(50)]);
+    expect((await cluster.info('disk', 'n2')).owner?.node, 'the node that was paused forwards').toBe('n2');
+    for (const each of [here, elsewhere]) {
+      await each.pause();
+      expect(each.errors).toEqual([]);
+      expect(each.disconnects).toBe(0);
+    }
+    for (const node of cluster.names)
+      for (const each of [here, elsewhere]) await each.verify(cluster.uri('disk', node));
+    await Promise.all([here.stop(), elsewhere.stop(), writer.stop()]);
+  },
+);
 
-stories('I/O waits without a quorum, and continues when the quorum is restored', async () => {
+daemonTest('I/O waits without a quorum, and continues when the quorum is restored', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 6);
   await cluster.kill('n1', 'n3');
@@ -140,7 +147,7 @@ stories('I/O waits without a quorum, and continues when the quorum is restored',
 });
 
 requireTools(['qemu-io'])('open modes and locks', () => {
-  stories('open, close, lock and unlock restrict which nodes may write', async () => {
+  daemonTest('open, close, lock and unlock restrict which nodes may write', async () => {
     const cluster = await startCluster();
     await cluster.createVolume('disk', '16M', 'n1');
     const at = async (node: string, ...args: string[]) => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startCluster, type VolumeInfo } from './support/cluster.ts';
 import { contentAt, firstDifference } from './support/content.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
@@ -16,7 +16,7 @@ function lasting({ name, id, kind, size, blockSize, origin, createdAt, labels }:
   return { name, id, kind, size, blockSize, origin, createdAt, labels };
 }
 
-stories('commands during a leader crash either succeed durably or fail as unavailable', async () => {
+daemonTest('commands during a leader crash either succeed durably or fail as unavailable', async () => {
   const cluster = await startCluster();
   for (let round = 0; round < 2; round++) {
     const leader = (await cluster.status()).leader as string;
@@ -74,7 +74,7 @@ stories('commands during a leader crash either succeed durably or fail as unavai
   }
 });
 
-stories('commands during a data process crash either succeed durably or fail as unavailable', async () => {
+daemonTest('commands during a data process crash either succeed durably or fail as unavailable', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '16M', 'n1');
   const writer = await Writer.start({
@@ -106,7 +106,7 @@ stories('commands during a data process crash either succeed durably or fail as 
   await writer.stop();
 });
 
-stories('down and up keep data, snapshots, clones, labels and names', async () => {
+daemonTest('down and up keep data, snapshots, clones, labels and names', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n2');
   const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 21, zeroes: true });

@@ -1,13 +1,13 @@
 /** A data process is killed under load. Its control process must replace it, and no acknowledged write may be lost. */
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
 const KILLS = 3;
 
-stories('an owner crash only pauses a writer at another node, and does not affect other volumes', async () => {
+daemonTest('an owner crash only pauses a writer at another node, and does not affect other volumes', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('struck', '32M', 'n1');
   await cluster.createVolume('spared', '32M', 'n2');
@@ -48,7 +48,7 @@ stories('an owner crash only pauses a writer at another node, and does not affec
   await Promise.all([struck.stop(), spared.stop()]);
 });
 
-stories('a writer at the killed process reconnects and finds all acknowledged writes', async () => {
+daemonTest('a writer at the killed process reconnects and finds all acknowledged writes', async () => {
   const cluster = await startCluster();
   await cluster.json('volume', 'create', 'disk', '--size', '32M', '--block-size', '256K');
   await cluster.migrate('disk', 'n1');
@@ -66,19 +66,19 @@ stories('a writer at the killed process reconnects and finds all acknowledged wr
   await writer.stop();
 });
 
-stories('a writer at a killed forwarding process reconnects, and no stale write is applied', async () => {
+daemonTest('a writer at a killed forwarding process reconnects, and no stale write is applied', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n2');
   const [half, sequence] = [16 << 20, { next: 1 }];
   // A client that writes at the owner keeps the volume there, however often the other client reconnects.
-  const keeper = await Writer.start({
+  const localWriter = await Writer.start({
     uri: cluster.uri('disk', 'n2'),
     seed: 5,
     sequence,
     region: { start: half, end: 2 * half },
     requestsPerSecond: 20,
   });
-  await keeper.progress(5);
+  await localWriter.progress(5);
   const region = { start: 0, end: half };
   const writer = await Writer.start({
     uri: cluster.uri('disk', 'n1'),
@@ -96,10 +96,11 @@ stories('a writer at a killed forwarding process reconnects, and no stale write 
   }
   // Give requests that were in flight to the owner at the time of the kill a chance to arrive.
   await sleep(500);
-  await Promise.all([writer.pause(), keeper.pause()]);
-  for (const each of [writer, keeper]) expect(each.errors).toEqual([]);
-  expect(keeper.disconnects).toBe(0);
+  await Promise.all([writer.pause(), localWriter.pause()]);
+  for (const each of [writer, localWriter]) expect(each.errors).toEqual([]);
+  expect(localWriter.disconnects).toBe(0);
   expect(await cluster.owner('disk')).toBe('n2');
-  for (const node of cluster.names) for (const each of [writer, keeper]) await each.verify(cluster.uri('disk', node));
-  await Promise.all([writer.stop(), keeper.stop()]);
+  for (const node of cluster.names)
+    for (const each of [writer, localWriter]) await each.verify(cluster.uri('disk', node));
+  await Promise.all([writer.stop(), localWriter.stop()]);
 });

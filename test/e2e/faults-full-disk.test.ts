@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
@@ -17,7 +17,7 @@ const FILLER_BYTES = 16 << 20;
 const suite = requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mount']);
 
 suite('a full disk', () => {
-  stories('fails writes, serves reads, and accepts writes again when space is freed', async () => {
+  daemonTest('fails writes, serves reads, and accepts writes again when space is freed', async () => {
     let store = '';
     const cluster = await startCluster({
       async prepare(directory, atEnd) {

@@ -5,7 +5,7 @@
 import { expect } from 'vitest';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { contentAt, firstDifference } from './support/content.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { checkSnapshot, Writer } from './support/writer.ts';
 
 const ROUNDS = 10;
@@ -14,7 +14,7 @@ function nodeOfRound(cluster: Cluster, round: number): string {
   return cluster.names[round % cluster.names.length] as string;
 }
 
-stories('everything that was acknowledged survives ten kills of the whole cluster', async () => {
+daemonTest('everything that was acknowledged survives ten kills of the whole cluster', async () => {
   const cluster = await startCluster();
   const sequence = { next: 1 };
   // Small blocks make kills coincide with first writes and new partial blocks, and make sub-blocks smaller than most

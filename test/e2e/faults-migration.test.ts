@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { type FioResult, fioVerify } from './support/fio.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
@@ -32,7 +32,7 @@ async function migrateUnderFio(cluster: Cluster, attachedTo: string, nodes: read
 }
 
 requireTools(['fio'])('migration under fio', () => {
-  stories('fio verifies clean, attached to the first owner', async () => {
+  daemonTest('fio verifies clean, attached to the first owner', async () => {
     const cluster = await startCluster();
     await cluster.createVolume('disk', '64M', 'n1');
     const fio = await migrateUnderFio(cluster, 'n1', ['n2', 'n3', 'n1']);
@@ -40,7 +40,7 @@ requireTools(['fio'])('migration under fio', () => {
     expect(fio.status).toBe(0);
   });
 
-  stories('fio verifies clean, attached to a node that no longer owns the volume', async () => {
+  daemonTest('fio verifies clean, attached to a node that no longer owns the volume', async () => {
     const cluster = await startCluster();
     await cluster.createVolume('disk', '64M', 'n1');
     const fio = await migrateUnderFio(cluster, 'n3', ['n2', 'n1']);
@@ -49,7 +49,7 @@ requireTools(['fio'])('migration under fio', () => {
   });
 });
 
-stories('a new volume migrates to a node that has not applied its creation yet', async () => {
+daemonTest('a new volume migrates to a node that has not applied its creation yet', async () => {
   const cluster = await startCluster();
   for (let round = 0; round < 5; round++) {
     let moves = 0;
@@ -72,7 +72,7 @@ stories('a new volume migrates to a node that has not applied its creation yet',
   }
 });
 
-stories('writers at all three nodes see every migration as a pause', async () => {
+daemonTest('writers at all three nodes see every migration as a pause', async () => {
   const cluster = await startCluster();
   const third = 8 << 20;
   const sequence = { next: 1 };

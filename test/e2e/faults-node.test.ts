@@ -1,13 +1,13 @@
 /** One node of three is killed, paused or stopped. The others must take over its volumes without a client error. */
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
 const PAUSE_MS = 3_000;
 
-stories('the other nodes take over the volumes of a killed node, which later catches up', async () => {
+daemonTest('the other nodes take over the volumes of a killed node, which later catches up', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('dead', '32M', 'n1');
   await cluster.createVolume('alive', '32M', 'n2');
@@ -49,7 +49,7 @@ stories('the other nodes take over the volumes of a killed node, which later cat
   await Promise.all([dead.stop(), alive.stop()]);
 });
 
-stories('a node stopped by SIGTERM hands over its volumes, and a remote writer sees no error', async () => {
+daemonTest('a node stopped by SIGTERM hands over its volumes, and a remote writer sees no error', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n1');
   await cluster.createVolume('idle', '1M', 'n1');
@@ -73,7 +73,7 @@ stories('a node stopped by SIGTERM hands over its volumes, and a remote writer s
   await writer.stop();
 });
 
-stories('another node serves a volume at once after SIGTERM stops an owner with a local writer', async () => {
+daemonTest('another node serves a volume at once after SIGTERM stops an owner with a local writer', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n1');
   const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, zeroes: true });
@@ -88,7 +88,7 @@ stories('another node serves a volume at once after SIGTERM stops an owner with 
   expect(writer.errors).toEqual([]);
 });
 
-stories('pausing a node for longer than its lease only delays I/O', async () => {
+daemonTest('pausing a node for longer than its lease only delays I/O', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n1');
   await cluster.createVolume('other', '32M', 'n2');

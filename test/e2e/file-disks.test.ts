@@ -9,7 +9,7 @@ import { ArchipelagoError } from '../../src/base/index.ts';
 import { requireTools } from '../support/tools.ts';
 import { checksum, compare, qemuIo } from './support/clients.ts';
 import { shareCluster, type VolumeInfo } from './support/cluster.ts';
-import { answers, signIn } from './support/object-clients.ts';
+import { authenticate, isGatewayUp } from './support/object-clients.ts';
 import { run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
@@ -20,7 +20,7 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored object'
   let home: string;
   let path: string;
   let sum: string;
-  let files: ReturnType<typeof signIn>;
+  let files: ReturnType<typeof authenticate>;
   const storeBytes = () => allocatedBytes(join(cluster().directory, 'store'));
 
   beforeAll(async () => {
@@ -33,8 +33,8 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored object'
     );
     sum = createHash('sha256').update(readFileSync(path)).digest('hex');
     const { key, authUrl } = await cluster().json<{ key: string; authUrl: string }>('account', 'create', 'demo');
-    await eventually('the object gateway is up', () => answers(authUrl));
-    files = signIn(authUrl, 'demo:admin', key);
+    await eventually('the object gateway is up', () => isGatewayUp(authUrl));
+    files = authenticate(authUrl, 'demo:admin', key);
     expect(files.status('images', '-X', 'PUT')).toBe('201');
     expect(files.status('images/disk.raw', '-T', path)).toBe('201');
   });

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
@@ -20,7 +20,7 @@ async function start(): Promise<Cluster> {
 }
 
 requireTools(['qemu-io'])('the first write of a client', () => {
-  stories('moves the volume to its node, but reads and a second concurrent writer do not', async () => {
+  daemonTest('moves the volume to its node, but reads and a second concurrent writer do not', async () => {
     const cluster = await start();
     const sequence = { next: 1 };
     await settled();
@@ -77,7 +77,7 @@ requireTools(['qemu-io'])('the first write of a client', () => {
     await anew.stop();
   });
 
-  stories('moves a volume at most once a second when clients alternate between two nodes', async () => {
+  daemonTest('moves a volume at most once a second when clients alternate between two nodes', async () => {
     const cluster = await start();
     const before = await cluster.info('disk');
     const startedMs = performance.now();
@@ -95,7 +95,7 @@ requireTools(['qemu-io'])('the first write of a client', () => {
       await qemuIo(cluster.uri('disk', node), ...writes.map((place) => `read ${place}`));
   });
 
-  stories('neither fails nor moves the volume when the open mode changes between exclusive and shared', async () => {
+  daemonTest('neither fails nor moves the volume when the open mode changes between exclusive and shared', async () => {
     const cluster = await start();
     const at = (node: string, ...args: string[]) => cluster.cli(['volume', ...args], { via: node });
     expect((await at('n1', 'open', 'disk')).status).toBe(0);

@@ -10,7 +10,7 @@ import { expectBytes } from '../contract/store-support.ts';
 import { earlierVersion } from '../support/released.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
 
@@ -19,7 +19,7 @@ const MIB = 1 << 20;
 requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mount'])(
   'a full store without a reserve',
   () => {
-    stories('fails commands with the amount to free, and works again with that amount', async () => {
+    daemonTest('fails commands with the amount to free, and works again with that amount', async () => {
       const disk = mountSmall('tmpfs', 64 * MIB, atTestEnd);
       const foreign = `${disk}/foreign`;
       const cluster = await prepareCluster(atTestEnd);

@@ -41,7 +41,7 @@ function newDisk(name: string | null, size: number, params: Disk['params'] = {})
 /** The disk operations of Ganeti's node daemon. */
 class Host {
   private readonly program: ChildProcessWithoutNullStreams;
-  private readonly answers: AsyncIterator<string>;
+  private readonly responses: AsyncIterator<string>;
 
   constructor(directory: string) {
     const classes = globSync('/usr/{local/,}share/ganeti/3.*').sort().at(-1)!;
@@ -52,12 +52,12 @@ class Host {
     this.program = spawn('python3', [program, classes, join(directory, 'providers'), logs], { env: environment });
     // Ganeti's log only repeats the errors in the responses.
     this.program.stderr.resume();
-    this.answers = createInterface(this.program.stdout)[Symbol.asyncIterator]();
+    this.responses = createInterface(this.program.stdout)[Symbol.asyncIterator]();
   }
 
   async try(action: string, disk: Disk, ...args: unknown[]): Promise<{ value?: unknown; error?: string }> {
     this.program.stdin.write(`${JSON.stringify({ action, disk, arguments: args })}\n`);
-    const { value, done } = await this.answers.next();
+    const { value, done } = await this.responses.next();
     if (done) throw new Error("the program with Ganeti's classes has ended");
     return JSON.parse(value) as { value?: unknown; error?: string };
   }

@@ -2,7 +2,7 @@
  * The host device drivers: FUSE with a loop device on this host, and the kernel's NBD client in a guest that has it.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type DeviceHost, hostHere, hostInGuest, keep, release, signal } from '../../chaos/process/devices.ts';
+import { type DeviceHost, hostHere, hostInGuest, release, signal, startHelper } from '../../chaos/process/devices.ts';
 import { type AtEnd, Ending } from '../../chaos/process/ending.ts';
 import { DEVICE_TIMEOUT_MS, describeHostDevice } from '../contract/host-device.ts';
 import { requireTools } from '../support/tools.ts';
@@ -41,7 +41,7 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     for (const name of ['theirs', 'one', 'two']) await cluster().createVolume(name, '8M');
     const [address, port] = server.split(':');
     await run(`nbd-client -N theirs ${address} ${port} /dev/nbd0 && echo theirs > /dev/nbd0`);
-    const devices = [await keep(host(), '3', 'one'), await keep(host(), '4', 'two')];
+    const devices = [await startHelper(host(), '3', 'one'), await startHelper(host(), '4', 'two')];
     expect(devices).toEqual(['/dev/nbd1', '/dev/nbd2']);
     const score = await run(`cat /proc/$(sed -n 's/^keeper //p' ${directory}/3)/oom_score_adj`);
     expect(score, 'the device helper is exempt from the OOM killer').toBe('-1000');
@@ -49,7 +49,7 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     // Simulate a crash of the device helper right after the kernel created the device.
     await signal('KILL', host(), '3');
     await run(`rm ${directory}/3`);
-    expect(await keep(host(), '3', 'one')).toBe(devices[0]);
+    expect(await startHelper(host(), '3', 'one')).toBe(devices[0]);
     await run(`head -c 3 ${devices[0]} | grep one`);
     // Another program disconnects the device and reuses it for another volume.
     await run(
@@ -65,7 +65,7 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
   }, async () => {
     const { run, directory } = host();
     await cluster().createVolume('lost', '8M');
-    const device = await keep(host(), '5', 'lost', 'no', '2');
+    const device = await startHelper(host(), '5', 'lost', 'no', '2');
     cluster().signal('n1', 'SIGSTOP');
     await run(
       `(dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct; ` +

@@ -22,7 +22,7 @@ import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { FileWriter } from './support/files.ts';
 import { atTestEnd, run } from './support/processes.ts';
 
@@ -83,7 +83,7 @@ const FILES = 30;
 const suite = requireTools(['root', 'perl', 'losetup', 'mke2fs', 'e2fsck', 'mkfs.xfs', 'xfs_io']);
 
 suite('a mapped volume', () => {
-  stories('has one device however often it is mapped, and cannot be unmapped while in use', async () => {
+  daemonTest('has one device however often it is mapped, and cannot be unmapped while in use', async () => {
     const cluster = await startWithDevices(1);
     await cluster.createVolume('disk', '64M');
     const mappings = await Promise.all([map(cluster, 'disk'), map(cluster, 'disk'), map(cluster, 'disk')]);
@@ -106,7 +106,7 @@ suite('a mapped volume', () => {
     expect(readFileSync('/proc/self/mountinfo', 'utf8')).not.toContain(process.env['ARCHIPELAGO_MAPPED']);
   });
 
-  stories('keeps its device through a rename, the reuse of its old name, and a restart of all nodes', async () => {
+  daemonTest('keeps its device through a rename, the reuse of its old name, and a restart of all nodes', async () => {
     const cluster = await startWithDevices(3);
     await cluster.createVolume('disk', '64M');
     const { device } = await map(cluster, 'disk');
@@ -128,7 +128,7 @@ suite('a mapped volume', () => {
     expect((await cluster.info('disk')).allocatedBytes).toBe(0);
   });
 
-  stories('is mounted at a directory, and is formatted only when it is empty', async () => {
+  daemonTest('is mounted at a directory, and is formatted only when it is empty', async () => {
     const home = temporaryDirectory();
     const cluster = await startWithDevices(1);
     const mountAt = (name: string, ...args: string[]) =>
@@ -189,7 +189,7 @@ suite('a mapped volume', () => {
     expect(mapped.map(({ name }) => name).sort()).toEqual(['copy', 'disk', 'half', 'xfs']);
   });
 
-  stories('is not formatted over data that was written after a failed or interrupted attempt', async () => {
+  daemonTest('is not formatted over data that was written after a failed or interrupted attempt', async () => {
     const home = temporaryDirectory();
     const cluster = await startWithDevices(1);
     const mountAt = (name: string, ...args: string[]) =>
@@ -220,7 +220,7 @@ suite('a mapped volume', () => {
     expect(await volumeNames(cluster)).toEqual(['crashed', 'failed', 'first']);
   });
 
-  stories(
+  daemonTest(
     'with the formatting label of version 0.3.0 loses no cached write, and none that follows its snapshot',
     async () => {
       const cluster = await startWithDevices(1);
@@ -253,7 +253,7 @@ suite('a mapped volume', () => {
     },
   );
 
-  stories('is mounted for writing by one host at a time, and unmapped by its current name', async () => {
+  daemonTest('is mounted for writing by one host at a time, and unmapped by its current name', async () => {
     const home = temporaryDirectory();
     const cluster = await startWithDevices(3);
     const first = process.env['ARCHIPELAGO_MAPPED'] as string;
@@ -301,7 +301,7 @@ suite('a mapped volume', () => {
     expect([await holders('old'), await holders('web'), (await cluster.info('old')).labels]).toEqual([[], ['n1'], {}]);
   });
 
-  stories(
+  daemonTest(
     'shows the synced files of a snapshot, and is unmapped although another file system has shut down',
     async () => {
       const home = temporaryDirectory();

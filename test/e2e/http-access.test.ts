@@ -7,9 +7,9 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 
-stories('a daemon exits after a failed start, whatever it has opened by then', async () => {
+daemonTest('a daemon exits after a failed start, whatever it has opened by then', async () => {
   const cluster = await startCluster({ nodes: 1 });
   await cluster.down();
   const config = join(cluster.directory, 'n1', 'node.toml');

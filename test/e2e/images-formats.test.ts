@@ -293,12 +293,12 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
       guest.kill('SIGKILL');
       await ended;
     });
-    let said = '';
+    let output = '';
     guest.stdout.setEncoding('latin1').on('data', (text: string) => {
-      said += text;
+      output += text;
     });
-    await eventually('the guest writes to its disk', () => said.includes('00000003\n'));
-    expect(said).toMatch(/^00000001\n00000002\n/);
+    await eventually('the guest writes to its disk', () => output.includes('00000003\n'));
+    expect(output).toMatch(/^00000001\n00000002\n/);
   });
 
   it('leaves no temporary files', async () => {

@@ -11,7 +11,7 @@ import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';
 import { Driver } from './support/csi.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { FileWriter } from './support/files.ts';
 import { run } from './support/processes.ts';
 
@@ -149,7 +149,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     return volume?.volumeId ?? '';
   }
 
-  stories('keep their files when the driver is killed, when they are renamed, and when the pod moves', async () => {
+  daemonTest('keep their files when the driver is killed, when they are renamed, and when the pod moves', async () => {
     const [n1, n2] = await hosts();
     const [volumeId, again] = await Promise.all([create(n1, 'pvc-1', 64 * MIB), create(n1, 'pvc-1', 64 * MIB)]);
     expect(again).toBe(volumeId);
@@ -186,7 +186,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     await expect(pod.publish()).rejects.toEqual(refused(status.NOT_FOUND));
   });
 
-  stories('move to another host after theirs has died and was unpublished, which fences the old host', async () => {
+  daemonTest('move to another host after theirs has died and was unpublished, which fences the old host', async () => {
     const [n1, n2] = await hosts();
     const volumeId = await create(n1, 'pvc-2', 64 * MIB);
     const pod = new Pod(n1, n2, 'n2', volumeId);
@@ -215,7 +215,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     await pod.stop();
   });
 
-  stories('grow, and are copied by snapshots and clones, also for many readers', async () => {
+  daemonTest('grow, and are copied by snapshots and clones, also for many readers', async () => {
     const [n1, n2] = await hosts();
     const volumeId = await create(n1, 'pvc-3', 320 * MIB, null, ONE_POD);
     const pod = new Pod(n1, n1, 'n1', volumeId, ONE_POD);
@@ -259,7 +259,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     expect((await n1.controller.ListSnapshots({ snapshotId })).entries).toEqual([]);
   });
 
-  stories('can be block devices that several hosts write to', async () => {
+  daemonTest('can be block devices that several hosts write to', async () => {
     const [n1, n2] = await hosts();
     const volumeId = await create(n1, 'pvc-6', 16 * MIB, null, SHARED_DEVICE);
     const pods = [
@@ -299,7 +299,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     await n1.kill('SIGTERM');
   });
 
-  stories('are mounted again for a new pod after their file system has shut down', async () => {
+  daemonTest('are mounted again for a new pod after their file system has shut down', async () => {
     const n1 = await Driver.start(shared(), 'n1', temporaryDirectory());
     for (const fileSystem of ['ext4', 'xfs']) {
       const capability = used(ACCESS_MODE.singleNodeMultiWriter, fileSystem);
@@ -321,7 +321,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     }
   });
 
-  stories("keep their mount options for a read-only pod, also if kubelet's directory is a bind mount", async () => {
+  daemonTest("keep their mount options for a read-only pod, also if kubelet's directory is a bind mount", async () => {
     const n1 = await Driver.start(shared(), 'n1', temporaryDirectory());
     for (const name of ['disk', 'pods', 'staging']) mkdirSync(n1.path(name));
     await run('mount', ['-t', 'tmpfs', '--make-shared', 'disk', n1.path('disk')]);

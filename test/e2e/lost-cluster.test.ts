@@ -13,7 +13,7 @@ import { openStore } from '../../src/node/open-store.ts';
 import { requireTools } from '../support/tools.ts';
 import { checksum, qemuIo } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { answers, signIn } from './support/object-clients.ts';
+import { authenticate, isGatewayUp } from './support/object-clients.ts';
 import { eventually } from './support/wait.ts';
 
 const MIB = 1024 ** 2;
@@ -106,8 +106,8 @@ async function loseAndRestore(): Promise<void> {
   await cluster.up();
 
   const { key, authUrl } = await cluster.json<{ key: string; authUrl: string }>('account', 'create', 'demo');
-  await eventually('objects are served', () => answers(authUrl));
-  const files = signIn(authUrl, 'demo:admin', key);
+  await eventually('objects are served', () => isGatewayUp(authUrl));
+  const files = authenticate(authUrl, 'demo:admin', key);
   for (const path of ['docs', 'docs/first'])
     expect(files.status(path, '-X', 'PUT', '-d', 'before the backup')).toBe('201');
   for (const [place, name] of ['kept', 'renamed', 'collected'].entries()) await make(name, place + 1);
@@ -170,7 +170,7 @@ async function loseAndRestore(): Promise<void> {
   expect(await hashes((name) => node.uri(name))).toEqual(before);
   expect(await node.json('gc', 'run')).toMatchObject({ error: null });
   expect(await hashes((name) => node.uri(name))).toEqual(before);
-  await eventually('objects are served again', () => answers(authUrl));
+  await eventually('objects are served again', () => isGatewayUp(authUrl));
   expect([files.get('docs/first'), files.get('docs/second')].join()).toBe('before the backup,after it');
   await qemuIo(node.uri('late'), 'read -P 11 0 5M', 'read -P 1 5M 4M');
   for (const name of [...names, 'late'])

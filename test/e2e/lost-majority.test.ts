@@ -62,8 +62,8 @@ suite('the last node', () => {
     for (const lost of ['n2', 'n3']) renameSync(file(`elsewhere/${lost}`), file(lost));
     for (const lost of ['n2', 'n3']) await cluster.start(lost);
     for (const lost of ['n2', 'n3']) await eventually(`${lost} has ended`, () => existsSync(file(`${lost}/removed`)));
-    const told = 'the cluster was recovered without node n2';
-    await eventually('n2 has logged the reason', () => readFileSync(file('n2/node.log'), 'utf8').includes(told));
+    const reason = 'the cluster was recovered without node n2';
+    await eventually('n2 has logged the reason', () => readFileSync(file('n2/node.log'), 'utf8').includes(reason));
     await cluster.up();
 
     for (const name of ['n4', 'n5']) {

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { askFor, type FileService, serveFiles } from '../../chaos/process/file-service.ts';
+import { type FileService, requestObject, serveObjects } from '../../chaos/process/file-service.ts';
 import { Prng } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
@@ -61,11 +61,11 @@ async function derive(command: 'snapshot' | 'clone', source: string, name: strin
 
 async function expectImageAt(node: string): Promise<void> {
   const response = await eventually(`${node} serves objects`, async () => {
-    const answer = await askFor(service, cluster().names.indexOf(node), 'images/base.raw', {
+    const result = await requestObject(service, cluster().names.indexOf(node), 'images/base.raw', {
       method: 'GET',
       timeoutMs: REQUEST_TIMEOUT_MS,
     });
-    return typeof answer !== 'string' && answer.status !== 503 && answer;
+    return typeof result !== 'string' && result.status !== 503 && result;
   });
   expect([response.status, sha256(response.body)]).toEqual([200, sha256(image)]);
 }
@@ -125,8 +125,8 @@ it('a volume that has migrated under an idle client can be removed at its former
 });
 
 it('an uploaded image is served by another node and becomes a disk', async () => {
-  service = await serveFiles(cluster(), 'images');
-  const upload = await askFor(service, 0, 'images/base.raw', {
+  service = await serveObjects(cluster(), 'images');
+  const upload = await requestObject(service, 0, 'images/base.raw', {
     method: 'PUT',
     body: image,
     timeoutMs: REQUEST_TIMEOUT_MS,

@@ -8,7 +8,7 @@ import { askAsGuest, ephemeralIdentity } from '../../src/net/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { decodeToken, encodeToken } from '../../src/node/joining.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';
 
 interface Members {
@@ -59,7 +59,7 @@ function createVolumes(cluster: Cluster): { stop(): Promise<number> } {
   };
 }
 
-stories('a cluster grows from three to five nodes while volumes are created, and the leader leaves', async () => {
+daemonTest('a cluster grows from three to five nodes while volumes are created, and the leader leaves', async () => {
   const cluster = await startCluster();
   const load = createVolumes(cluster);
   await joinAndUp(cluster, 'n4');
@@ -93,7 +93,7 @@ stories('a cluster grows from three to five nodes while volumes are created, and
   });
 });
 
-stories('a dead node is replaced, and does not disrupt the cluster when it restarts', async () => {
+daemonTest('a dead node is replaced, and does not disrupt the cluster when it restarts', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '1M', 'n1');
   await cluster.kill('n1');
@@ -144,7 +144,7 @@ stories('a dead node is replaced, and does not disrupt the cluster when it resta
   });
 });
 
-stories('a join needs an intact, unused, unexpired and unrevoked token of the same cluster', async () => {
+daemonTest('a join needs an intact, unused, unexpired and unrevoked token of the same cluster', async () => {
   const cluster = await startCluster({ nodes: 1 });
   const [node] = cluster.nodes;
   // Without an open invitation, the node closes a non-member's connection before it reads a request.

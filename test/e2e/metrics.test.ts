@@ -29,7 +29,7 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
 
   it('are all documented, in the order of the page, and pass promtool', async () => {
     const text = await scrape(cluster(), 'n1');
-    expect([...text.matchAll(/^# TYPE (archipelago_\w+ \w+)$/gm)].map(([, told]) => told)).toEqual(DOCUMENTED);
+    expect([...text.matchAll(/^# TYPE (archipelago_\w+ \w+)$/gm)].map(([, type]) => type)).toEqual(DOCUMENTED);
     const own = text.split('\n').filter((line) => line.includes('archipelago_'));
     await run('promtool', ['check', 'metrics'], { input: `${own.join('\n')}\n` });
   });

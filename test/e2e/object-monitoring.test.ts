@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
-import { answers, run, signIn } from './support/object-clients.ts';
+import { daemonTest } from './support/daemon-test.ts';
+import { authenticate, isGatewayUp, run } from './support/object-clients.ts';
 import { eventually } from './support/wait.ts';
 
 requireTools(['curl'])('monitoring of the object gateway', () => {
-  stories('counts and logs requests, also after the gateway has crashed', async () => {
+  daemonTest('counts and logs requests, also after the gateway has crashed', async () => {
     const cluster = await startCluster({ nodes: 1 });
     const [config, log] = ['node.toml', 'access.log'].map((name) => join(cluster.directory, 'n1', name)) as [
       string,
@@ -35,8 +35,8 @@ requireTools(['curl'])('monitoring of the object gateway', () => {
       '--user',
       'anna',
     );
-    await eventually('the gateway listens', () => answers(authUrl));
-    const anna = signIn(authUrl, 'demo:anna', key);
+    await eventually('the gateway listens', () => isGatewayUp(authUrl));
+    const anna = authenticate(authUrl, 'demo:anna', key);
     expect(anna.status('box', '-X', 'PUT')).toBe('201');
     await eventually('the request is logged', () => loggedUploads(1));
     expect(scrape()).toContain('archipelago_object_requests_total{op="put_container",status="201"} 1');
@@ -48,7 +48,10 @@ requireTools(['curl'])('monitoring of the object gateway', () => {
     } finally {
       process.kill(pid, 'SIGKILL');
     }
-    await eventually('a new gateway listens', async () => cluster.filesPid('n1') !== pid && (await answers(authUrl)));
+    await eventually(
+      'a new gateway listens',
+      async () => cluster.filesPid('n1') !== pid && (await isGatewayUp(authUrl)),
+    );
     expect(anna.status('box', '-X', 'PUT')).toBe('202');
     await eventually('the log is continued', () => loggedUploads(2));
     const counts = scrape().filter((line) => /gateway_up|requests_total.*put_container/.test(line));

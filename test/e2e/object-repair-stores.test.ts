@@ -10,7 +10,7 @@ import { forEachBounded } from '../../src/base/index.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
 
@@ -84,7 +84,7 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount', 'mkfs.ext4'] : ['the
   'a damaged object index',
   () => {
     for (const kind of ['tmpfs', 'ext4'] as const) {
-      stories(`is checked and repaired on a full ${kind}`, async () => {
+      daemonTest(`is checked and repaired on a full ${kind}`, async () => {
         const disk = mountSmall(kind, 64 * MIB, atTestEnd);
         const cluster = await prepareCluster(atTestEnd);
         await cluster.up('--nodes', '1', '--store-directory', `${disk}/store`);
@@ -106,7 +106,7 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount', 'mkfs.ext4'] : ['the
 
 requireTools(CEPH_TOOLS)('a damaged object index on Ceph', () => {
   for (const isFull of [false, true]) {
-    stories(`is checked and repaired${isFull ? ' while Ceph is full' : ''}`, async () => {
+    daemonTest(`is checked and repaired${isFull ? ' while Ceph is full' : ''}`, async () => {
       const ceph = await sharedCeph();
       const raw = new SweptRados(ceph);
       atTestEnd(() => raw.dispose());

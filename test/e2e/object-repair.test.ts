@@ -6,7 +6,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { startCluster } from '../../chaos/process/cluster.ts';
-import { askFor, ownerOfFiles, serveFiles } from '../../chaos/process/file-service.ts';
+import { indexOwner, requestObject, serveObjects } from '../../chaos/process/file-service.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import type { IndexCheckView } from '../../src/api/admin.ts';
 import { forEachBounded } from '../../src/base/index.ts';
@@ -17,10 +17,10 @@ const NOTES = Object.fromEntries([1, 2, 3, 4].map((number) => [`x-object-meta-no
 
 it('a missing page and a missing header stop garbage collection until a repair, which names what is lost', async () => {
   const cluster = await startCluster(atTestEnd);
-  const service = await serveFiles(cluster, 'box');
-  const other = () => cluster.names.find((name) => name !== ownerOfFiles(cluster))!;
+  const service = await serveObjects(cluster, 'box');
+  const other = () => cluster.names.find((name) => name !== indexOwner(cluster))!;
   const statusOf = async (method: string, path: string) => {
-    const response = await askFor(service, 0, path, {
+    const response = await requestObject(service, 0, path, {
       method,
       headers: NOTES,
       timeoutMs: 60_000,

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
-import { answers, run, signIn } from './support/object-clients.ts';
+import { daemonTest } from './support/daemon-test.ts';
+import { authenticate, isGatewayUp, run } from './support/object-clients.ts';
 import { eventually } from './support/wait.ts';
 
 interface Key {
@@ -27,7 +27,7 @@ function diskImage(): Buffer {
 }
 
 requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
-  stories('the owner of a snapshot can download it from any node', async () => {
+  daemonTest('the owner of a snapshot can download it from any node', async () => {
     const cluster = await startCluster();
     const home = cluster.directory;
     const anna = await cluster.jsonVia<Key>('n1', 'account', 'create', 'demo', '--user', 'anna');
@@ -51,20 +51,20 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     await cluster.json('volume', 'snapshot', 'nobodys', 'hidden');
 
     for (const node of cluster.names) {
-      await eventually(`${node} serves objects`, () => answers(urls.get(node)!));
+      await eventually(`${node} serves objects`, () => isGatewayUp(urls.get(node)!));
       const swift = (...args: string[]) => run('swift', ['-A', urls.get(node)!, '-U', 'demo:anna', '-K', key, ...args]);
       expect(swift('list').toString()).toBe('snapshots\n');
       expect(swift('list', 'snapshots').toString()).toBe('from a clone\nmonday\n');
       expect(sum(swift('download', 'snapshots', 'monday', '-o', '-'))).toBe(sum(image));
     }
     const n2 = urls.get('n2')!;
-    const storage = signIn(n2, 'demo:anna', key);
+    const storage = authenticate(n2, 'demo:anna', key);
     expect(storage.get('snapshots/monday', '-r', '5-9').toString()).toBe(image.subarray(5, 10).toString());
     expect(storage.status('snapshots/monday', '-r', '99999999-')).toBe('416');
     expect(storage.status('snapshots/hidden')).toBe('404');
     expect(storage.status('snapshots/monday', '-X', 'DELETE')).toBe('405');
-    expect(signIn(n2, 'other:bob', bob.key).status('/v1/AUTH_demo/snapshots/monday')).toBe('403');
-    expect(signIn(n2, 'ops:admin', root.key).get('snapshots').toString()).toBe('from a clone\nhidden\nmonday\n');
+    expect(authenticate(n2, 'other:bob', bob.key).status('/v1/AUTH_demo/snapshots/monday')).toBe('403');
+    expect(authenticate(n2, 'ops:admin', root.key).get('snapshots').toString()).toBe('from a clone\nhidden\nmonday\n');
 
     const copies = join(home, 'copies');
     mkdirSync(copies);
@@ -77,7 +77,7 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
       .toString()
       .trim();
     process.kill(Number(pid), 'SIGKILL');
-    await eventually('the object gateway has restarted', () => answers(n2));
+    await eventually('the object gateway has restarted', () => isGatewayUp(n2));
     expect(storage.get('snapshots/monday', '-r', '0-3').toString(), 'the token is still valid').toBe('at 0');
 
     expect(await cluster.json('account', 'create', 'demo', '--user', 'carl', '--member')).toMatchObject({

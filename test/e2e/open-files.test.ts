@@ -2,14 +2,14 @@
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
 const BLOCK_BYTES = 65_536;
 const BLOCKS = 300;
 
-stories('clients beyond the file descriptor limit are refused, and attached clients keep working', async () => {
+daemonTest('clients beyond the file descriptor limit are refused, and attached clients keep working', async () => {
   const cluster = await prepareCluster(atTestEnd);
   const up = [process.execPath, LAUNCHER, 'up', '--data', cluster.directory, '--nodes', '1', '--detach', '--json'];
   await run('bash', ['-c', 'ulimit -n 256 && exec "$@"', 'bash', ...up]);

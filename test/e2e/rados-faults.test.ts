@@ -23,7 +23,7 @@ import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from './support/ceph.ts';
 import { nbdsh, temporaryDirectory } from './support/clients.ts';
 import { type Cluster, type ClusterStatus, startCluster, type VolumeInfo } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd, run } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
 import { eventually, sleep } from './support/wait.ts';
@@ -59,7 +59,7 @@ suite('Ceph', () => {
     return store;
   }
 
-  stories('stalls, fills up and recovers: guest I/O waits or fails, and no lease is lost', async () => {
+  daemonTest('stalls, fills up and recovers: guest I/O waits or fails, and no lease is lost', async () => {
     const cluster = await startCluster();
     await cluster.createVolume('disk', '256M');
     const region = { start: 0, end: 128 << 20 };
@@ -106,12 +106,12 @@ suite('Ceph', () => {
     await eventually('guests get no-space errors', () => writer.errors.length >= 5, 120_000);
     await cluster.json('volume', 'rm', 'first');
     await setFull(shared, false);
-    const told = await eventually('writes succeed again', async () => {
+    const failures = await eventually('writes succeed again', async () => {
       const count = writer.errors.length;
       await writer.progress(100);
       return writer.errors.length === count ? count : null;
     });
-    expect(told).toBeGreaterThan(0);
+    expect(failures).toBeGreaterThan(0);
     expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
     expect(writer.disconnects).toBe(0);
     await writer.pause();
@@ -121,7 +121,7 @@ suite('Ceph', () => {
     await writer.stop();
   });
 
-  stories('loses or corrupts an object: reads and the check fail, and other volumes are served', async () => {
+  daemonTest('loses or corrupts an object: reads and the check fail, and other volumes are served', async () => {
     const cluster = await startCluster();
     const namespace = /namespace = "(.+)"/.exec(readFileSync(`${cluster.directory}/n1/node.toml`, 'utf8'))?.[1] ?? '';
     const rados = (pool: string, ...args: string[]) =>

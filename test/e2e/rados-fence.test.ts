@@ -9,10 +9,18 @@ import { done, epochOf, expectBytes, owner, pattern, readOf, volumeId } from '..
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from './support/ceph.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd } from './support/processes.ts';
 import { newPlace, openAt, type Place } from './support/rados.ts';
-import { FIRST, GENERATION, OBJECT_BYTES, OBJECTS, RECORD_BYTES, SECOND, type Told } from './support/rados-owner.ts';
+import {
+  FIRST,
+  GENERATION,
+  OBJECT_BYTES,
+  OBJECTS,
+  type OwnerMessage,
+  RECORD_BYTES,
+  SECOND,
+} from './support/rados-owner.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
@@ -21,8 +29,8 @@ const suite = requireTools(CEPH_TOOLS);
 /** Long enough for submitted operations to get as far as they can. */
 const SETTLE_MS = 500;
 
-async function told(child: ChildProcess): Promise<Told> {
-  const [message] = (await once(child, 'message')) as [Told];
+async function nextMessage(child: ChildProcess): Promise<OwnerMessage> {
+  const [message] = (await once(child, 'message')) as [OwnerMessage];
   return message;
 }
 
@@ -33,17 +41,17 @@ function startOwner(place: Place): ChildProcess {
 }
 
 suite('a stopped owner', () => {
-  stories('cannot change data that its successor has read, wherever its writes are queued', async () => {
+  daemonTest('cannot change data that its successor has read, wherever its writes are queued', async () => {
     const ceph = await sharedCeph();
     const place = newPlace(ceph);
     const stale = startOwner(place);
-    expect(await told(stale)).toBe('made');
+    expect(await nextMessage(stale)).toBe('made');
     const store = await openAt({ ...place, mustExist: true });
     atTestEnd(() => store.close());
 
     const takingOver = await whileStopped(ceph.osdPids, async () => {
       stale.send('go');
-      expect(await told(stale)).toBe('submitted');
+      expect(await nextMessage(stale)).toBe('submitted');
       await sleep(SETTLE_MS);
       stale.kill('SIGSTOP');
       const taking = store.takeOver(volumeId(1), epochOf(2), false);
@@ -73,7 +81,7 @@ suite('a stopped owner', () => {
     await done((waiter) => now.appendJournal(9, 0, pattern(3, RECORD_BYTES), waiter));
 
     stale.kill('SIGCONT');
-    const { ends } = (await told(stale)) as Exclude<Told, string>;
+    const { ends } = (await nextMessage(stale)) as Exclude<OwnerMessage, string>;
     expect(
       ends.filter((code) => code === 'stale-epoch').length,
       `results of the stale owner's operations: ${ends.join()}`,
@@ -89,7 +97,7 @@ suite('a stopped owner', () => {
     expect(header).not.toBeNull();
   });
 
-  stories('is replaced while an OSD is stalled, and no guest write is undone when both resume', async () => {
+  daemonTest('is replaced while an OSD is stalled, and no guest write is undone when both resume', async () => {
     const ceph = await sharedCeph();
     const cluster = await startCluster();
     await cluster.createVolume('disk', '64M');

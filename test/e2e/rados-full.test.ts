@@ -22,7 +22,7 @@ import {
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { objectAccount } from './support/object-account.ts';
 import { atTestEnd } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
@@ -84,81 +84,84 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
     await store.removeLog(volumeId(2));
   });
 
-  stories('serves reads, flushes, removals and changes of owner, and resumes writes when space is freed', async () => {
-    const cluster = await startCluster();
-    for (const name of ['disk', 'gone']) await cluster.createVolume(name, '1G', 'n1');
-    await cluster.createVolume('never', '1G');
-    await cluster.createVolume('busy', '64M', 'n1');
-    const before = await NbdClient.connect(cluster.uri('disk', 'n1'));
-    for (const block of [0, 1, 2]) await before.write(block * BLOCK_BYTES, pattern(block, 65536));
-    // One guest writes throughout, to both allocated and unallocated blocks.
-    const writer = await Writer.start({
-      uri: cluster.uri('busy', 'n2'),
-      seed: 3,
-      maxBytes: 64 << 10,
-      requestsPerSecond: 50,
-      zeroes: true,
-    });
-    await writer.progress(20);
-    await fill();
-    await before.flush();
-    await before.close();
+  daemonTest(
+    'serves reads, flushes, removals and changes of owner, and resumes writes when space is freed',
+    async () => {
+      const cluster = await startCluster();
+      for (const name of ['disk', 'gone']) await cluster.createVolume(name, '1G', 'n1');
+      await cluster.createVolume('never', '1G');
+      await cluster.createVolume('busy', '64M', 'n1');
+      const before = await NbdClient.connect(cluster.uri('disk', 'n1'));
+      for (const block of [0, 1, 2]) await before.write(block * BLOCK_BYTES, pattern(block, 65536));
+      // One guest writes throughout, to both allocated and unallocated blocks.
+      const writer = await Writer.start({
+        uri: cluster.uri('busy', 'n2'),
+        seed: 3,
+        maxBytes: 64 << 10,
+        requestsPerSecond: 50,
+        zeroes: true,
+      });
+      await writer.progress(20);
+      await fill();
+      await before.flush();
+      await before.close();
 
-    await cluster.kill('n1');
-    const guest = await NbdClient.connect(cluster.uri('disk', 'n2'));
-    expectBytes(await guest.read(0, 65536), pattern(0, 65536));
-    await guest.write(0, pattern(10, 65536));
-    await guest.trim(BLOCK_BYTES, BLOCK_BYTES);
-    const refused = expectCode(guest.write(100 * BLOCK_BYTES, pattern(9, 4096)), 'no-space');
-    // The following runs while that write waits.
-    expectBytes(await guest.read(100 * BLOCK_BYTES, 4096), new Uint8Array(4096));
-    await guest.flush();
-    expect(await cluster.cli(['volume', 'snapshot', 'disk', 'refused'])).toMatchObject({
-      error: { code: 'no-space' },
-    });
-    for (const name of ['gone', 'never']) await cluster.json('volume', 'rm', name);
-    await cluster.json('gc', 'run');
-    await cluster.migrate('disk', 'n3');
-    await refused;
-    expectBytes(await guest.read(100 * BLOCK_BYTES, 4096), new Uint8Array(4096));
-    await guest.close();
+      await cluster.kill('n1');
+      const guest = await NbdClient.connect(cluster.uri('disk', 'n2'));
+      expectBytes(await guest.read(0, 65536), pattern(0, 65536));
+      await guest.write(0, pattern(10, 65536));
+      await guest.trim(BLOCK_BYTES, BLOCK_BYTES);
+      const refused = expectCode(guest.write(100 * BLOCK_BYTES, pattern(9, 4096)), 'no-space');
+      // The following runs while that write waits.
+      expectBytes(await guest.read(100 * BLOCK_BYTES, 4096), new Uint8Array(4096));
+      await guest.flush();
+      expect(await cluster.cli(['volume', 'snapshot', 'disk', 'refused'])).toMatchObject({
+        error: { code: 'no-space' },
+      });
+      for (const name of ['gone', 'never']) await cluster.json('volume', 'rm', name);
+      await cluster.json('gc', 'run');
+      await cluster.migrate('disk', 'n3');
+      await refused;
+      expectBytes(await guest.read(100 * BLOCK_BYTES, 4096), new Uint8Array(4096));
+      await guest.close();
 
-    await eventually('the other guest got an error', () => writer.errors.length > 0, 60_000);
-    await cluster.killAll();
-    await cluster.up();
-    const again = await NbdClient.connect(cluster.uri('disk', 'n1'));
-    expectBytes(await again.read(0, 65536), pattern(10, 65536));
-    expectBytes(await again.read(BLOCK_BYTES, 65536), new Uint8Array(65536));
-    let ended = false;
-    const waiting = (async () => {
-      // Act like a guest that is resumed after each ENOSPC pause.
-      for (;;) {
-        const error = await again.write(100 * BLOCK_BYTES, pattern(11, 4096)).then(
-          () => null,
-          (failure: { code: string }) => failure,
-        );
-        if (error === null) break;
-        expect(error.code).toBe('no-space');
-      }
-      ended = true;
-    })();
-    await again.flush();
-    expect(ended).toBe(false);
-    await setFull(shared, false);
-    await waiting;
-    expectBytes(await again.read(100 * BLOCK_BYTES, 4096), pattern(11, 4096));
-    await again.close();
-    await writer.progress(100);
-    await writer.pause();
-    expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
-    for (const node of cluster.names) await writer.verify(cluster.uri('busy', node));
-    for (const name of ['disk', 'busy'])
-      expect(await cluster.json('volume', 'check', name)).toMatchObject({ ok: true });
-    await cluster.json('volume', 'snapshot', 'disk', 'taken');
-    await writer.stop();
-  });
+      await eventually('the other guest got an error', () => writer.errors.length > 0, 60_000);
+      await cluster.killAll();
+      await cluster.up();
+      const again = await NbdClient.connect(cluster.uri('disk', 'n1'));
+      expectBytes(await again.read(0, 65536), pattern(10, 65536));
+      expectBytes(await again.read(BLOCK_BYTES, 65536), new Uint8Array(65536));
+      let ended = false;
+      const waiting = (async () => {
+        // Act like a guest that is resumed after each ENOSPC pause.
+        for (;;) {
+          const error = await again.write(100 * BLOCK_BYTES, pattern(11, 4096)).then(
+            () => null,
+            (failure: { code: string }) => failure,
+          );
+          if (error === null) break;
+          expect(error.code).toBe('no-space');
+        }
+        ended = true;
+      })();
+      await again.flush();
+      expect(ended).toBe(false);
+      await setFull(shared, false);
+      await waiting;
+      expectBytes(await again.read(100 * BLOCK_BYTES, 4096), pattern(11, 4096));
+      await again.close();
+      await writer.progress(100);
+      await writer.pause();
+      expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
+      for (const node of cluster.names) await writer.verify(cluster.uri('busy', node));
+      for (const name of ['disk', 'busy'])
+        expect(await cluster.json('volume', 'check', name)).toMatchObject({ ok: true });
+      await cluster.json('volume', 'snapshot', 'disk', 'taken');
+      await writer.stop();
+    },
+  );
 
-  stories(
+  daemonTest(
     'refuses uploads before the quota of a pool, reports the pool as full, and frees space by deletion',
     async () => {
       await startManager(shared);

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { requireTools } from '../support/tools.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, run } from './support/processes.ts';
 
 const CHECKOUT = resolve(import.meta.dirname, '../..');
@@ -14,7 +14,7 @@ function commandBlocks(page: string): string[] {
 }
 
 requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift'])('the quick start', () => {
-  stories('works unchanged, and leaves nothing in `git status`', async () => {
+  daemonTest('works unchanged, and leaves nothing in `git status`', async () => {
     const [start, ...tour] = commandBlocks('docs/getting-started/quick-start.md');
     // The README's first block starts a cluster in the foreground, and its second one uses that cluster.
     const commands = [start, commandBlocks('README.md')[1], ...tour].join('');

@@ -127,10 +127,10 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
       }
     };
     await send(start!);
-    await machine.hasSaid('BLOCK_JOB_READY');
+    await machine.waitForEvent('BLOCK_JOB_READY');
     await writesMore(machine);
     await send(complete!);
-    await machine.hasSaid('BLOCK_JOB_COMPLETED', ({ error }) => error === undefined);
+    await machine.waitForEvent('BLOCK_JOB_COMPLETED', ({ error }) => error === undefined);
     await send(close!);
     await run('rbd', ['--conf', ceph.confFile, 'rm', `${ceph.blocksPool}/web`]);
     await writesMore(machine);

@@ -7,7 +7,7 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
@@ -27,21 +27,21 @@ function greeting(path: string): Promise<string> {
   });
 }
 
-stories('a client that connects during a data process restart waits for the new process', async () => {
+daemonTest('a client that connects during a data process restart waits for the new process', async () => {
   const cluster = await startCluster({ nodes: 1 });
   const { nbdSocket } = cluster.node('n1');
   for (let kill = 0; kill < KILLS; kill++) {
     const before = await cluster.killData('n1');
     await eventually('the old data process is gone', () => cluster.dataPid('n1') !== before);
-    const answers: string[] = [];
-    while (cluster.dataPid('n1') === null) answers.push(await greeting(nbdSocket));
-    answers.push(await greeting(nbdSocket));
-    expect(new Set(answers)).toEqual(new Set(['NBDMAGIC']));
+    const greetings: string[] = [];
+    while (cluster.dataPid('n1') === null) greetings.push(await greeting(nbdSocket));
+    greetings.push(await greeting(nbdSocket));
+    expect(new Set(greetings)).toEqual(new Set(['NBDMAGIC']));
   }
 });
 
 requireTools(['qemu-system-x86_64'])('a guest with a reconnect delay', () => {
-  stories('continues while its node and the owner are killed, restarted and stopped', async () => {
+  daemonTest('continues while its node and the owner are killed, restarted and stopped', async () => {
     const cluster = await startCluster();
     await cluster.json('volume', 'create', 'disk', '--size', '256M', '--block-size', '64K');
     const client = await NbdClient.connect(cluster.uri('disk', 'n1'));

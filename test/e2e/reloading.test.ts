@@ -14,7 +14,7 @@ import { requireTools } from '../support/tools.ts';
 import { waitFor } from '../support/wait.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, runBeside } from './support/processes.ts';
 
 const NOBODY = 65_534;
@@ -26,7 +26,7 @@ async function openTls(host: string, port: number, ca: string) {
   return socket;
 }
 
-stories('SIGHUP reloads the certificates of both listeners, and ends no process', async () => {
+daemonTest('SIGHUP reloads the certificates of both listeners, and ends no process', async () => {
   const cluster = await startCluster({ nodes: 1 });
   await cluster.down();
   const path = (name: string) => join(cluster.directory, 'n1', name);
@@ -132,7 +132,7 @@ async function hangUp(
 }
 
 requireTools(['python3'])('a terminal hangup', () => {
-  stories('cleanly stops `node start`, `node front`, and the cluster of `up`', async () => {
+  daemonTest('cleanly stops `node start`, `node front`, and the cluster of `up`', async () => {
     const cluster = await startCluster({ nodes: 1 });
     const directory = join(cluster.directory, 'n1');
     const config = ['--config', join(directory, 'node.toml')];

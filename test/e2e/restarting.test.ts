@@ -5,7 +5,7 @@
 import { expect } from 'vitest';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 import { sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
@@ -18,32 +18,35 @@ async function startWithFront(nodes: number): Promise<Cluster> {
   return cluster;
 }
 
-stories('a writer sees no disconnect or error when its node restarts, is killed or stops while starting', async () => {
-  const cluster = await startWithFront(1);
-  await cluster.createVolume('disk', '32M');
-  const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 1, zeroes: true });
-  await writer.progress(100);
-  await cluster.terminate('n1');
-  await cluster.start('n1');
-  await writer.progress(100);
-  await cluster.killControl('n1');
-  await cluster.start('n1');
-  await writer.progress(100);
-  for (const delayMs of [500, 1000]) {
+daemonTest(
+  'a writer sees no disconnect or error when its node restarts, is killed or stops while starting',
+  async () => {
+    const cluster = await startWithFront(1);
+    await cluster.createVolume('disk', '32M');
+    const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 1, zeroes: true });
+    await writer.progress(100);
     await cluster.terminate('n1');
     await cluster.start('n1');
-    await sleep(delayMs);
-  }
-  await writer.progress(100);
-  await writer.pause();
-  expect([writer.errors, writer.disconnects]).toEqual([[], 0]);
-  await writer.verify(cluster.uri('disk', 'n1'));
-  await writer.stop();
-  await cluster.down();
-  expect(cluster.killWhatLives(), 'the front ends with `down`').toBe(0);
-});
+    await writer.progress(100);
+    await cluster.killControl('n1');
+    await cluster.start('n1');
+    await writer.progress(100);
+    for (const delayMs of [500, 1000]) {
+      await cluster.terminate('n1');
+      await cluster.start('n1');
+      await sleep(delayMs);
+    }
+    await writer.progress(100);
+    await writer.pause();
+    expect([writer.errors, writer.disconnects]).toEqual([[], 0]);
+    await writer.verify(cluster.uri('disk', 'n1'));
+    await writer.stop();
+    await cluster.down();
+    expect(cluster.killWhatLives(), 'the front ends with `down`').toBe(0);
+  },
+);
 
-stories('a client disconnected during a node restart stays disconnected, and its write is dropped', async () => {
+daemonTest('a client disconnected during a node restart stays disconnected, and its write is dropped', async () => {
   const cluster = await startWithFront(3);
   await cluster.createVolume('disk', '1M');
   const [gone, stays] = [

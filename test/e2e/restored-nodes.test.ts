@@ -61,14 +61,14 @@ suite('of three nodes', () => {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     atTestEnd(() => void copy.kill('SIGKILL'));
-    let said = '';
+    let output = '';
     copy.stdout.setEncoding('utf8').on('data', (text: string) => {
-      said += text;
+      output += text;
     });
     expect(await once(copy, 'exit')).toEqual([1, null]);
     // The copy kills the data process that it mistakes for its own. The original node recovers, and may be ahead of the
     // copy by then.
-    expect(said).toMatch(/node n3 (is also running from another copy of its directory|is an earlier copy)/);
+    expect(output).toMatch(/node n3 (is also running from another copy of its directory|is an earlier copy)/);
 
     await cluster.kill('n2');
     await cluster.start('n2');

@@ -4,12 +4,12 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
+import { daemonTest } from './support/daemon-test.ts';
 
 const BLOCK = Buffer.alloc(64 * 1024, 9);
 
 requireTools(['qemu-io'])('a reverted volume', () => {
-  stories('contains none of the writes that a paused owner still holds', async () => {
+  daemonTest('contains none of the writes that a paused owner still holds', async () => {
     const cluster = await startCluster({ nodes: 3 });
     await cluster.createVolume('disk', '16M', 'n2');
     await qemuIo(cluster.uri('disk', 'n2'), 'write -P 1 0 1M', 'flush');

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
-import { stories } from './support/daemon-test.ts';
-import { answers, run, signIn } from './support/object-clients.ts';
+import { daemonTest } from './support/daemon-test.ts';
+import { authenticate, isGatewayUp, run } from './support/object-clients.ts';
 import { runBeside } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
@@ -19,7 +19,7 @@ const MIB = 1 << 20;
 const FILES = 150;
 
 requireTools(['swift', 'rclone', 'curl'])('stored objects', () => {
-  stories('are written at one node and read at another while the owner of the object index is killed', async () => {
+  daemonTest('are written at one node and read at another while the owner of the object index is killed', async () => {
     const cluster = await startCluster();
     const home = cluster.directory;
     const { key } = await cluster.json<Key>('account', 'create', 'demo', '--user', 'anna');
@@ -38,7 +38,7 @@ requireTools(['swift', 'rclone', 'curl'])('stored objects', () => {
         '--key-file',
         join(home, 'key'),
       );
-      await eventually(`${node} serves objects`, () => answers(authUrl));
+      await eventually(`${node} serves objects`, () => isGatewayUp(authUrl));
       urls.push(authUrl);
     }
     const [first, second, third] = urls as [string, string, string];
@@ -62,11 +62,11 @@ requireTools(['swift', 'rclone', 'curl'])('stored objects', () => {
       writeFileSync(join(tree, folders[place % 3]!, `${place} %&?.txt`), randomBytes(place * 50));
     writeFileSync(join(tree, 'large'), randomBytes(23 * MIB + 5));
     const copying = runBeside('rclone', rclone(first, 'copy', tree, ':swift:docs'));
-    const anna = signIn(second, 'demo:anna', key);
+    const anna = authenticate(second, 'demo:anna', key);
     await eventually('some objects are uploaded', async () => anna.status('docs/a/0%20%25%26%3F.txt') === '200');
-    const answersForFiles = (node: string) =>
+    const ownsIndex = (node: string) =>
       readFileSync(join(home, node, 'node.log'), 'utf8').includes('answering for files');
-    await cluster.killData(cluster.names.find(answersForFiles)!);
+    await cluster.killData(cluster.names.find(ownsIndex)!);
     expect(await copying).toMatchObject({ status: 0 });
     run('rclone', rclone(third, 'check', '--download', tree, ':swift:docs'));
     expect(anna.get('docs?delimiter=/').toString()).toBe('a/\nb/\nlarge\né/\n');
@@ -82,7 +82,7 @@ requireTools(['swift', 'rclone', 'curl'])('stored objects', () => {
     expect(createHash('md5').update(readFileSync(copy)).digest('hex')).toBe(etag);
     expect(anna.get('docs/large').toString()).toBe(key);
 
-    const other = signIn(third, 'other:bob', bob.key);
+    const other = authenticate(third, 'other:bob', bob.key);
     const elsewhere = '/v1/AUTH_demo/docs/large';
     expect(other.status(elsewhere)).toBe('403');
     swift('post', 'docs', '-r', 'other:bob');
@@ -100,7 +100,7 @@ requireTools(['swift', 'rclone', 'curl'])('stored objects', () => {
 
     await cluster.down();
     await cluster.up();
-    await eventually('objects are served again', () => answers(first));
+    await eventually('objects are served again', () => isGatewayUp(first));
     expect(anna.get('docs/large').toString()).toBe(key);
     swift('delete', 'docs');
     // The container for snapshots is not listed either while the account has no snapshot.

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { shareCluster } from './support/cluster.ts';
-import { answers, signIn } from './support/object-clients.ts';
+import { authenticate, isGatewayUp } from './support/object-clients.ts';
 import { run, runToEnd } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
@@ -28,8 +28,8 @@ requireTools(['curl', 'qemu-img', 'qemu-io'])('an account', () => {
       'create',
       'demo',
     );
-    await eventually('objects are served', () => answers(authUrl));
-    const demo = signIn(authUrl, 'demo:admin', key);
+    await eventually('objects are served', () => isGatewayUp(authUrl));
+    const demo = authenticate(authUrl, 'demo:admin', key);
     expect([
       demo.status('images', '-X', 'PUT', '-H', 'X-Container-Read: .r:*'),
       demo.status('images/disk.qcow2', '-T', image),
@@ -87,13 +87,13 @@ requireTools(['curl', 'qemu-img', 'qemu-io'])('an account', () => {
     const urlOf = async (node: string) =>
       (await cluster().jsonVia<{ authUrl: string }>(node, 'account', 'create', `at-${node}`)).authUrl;
     const urls = [made.authUrl, await urlOf('n2'), await urlOf('n3')];
-    for (const url of urls) await eventually('objects are served', () => answers(url));
-    const signInEverywhere = () => urls.map((url) => signIn(url, 'rotating:admin', made.key));
-    const before = signInEverywhere();
+    for (const url of urls) await eventually('objects are served', () => isGatewayUp(url));
+    const authenticateEverywhere = () => urls.map((url) => authenticate(url, 'rotating:admin', made.key));
+    const before = authenticateEverywhere();
     expect(before.map((client) => client.status('', '-I'))).toEqual(['204', '204', '204']);
 
     expect(await cluster().jsonVia('n2', 'cluster', 'rotate-secret')).toEqual({ rotated: true });
     expect(before.map((client) => client.status('', '-I'))).toEqual(['401', '401', '401']);
-    expect(signInEverywhere().map((client) => client.status('', '-I'))).toEqual(['204', '204', '204']);
+    expect(authenticateEverywhere().map((client) => client.status('', '-I'))).toEqual(['204', '204', '204']);
   });
 });

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { askFor, type FileService, serveFiles } from '../../chaos/process/file-service.ts';
+import { type FileService, requestObject, serveObjects } from '../../chaos/process/file-service.ts';
 import { LAUNCHER } from '../../chaos/process/programs.ts';
 import { earlierVersion } from '../support/released.ts';
 import { startCluster } from './support/cluster.ts';
@@ -18,7 +18,11 @@ const LEVEL = 4;
 /** Repeats a request while the object gateway or the owner of the index restarts. */
 function request(service: FileService, node: number, method: string, name: string, body?: Buffer) {
   return eventually(`node ${node + 1} responds to ${method} ${name}`, async () => {
-    const response = await askFor(service, node, `docs/${name}`, { method, ...(body && { body }), timeoutMs: 60_000 });
+    const response = await requestObject(service, node, `docs/${name}`, {
+      method,
+      ...(body && { body }),
+      timeoutMs: 60_000,
+    });
     return typeof response !== 'string' && response.status !== 503 && response;
   });
 }
@@ -28,7 +32,7 @@ it('nodes of 0.3.0 interoperate with this version, and can roll back until the u
   const cluster = await startCluster({ launcher: previous });
   expect((await cluster.status()).level).toBe(PREVIOUS_LEVEL);
   await cluster.createVolume('disk', '32M', 'n1');
-  const service = await serveFiles(cluster, 'docs');
+  const service = await serveObjects(cluster, 'docs');
   const objects: string[] = [];
   const expectObjects = async () => {
     for (const node of cluster.names.keys()) {

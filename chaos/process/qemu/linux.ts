@@ -31,7 +31,7 @@ const MODULES = [
 ];
 const FILES = 64;
 /** The device helper, which serves a volume as a block device. */
-const KEEPER = join(import.meta.dirname, '../../../src/integrations/host-device');
+const HELPER_DIRECTORY = join(import.meta.dirname, '../../../src/integrations/host-device');
 
 /**
  * The guest's init script. `$disk` comes from the kernel command line. Without it, the guest runs commands from its
@@ -113,8 +113,8 @@ export function prepareLinux(directory: string): LinuxImage {
     encoding: 'utf8',
   }).split(' ');
   for (const module of modules) files.set(`lib64/${basename(module)}`, readFileSync(module));
-  for (const name of readdirSync(KEEPER))
-    if (name.endsWith('.pl')) files.set(`bin/${name}`, readFileSync(join(KEEPER, name)));
+  for (const name of readdirSync(HELPER_DIRECTORY))
+    if (name.endsWith('.pl')) files.set(`bin/${name}`, readFileSync(join(HELPER_DIRECTORY, name)));
   writeFileSync(image.initrd, gzipSync(archiveOf(files), { level: 1 }));
   return image;
 }

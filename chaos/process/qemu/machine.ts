@@ -40,7 +40,7 @@ export class Machine {
   private readonly closed: Promise<unknown>;
   private qmp!: Socket;
   private errors = '';
-  private readonly answers: ((message: QmpMessage) => void)[] = [];
+  private readonly pending: ((message: QmpMessage) => void)[] = [];
   private readonly events: QmpMessage[] = [];
 
   private constructor(child: ChildProcess) {
@@ -110,14 +110,14 @@ export class Machine {
 
   private receive(message: QmpMessage): void {
     if (message.event !== undefined) this.events.push(message);
-    else if (message.QMP === undefined) this.answers.shift()?.(message);
+    else if (message.QMP === undefined) this.pending.shift()?.(message);
   }
 
   async execute<Value>(command: string, parameters: Readonly<Record<string, unknown>> = {}): Promise<Value> {
-    const answer = new Promise<QmpMessage>((resolve) => this.answers.push(resolve));
+    const response = new Promise<QmpMessage>((resolve) => this.pending.push(resolve));
     this.qmp.write(`${JSON.stringify({ execute: command, arguments: parameters })}\n`);
     const { return: value, error } = await Promise.race([
-      answer,
+      response,
       this.closed.then((): QmpMessage => ({ error: { desc: `QEMU ended: ${this.errors}` } })),
     ]);
     if (error) throw new Error(`QEMU refuses '${command}': ${error.desc}`);
@@ -125,7 +125,7 @@ export class Machine {
   }
 
   /** Resolves when QEMU has emitted the event, even if that was before the call. */
-  async hasSaid(
+  async waitForEvent(
     event: string,
     matches: (data: Readonly<Record<string, unknown>>) => boolean = () => true,
   ): Promise<void> {
@@ -138,11 +138,11 @@ export class Machine {
   async migrateTo(other: Machine, socket: string): Promise<MigrationReport> {
     await this.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] });
     await this.execute('migrate', { uri: `unix:${socket}` });
-    await this.hasSaid('MIGRATION', ({ status }) => status === 'completed' || status === 'failed');
+    await this.waitForEvent('MIGRATION', ({ status }) => status === 'completed' || status === 'failed');
     const report = await this.execute<MigrationReport>('query-migrate');
     if (report.status !== 'completed')
       throw new Error(`the migration ended as ${report.status}: ${this.errors}${other.errors}`);
-    await other.hasSaid('RESUME');
+    await other.waitForEvent('RESUME');
     return report;
   }
 

@@ -9,7 +9,7 @@ import { checkConditional } from '../../checkers/conditional-register.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { CONTAINER, ConditionalClient, ConditionalLog, TEMPLATE } from '../conditional-client.ts';
 import { FileFaults } from '../file-faults.ts';
-import { askFor, serveFiles } from '../file-service.ts';
+import { requestObject, serveObjects } from '../file-service.ts';
 import { countFor, type Soak, type SoakOptions, type SoakResult } from '../soak.ts';
 import { eventually, sleepUntilAborted } from '../wait.ts';
 
@@ -73,8 +73,8 @@ class ConditionalSoak {
 
   private async startClients(): Promise<ConditionalClient[]> {
     const { cluster, log, prng } = this;
-    const service = await serveFiles(cluster, CONTAINER);
-    const stored = await askFor(service, 0, `${CONTAINER}/${TEMPLATE}`, {
+    const service = await serveObjects(cluster, CONTAINER);
+    const stored = await requestObject(service, 0, `${CONTAINER}/${TEMPLATE}`, {
       method: 'PUT',
       body: Buffer.from(TEMPLATE),
       timeoutMs: 60_000,

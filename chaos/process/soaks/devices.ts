@@ -4,7 +4,7 @@
  * rounds at full length.
  */
 import { startCluster } from '../cluster.ts';
-import { type DeviceHost, DeviceWriter, hostHere, hostInGuest, keep, release } from '../devices.ts';
+import { type DeviceHost, DeviceWriter, hostHere, hostInGuest, release, startHelper } from '../devices.ts';
 import { countFor, type Soak } from '../soak.ts';
 
 const ROUNDS_A_MINUTE = 1;
@@ -19,7 +19,7 @@ export const soak: Soak = {
     const cluster = await startCluster(atEnd);
     const start = async (host: DeviceHost) => {
       await cluster.json('volume', 'create', host.driver, '--size', '256M');
-      return { host, writer: await DeviceWriter.start(host, await keep(host, '1', host.driver)) };
+      return { host, writer: await DeviceWriter.start(host, await startHelper(host, '1', host.driver)) };
     };
     const devices = [await start(await hostInGuest(atEnd, cluster)), await start(hostHere(atEnd, cluster))];
     const progress = () => Promise.all(devices.map(({ writer }) => writer.progress(FILES)));

@@ -11,7 +11,7 @@ import { DiskClient } from '../disk-client.ts';
 import { emptyStore } from '../empty-store.ts';
 import { CONTAINER, FileClient } from '../file-client.ts';
 import { FileFaults } from '../file-faults.ts';
-import { type FileService, serveFiles } from '../file-service.ts';
+import { type FileService, serveObjects } from '../file-service.ts';
 import { countFor, type Soak, type SoakOptions, type SoakResult } from '../soak.ts';
 import { eventually, sleepUntilAborted } from '../wait.ts';
 
@@ -19,7 +19,7 @@ const CLIENTS = 10;
 const DISK_CLIENTS = 4;
 const NOTE_MS = 10_000;
 /** The number of changes between two faults. */
-const ANSWERS_BETWEEN_FAULTS = 2 * CLIENTS;
+const RESPONSES_BETWEEN_FAULTS = 2 * CLIENTS;
 const COLLECTION_TIMEOUT_MS = 60_000;
 const FAULTS_A_MINUTE = 10;
 /** After the last fault, the clients continue until they have reached these counts. */
@@ -75,7 +75,7 @@ class ObjectSoak {
 
   private async signIn(): Promise<void> {
     const { cluster } = this;
-    const service = await serveFiles(cluster, CONTAINER);
+    const service = await serveObjects(cluster, CONTAINER);
     const common = () => ({ prng: this.prng.fork(), signal: this.ended.signal });
     this.service = service;
     this.clients = Array.from(
@@ -116,7 +116,7 @@ class ObjectSoak {
       await this.faults.next();
       await eventually(
         'objects are changed after a fault',
-        () => signal.aborted || this.changes >= before + ANSWERS_BETWEEN_FAULTS,
+        () => signal.aborted || this.changes >= before + RESPONSES_BETWEEN_FAULTS,
       );
     }
     const isDone = () =>
@@ -181,10 +181,10 @@ class ObjectSoak {
     const [client] = this.clients as [FileClient];
     await eventually(`the container's counts match its listing at node ${node + 1}`, async () => {
       const rows = await client.listed(node, '');
-      const answered = await client.ask(node, 'HEAD', CONTAINER, {});
-      if (rows === null || typeof answered === 'string') return false;
+      const response = await client.ask(node, 'HEAD', CONTAINER, {});
+      if (rows === null || typeof response === 'string') return false;
       const bytes = rows.reduce((sum, row) => sum + row.bytes, 0);
-      const counts = [answered.headers.get('x-container-object-count'), answered.headers.get('x-container-bytes-used')];
+      const counts = [response.headers.get('x-container-object-count'), response.headers.get('x-container-bytes-used')];
       return counts.join() === [rows.length, bytes].join();
     });
   }

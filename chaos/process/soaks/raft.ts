@@ -15,13 +15,13 @@ import { eventually, sleepUntilAborted } from '../wait.ts';
 const CLIENTS = 24;
 const NOTE_MS = 10_000;
 /** The number of commands that the clients together must complete before the next round starts. */
-const ANSWERS_BETWEEN_ROUNDS = CLIENTS;
-const ANSWERS_TIMEOUT_MS = 60_000;
+const RESPONSES_BETWEEN_ROUNDS = CLIENTS;
+const RESPONSE_TIMEOUT_MS = 60_000;
 const AUDIT_TIMEOUT_MS = 60_000;
 const ROUNDS_A_MINUTE = 7;
 /** Rounds continue until there were this many kills, as many pauses, and this many acknowledged commands. */
 const FEWEST_FAULTS_A_MINUTE = 2;
-const FEWEST_ANSWERS_A_MINUTE = 100;
+const FEWEST_RESPONSES_A_MINUTE = 100;
 
 export const soak: Soak = {
   name: 'raft',
@@ -118,8 +118,8 @@ class RegistrySoak {
       await this.nemesis.round();
       await eventually(
         'commands succeed after a round of faults',
-        () => signal.aborted || this.acknowledged >= before + ANSWERS_BETWEEN_ROUNDS,
-        ANSWERS_TIMEOUT_MS,
+        () => signal.aborted || this.acknowledged >= before + RESPONSES_BETWEEN_ROUNDS,
+        RESPONSE_TIMEOUT_MS,
       );
     }
     this.ended.abort();
@@ -131,7 +131,7 @@ class RegistrySoak {
     return (
       rounds >= countFor(minutes, ROUNDS_A_MINUTE) &&
       Math.min(kills, pauses) >= countFor(minutes, FEWEST_FAULTS_A_MINUTE) &&
-      acknowledged >= countFor(minutes, FEWEST_ANSWERS_A_MINUTE)
+      acknowledged >= countFor(minutes, FEWEST_RESPONSES_A_MINUTE)
     );
   }
 

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startCluster } from '../cluster.ts';
-import { ownerOfFiles, serveFiles, USER } from '../file-service.ts';
+import { indexOwner, serveObjects, USER } from '../file-service.ts';
 import { runBeside } from '../programs.ts';
 import { countFor, type Soak } from '../soak.ts';
 import { eventually, sleepUntilAborted } from '../wait.ts';
@@ -24,13 +24,13 @@ export const soak: Soak = {
   minutes: 5,
   async run({ minutes, note, atEnd, signal }) {
     const cluster = await startCluster(atEnd);
-    const { key, authUrls, storageUrls, token } = await serveFiles(cluster, CONTAINER);
+    const { key, authUrls, storageUrls, token } = await serveObjects(cluster, CONTAINER);
     const tree = mkdtempSync(join(tmpdir(), 'files-'));
     atEnd(() => rmSync(tree, { recursive: true, force: true }));
     const files = countFor(minutes, FILES_A_MINUTE);
     fill(tree, files);
     // Avoid the node that owns the object index, or the kills would take down rclone's endpoint.
-    const place = cluster.names.findIndex((name) => name !== ownerOfFiles(cluster));
+    const place = cluster.names.findIndex((name) => name !== indexOwner(cluster));
     const rclone = (node: number, ...args: string[]) =>
       runBeside(atEnd, 'rclone', [
         '--config',
@@ -57,7 +57,7 @@ export const soak: Soak = {
     await eventually('the first objects are uploaded', async () => isOver || (await stored()) > 0);
     let kills = 0;
     while (!isOver && !signal.aborted) {
-      const owner = ownerOfFiles(cluster)!;
+      const owner = indexOwner(cluster)!;
       kills++;
       note(`kill ${kills}: ${owner}`);
       if (owner === cluster.names[place]) await cluster.killData(owner);

@@ -106,14 +106,14 @@ export class Driver {
         (given: object = {}) =>
           new Promise((resolve, reject) => {
             const options = { deadline: Date.now() + DEADLINE_MS, waitForReady: true };
-            const answered = (error: ServiceError | null, value: unknown) => (error ? reject(error) : resolve(value));
+            const onResponse = (error: ServiceError | null, value: unknown) => (error ? reject(error) : resolve(value));
             this.client.makeUnaryRequest(
               `/csi.v1.${name}/${method}`,
               request.encode,
               response.decode,
               given,
               options,
-              answered,
+              onResponse,
             );
           }),
       ]),

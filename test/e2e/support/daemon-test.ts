@@ -2,8 +2,8 @@
 import { it } from 'vitest';
 
 /** Allows for a busy machine. */
-const STORY_TIMEOUT_MS = 8 * 60_000;
+const TIMEOUT_MS = 8 * 60_000;
 
-export function stories(name: string, story: () => Promise<void>): void {
-  it(name, { timeout: STORY_TIMEOUT_MS }, story);
+export function daemonTest(name: string, body: () => Promise<void>): void {
+  it(name, { timeout: TIMEOUT_MS }, body);
 }

@@ -1,12 +1,12 @@
 /** An account with the container `box`, at the first node of a cluster. */
 import { expect } from 'vitest';
 import type { Cluster } from './cluster.ts';
-import { answers } from './object-clients.ts';
+import { isGatewayUp } from './object-clients.ts';
 import { eventually } from './wait.ts';
 
 export async function objectAccount(cluster: Cluster) {
   const { key, authUrl } = await cluster.json<{ key: string; authUrl: string }>('account', 'create', 'demo');
-  const started = () => eventually('the object gateway runs', () => answers(authUrl));
+  const started = () => eventually('the object gateway runs', () => isGatewayUp(authUrl));
   await started();
   const session = (await fetch(authUrl, { headers: { 'x-auth-user': 'demo:admin', 'x-auth-key': key } })).headers;
   const request = (

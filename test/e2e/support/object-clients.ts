@@ -7,7 +7,7 @@ export function run(program: string, args: readonly string[]): Buffer {
   return execFileSync(program, args, { maxBuffer: MOST_OUTPUT_BYTES });
 }
 
-export function answers(authUrl: string): Promise<boolean> {
+export function isGatewayUp(authUrl: string): Promise<boolean> {
   return fetch(new URL('/healthcheck', authUrl)).then(
     ({ ok }) => ok,
     () => false,
@@ -15,7 +15,7 @@ export function answers(authUrl: string): Promise<boolean> {
 }
 
 /** Authenticates with curl, and returns request helpers that use the token. */
-export function signIn(authUrl: string, user: string, key: string) {
+export function authenticate(authUrl: string, user: string, key: string) {
   const head = execFileSync('curl', [
     '-sSi',
     '-H',

@@ -17,7 +17,7 @@ export const RECORD_BYTES = 100;
 export const FIRST = pattern(1, OBJECT_BYTES);
 export const SECOND = pattern(2, OBJECT_BYTES);
 
-export type Told = 'made' | 'submitted' | { readonly ends: readonly (string | null)[] };
+export type OwnerMessage = 'made' | 'submitted' | { readonly ends: readonly (string | null)[] };
 
 /** Submits changes in the order that an owner uses: objects, journal records, then the header. */
 function submitAll(volume: VolumeStore): Promise<void>[] {
@@ -38,17 +38,17 @@ function submitAll(volume: VolumeStore): Promise<void>[] {
   return changes;
 }
 
-async function work(place: Place, tell: (what: Told) => void): Promise<void> {
+async function work(place: Place, notify: (what: OwnerMessage) => void): Promise<void> {
   const volume = await owner(await openAt(place), 1, 1);
   await volume.writeHeader(FIRST.subarray(0, RECORD_BYTES));
   for (const segment of [1, 2])
     await done((waiter) => volume.appendJournal(segment, 0, pattern(1, RECORD_BYTES), waiter));
   for (let index = 0; index < OBJECTS; index++)
     await done((waiter) => volume.object(GENERATION, index).create(0, FIRST, waiter));
-  tell('made');
+  notify('made');
   process.once('message', () => {
     const changes = submitAll(volume);
-    tell('submitted');
+    notify('submitted');
     void Promise.all(
       changes.map((change) =>
         change.then(
@@ -56,7 +56,7 @@ async function work(place: Place, tell: (what: Told) => void): Promise<void> {
           (error: ArchipelagoError) => error.code,
         ),
       ),
-    ).then((ends) => tell({ ends }));
+    ).then((ends) => notify({ ends }));
   });
 }
 

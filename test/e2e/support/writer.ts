@@ -39,7 +39,7 @@ export interface Change {
   readonly value: number;
   /** Logical timestamps in the total order of submissions and responses. */
   readonly submitted: number;
-  answered: number | null;
+  acknowledgedAt: number | null;
 }
 
 /** The content at `record` and the changes until `endRecording`, which bound a snapshot taken in between. */
@@ -68,7 +68,7 @@ export class Writer {
   private readonly busy: Uint8Array;
   /** Changes with an unknown outcome, because the request or its connection failed. */
   private unknown: Change[] = [];
-  private readonly underWay = new Set<Change>();
+  private readonly inFlight = new Set<Change>();
   private recordings: Recording[] = [];
   private clockTick = 0;
   private stopping = false;
@@ -158,9 +158,9 @@ export class Writer {
         await this.one();
       } catch (error) {
         if (!(error instanceof ArchipelagoError)) throw error;
-        if (answeredBy(error)) this.errors.push(error);
+        if (isServerError(error)) this.errors.push(error);
         else if (!this.reconnects) return;
-        await this.recover(answeredBy(error));
+        await this.recover(isServerError(error));
       }
     }
   }
@@ -213,10 +213,10 @@ export class Writer {
       sectors,
       value: kind === 'write' ? sequence : ZEROED,
       submitted: ++this.clockTick,
-      answered: null,
+      acknowledgedAt: null,
     };
     for (const recording of this.recordings) recording.changes.push(change);
-    this.underWay.add(change);
+    this.inFlight.add(change);
     const offset = sector * SECTOR_BYTES;
     const length = sectors * SECTOR_BYTES;
     const fua = this.prng.chance(0.02);
@@ -229,9 +229,9 @@ export class Writer {
       this.unknown.push(change);
       throw error;
     } finally {
-      this.underWay.delete(change);
+      this.inFlight.delete(change);
     }
-    change.answered = ++this.clockTick;
+    change.acknowledgedAt = ++this.clockTick;
     this.content.fill(change.value, sector, sector + sectors);
     this.busy.fill(0, sector, sector + sectors);
   }
@@ -248,16 +248,16 @@ export class Writer {
     return value;
   }
 
-  private compare(found: Uint32Array, sector: number, unanswered: readonly Change[]): void {
+  private compare(found: Uint32Array, sector: number, unacknowledged: readonly Change[]): void {
     for (let place = 0; place < found.length; place++) {
       const at = sector + place;
       if (found[place] === this.content[at] || at < this.first || at >= this.end) continue;
-      if (unanswered.some((change) => covers(change, at) && change.value === found[place])) continue;
+      if (unacknowledged.some((change) => covers(change, at) && change.value === found[place])) continue;
       throw new Error(
         `the sector at byte ${at * SECTOR_BYTES} holds write ${found[place]}; ` +
           `the newest acknowledged one is ${this.content[at]}` +
-          `, without an answer are ${
-            unanswered
+          `, unacknowledged are ${
+            unacknowledged
               .filter((change) => covers(change, at))
               .map((change) => change.sequence)
               .join(', ') || 'none'
@@ -346,7 +346,7 @@ export class Writer {
 
   /** Starts a recording. Call it right before requesting a snapshot. */
   record(): Recording {
-    const recording: Recording = { content: this.content.slice(), changes: [...this.underWay, ...this.unknown] };
+    const recording: Recording = { content: this.content.slice(), changes: [...this.inFlight, ...this.unknown] };
     this.recordings.push(recording);
     return recording;
   }
@@ -382,13 +382,15 @@ export function checkSnapshot(found: Uint32Array, { content, changes }: Recordin
     lastSubmitted = Math.max(lastSubmitted, change.submitted);
   }
   for (const [sector, history] of histories) {
-    const due = history.filter(({ answered }) => answered !== null && answered < lastSubmitted).at(-1);
+    const due = history
+      .filter(({ acknowledgedAt }) => acknowledgedAt !== null && acknowledgedAt < lastSubmitted)
+      .at(-1);
     if (!due) continue;
     const from = history.indexOf(due);
     if (!history.slice(from).some(({ value }) => value === found[sector])) {
       throw new Error(
         `sector ${sector} of the snapshot holds write ${found[sector]}; ` +
-          `it lacks ${due.sequence}, but has one that was submitted after that was answered`,
+          `it lacks ${due.sequence}, but has one that was submitted after that was acknowledged`,
       );
     }
   }
@@ -399,6 +401,6 @@ function covers(change: Change, sector: number): boolean {
 }
 
 /** Returns true if the error is a response from the server, so the connection is still usable. */
-function answeredBy(error: ArchipelagoError): boolean {
+function isServerError(error: ArchipelagoError): boolean {
   return error.message.includes(' failed: ');
 }
