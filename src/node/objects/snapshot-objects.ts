@@ -7,8 +7,8 @@ import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../../mapper/index.ts';
 import type { Identity, StoredObject, VirtualContainers } from '../../objects/index.ts';
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
+import type { Caller } from '../../rpc/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
-import type { Ask } from '../protocol.ts';
 import type { ObjectQuestions, SnapshotRow } from './questions.ts';
 
 const CONTAINER = 'snapshots';
@@ -18,7 +18,7 @@ export interface SnapshotObjectsOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
   /** Calls the control process. */
-  readonly ask: Ask<ObjectQuestions>;
+  readonly ask: Caller<ObjectQuestions>;
 }
 
 export class SnapshotObjects implements VirtualContainers {
