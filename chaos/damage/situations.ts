@@ -1,4 +1,4 @@
-/** What the owner does before and after an object is damaged. */
+/** The state of the owner before and after an object is damaged. */
 import { NOTE_END_MS } from '../../src/mapper/durable-end.ts';
 import type { Trial } from './trial.ts';
 
@@ -8,7 +8,7 @@ export interface Situation {
   readonly before?: (trial: Trial) => Promise<void>;
   /** Between the damage and the reads. */
   readonly after?: (trial: Trial) => Promise<void>;
-  /** Other objects, and attributes, fare as they do in another situation. */
+  /** Restricts the damage, because other objects and attributes behave as in another situation. */
   readonly concernsOnlyLogs?: boolean;
   /** How the owner has died, if it did so right after its last flushes. */
   readonly crash?: 'kill' | 'power failure';
