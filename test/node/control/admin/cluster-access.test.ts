@@ -6,13 +6,13 @@ import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { propose, Registry } from '../../../../src/registry/index.ts';
 
-type Answer = () => unknown;
+type Responder = () => unknown;
 
-const unavailable: Answer = () => {
+const unavailable: Responder = () => {
   throw new ArchipelagoError('unavailable', 'node n1 did not take the handover: cannot connect to n1');
 };
-const lost: Answer = () => {
-  throw new ArchipelagoError('timeout', 'connection to n2 lost before its answer');
+const lost: Responder = () => {
+  throw new ArchipelagoError('timeout', 'connection to n2 lost before its response');
 };
 
 /** A clock whose timers fire immediately and advance the time. */
@@ -34,9 +34,9 @@ class QuickClock implements Clock {
  * responses; the last one repeats.
  */
 async function atN1(
-  answers: readonly Answer[],
+  responses: readonly Responder[],
   members: readonly string[] = ['n1', 'n2'],
-): Promise<{ service: LocalAdmin; asked: string[]; clock: Clock }> {
+): Promise<{ admin: LocalAdmin; calls: string[]; clock: Clock }> {
   const registry = new Registry();
   let index = 0;
   const apply = {
@@ -65,12 +65,12 @@ async function atN1(
   } as const;
   const { id, epoch } = await propose<'create'>(apply, create);
   await propose<'acquire'>(apply, { type: 'acquire', id, node: 'n2', livenessEpoch: epochs[1] as never, epoch });
-  const asked: string[] = [];
+  const calls: string[] = [];
   const clock = new QuickClock();
   const call = async (node: string, method: string) => {
     if (node === 'n1') return null;
-    asked.push(`${method} at ${node}`);
-    return (answers[Math.min(asked.length, answers.length) - 1] as Answer)();
+    calls.push(`${method} at ${node}`);
+    return (responses[Math.min(calls.length, responses.length) - 1] as Responder)();
   };
   const member = (name: string) => {
     if (!members.includes(name)) throw new ArchipelagoError('not-found', `there is no node '${name}'`);
@@ -84,46 +84,46 @@ async function atN1(
   const links = { call: call as never, memberNames: () => [...members], member, isConnected: () => true };
   const access = new ClusterAccess({ node: 'n1', clock, raft, registry, links, livenessEpoch: () => null });
   const options = { config: { store: { kind: 'file' } }, raft, links } as unknown as AdminOptions;
-  const service = localAdmin(adminHandlers(access, options));
-  return { service, asked, clock };
+  const admin = localAdmin(adminHandlers(access, options));
+  return { admin, calls, clock };
 }
 
 it('retries while the owner has no link to the target yet', async () => {
-  const { service, asked } = await atN1([unavailable, unavailable, () => ({ epoch: 7, pauseMs: 1 })]);
-  expect(await service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).toMatchObject({
+  const { admin, calls } = await atN1([unavailable, unavailable, () => ({ epoch: 7, pauseMs: 1 })]);
+  expect(await admin.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).toMatchObject({
     from: 'n2',
     to: 'n1',
     epoch: '7',
   });
-  expect(asked).toEqual(Array(3).fill('handOver at n2'));
+  expect(calls).toEqual(Array(3).fill('handOver at n2'));
 });
 
 it('fails with the last error after the timeout', async () => {
-  const { service, asked, clock } = await atN1([unavailable]);
-  await expect(service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
+  const { admin, calls, clock } = await atN1([unavailable]);
+  await expect(admin.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
     code: 'unavailable',
     message: expect.stringContaining('n1'),
   });
-  expect(asked.length).toBeGreaterThan(10);
+  expect(calls.length).toBeGreaterThan(10);
   expect(clock.nowMs()).toBeLessThan(20_000);
 });
 
 it('does not retry a call whose outcome is unknown', async () => {
-  const { service, asked } = await atN1([lost, () => ({ epoch: 7, pauseMs: 1 })]);
-  await expect(service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
+  const { admin, calls } = await atN1([lost, () => ({ epoch: 7, pauseMs: 1 })]);
+  await expect(admin.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
     code: 'timeout',
   });
-  expect(asked).toEqual(['handOver at n2']);
+  expect(calls).toEqual(['handOver at n2']);
 });
 
 it('reports the cluster status even if a node leaves meanwhile', async () => {
   const members = ['n1', 'n2'];
-  const left: Answer = () => {
+  const left: Responder = () => {
     members.pop();
     throw new ArchipelagoError('unavailable', 'node n2 cannot be reached');
   };
-  const { service } = await atN1([left], members);
-  expect((await service.request('clusterStatus')).nodes).toMatchObject([
+  const { admin } = await atN1([left], members);
+  expect((await admin.request('clusterStatus')).nodes).toMatchObject([
     { name: 'n1' },
     { name: 'n2', peerId: 'peer of n2', up: false },
   ]);

@@ -13,13 +13,13 @@ function cluster() {
   const clients = new Map([['a', 0]]);
   const { registry } = story;
   let index = 1_000;
-  let answersLost = 0;
+  let responsesLost = 0;
   const access = fakeClusterAccess({
     clock: systemClock,
     registry,
     async propose(command) {
       const { result } = registry.apply(command, ++index, 1);
-      if (answersLost-- > 0) throw new ArchipelagoError('timeout', 'no answer');
+      if (responsesLost-- > 0) throw new ArchipelagoError('timeout', 'no response');
       return result;
     },
     members: () => ['a', 'b'],
@@ -33,17 +33,17 @@ function cluster() {
     story,
     clients,
     revert: () => revertVolume(access, 'disk', 'base'),
-    loseAnswers: (count: number) => (answersLost = count),
+    loseResponses: (count: number) => (responsesLost = count),
   };
 }
 
 it('makes the owner release the volume, and reverts only once if the response is lost', async () => {
-  const { story, revert, loseAnswers } = cluster();
-  loseAnswers(1);
+  const { story, revert, loseResponses } = cluster();
+  loseResponses(1);
   const reverted = await revert();
   expect(reverted).toMatchObject({ owner: null, epoch: 2, reverted: { snapshotId: 2, epoch: 2 } });
   expect(story.volume(id(1)), 'it was not done again').toBe(reverted);
-  expect((await revert()).epoch, 'whoever asks again wants it again').toBe(epoch(3));
+  expect((await revert()).epoch, 'a new request reverts again').toBe(epoch(3));
 });
 
 it('waits briefly for clients to disconnect, and refuses if they stay attached', async () => {

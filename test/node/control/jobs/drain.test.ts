@@ -4,14 +4,14 @@ import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
 import { drain, drainCompletely } from '../../../../src/node/control/jobs/drain.ts';
 
-type Asked = readonly [type: string, id: number, to?: string];
+type Call = readonly [type: string, id: number, to?: string];
 
 /** Drains volumes 1 to `count`, each with one client. `refuse` returns a target's error for a handover. */
 async function drained(count: number, targets: readonly string[], refuse: (to: string) => ArchipelagoError | null) {
-  const asked: Asked[] = [];
+  const calls: Call[] = [];
   const request = async (type: string, message: { id: number; to?: string }): Promise<unknown> => {
     if (type === 'owned') return Array.from({ length: count }, (_, place) => ({ id: place + 1, clients: 1 }));
-    asked.push(message.to === undefined ? [type, message.id] : [type, message.id, message.to]);
+    calls.push(message.to === undefined ? [type, message.id] : [type, message.id, message.to]);
     const refusal = message.to === undefined ? null : refuse(message.to);
     if (refusal !== null) throw refusal;
     return {};
@@ -23,16 +23,16 @@ async function drained(count: number, targets: readonly string[], refuse: (to: s
     clock: systemClock,
     log: silentLog,
   });
-  return { moved, left, asked };
+  return { moved, left, calls };
 }
 
 test('offers a volume to the next target if one refuses it', async () => {
-  const { moved, asked } = await drained(4, ['b', 'c'], (to) =>
+  const { moved, calls } = await drained(4, ['b', 'c'], (to) =>
     to === 'b' ? new ArchipelagoError('unavailable', 'no') : null,
   );
   expect(moved).toBe(4);
   expect(
-    asked
+    calls
       .filter(([, , to]) => to === 'c')
       .map(([, id]) => id)
       .sort(),
@@ -40,35 +40,35 @@ test('offers a volume to the next target if one refuses it', async () => {
 });
 
 test('keeps a volume after every target has refused it once', async () => {
-  const { moved, left, asked } = await drained(1, ['b', 'c'], () => new ArchipelagoError('unavailable', 'no'));
+  const { moved, left, calls } = await drained(1, ['b', 'c'], () => new ArchipelagoError('unavailable', 'no'));
   expect([moved, left]).toEqual([0, 1]);
-  expect(asked).toEqual([
+  expect(calls).toEqual([
     ['handOver', 1, 'b'],
     ['handOver', 1, 'c'],
   ]);
 });
 
 test('does not retry a handover whose outcome is unknown', async () => {
-  const { moved, left, asked } = await drained(1, ['b', 'c'], () => new ArchipelagoError('timeout', 'unknown'));
+  const { moved, left, calls } = await drained(1, ['b', 'c'], () => new ArchipelagoError('timeout', 'unknown'));
   expect([moved, left]).toEqual([0, 1]);
-  expect(asked).toEqual([['handOver', 1, 'b']]);
+  expect(calls).toEqual([['handOver', 1, 'b']]);
 });
 
 test('repeats the drain request while volumes move', async () => {
-  const answers = [
+  const responses = [
     { moved: 3, left: 5 },
     { moved: 4, left: 1 },
     { moved: 1, left: 0 },
   ];
-  expect(await drainCompletely(async () => ({ node: 'a', ...answers.shift()! }))).toEqual({ node: 'a', moved: 8 });
+  expect(await drainCompletely(async () => ({ node: 'a', ...responses.shift()! }))).toEqual({ node: 'a', moved: 8 });
 });
 
 test('reports how many volumes are left, and how many have moved', async () => {
-  const answers = [
+  const responses = [
     { moved: 3, left: 2 },
     { moved: 0, left: 2 },
   ];
-  await expect(drainCompletely(async () => ({ node: 'a', ...answers.shift()! }))).rejects.toMatchObject({
+  await expect(drainCompletely(async () => ({ node: 'a', ...responses.shift()! }))).rejects.toMatchObject({
     code: 'unavailable',
     message: 'node a still has 2 volumes; 3 were moved',
   });
