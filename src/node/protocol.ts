@@ -264,5 +264,3 @@ export type NodeMethods = typeof NODE_METHODS;
 export type DataMethods = typeof DATA_PROCESS.methods;
 export type ControlMethods = typeof CONTROL_PROCESS.methods;
 export type IndexMethods = typeof OBJECT_INDEX.methods;
-
-export type { Caller as Ask } from '../rpc/index.ts';
