@@ -1,13 +1,15 @@
 /**
- * Verifies that after the death of a process, or its failover, each sector shows what was acknowledged last, or what
- * had no answer yet. Does not verify what a power failure leaves; that is `flushed-survives-power-loss`.
+ * Verifies that after a process crash or failover, each sector holds the last acknowledged write or an unacknowledged
+ * one. `flushed-survives-power-loss` covers power failures.
  */
 import { Violation } from './checker.ts';
 
-/** The twin allows `id` no place in the sector; `history` tells of the writes to the sector. */
+/**
+ * Returns the violation for a write `id` that the reference model excludes. `history` describes the sector's writes.
+ */
 export function lostAtDeath(sector: number, id: number, history: string): Violation {
   return new Violation(
     'acknowledged-survives-death',
-    `after the death of a process sector ${sector} shows write ${id} ${history}`,
+    `after a process crash, sector ${sector} shows write ${id} ${history}`,
   );
 }

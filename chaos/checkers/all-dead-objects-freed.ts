@@ -1,6 +1,6 @@
 /**
- * Verifies that in the end, with every volume released and two cycles of collection done, nothing is stored that no
- * volume or snapshot refers to: objects, pages and logs. Does not verify how soon it is freed.
+ * Verifies that after all volumes are released and two GC cycles have run, the store has no unreferenced object, page
+ * or log. Does not verify how soon they are freed.
  */
 import { Violation } from './checker.ts';
 
@@ -11,6 +11,6 @@ export function checkNoneDead(
 ): void {
   for (const name of present) {
     if (!reached.has(name))
-      throw new Violation('all-dead-objects-freed', `${kind} ${name} is dead, and was not collected`);
+      throw new Violation('all-dead-objects-freed', `${kind} ${name} is unreferenced, but was not collected`);
   }
 }

@@ -1,7 +1,6 @@
 /**
- * Verifies that each operation takes effect at one place in the log at most, however often it was proposed, and at none
- * if its client was told that nobody took it. Does not verify that an acknowledged one took effect; that is
- * `linearizability`.
+ * Verifies that each operation is applied at no more than one log index, however often it was proposed, and never if
+ * its client got a definite rejection. `linearizability` verifies that acknowledged operations take effect.
  */
 import { type Checker, Violation } from './checker.ts';
 
@@ -15,7 +14,7 @@ export class AppliedOnce implements Checker {
     if (place !== undefined && place !== index)
       throw new Violation(
         this.name,
-        `${id} applies operation ${operation} at ${index}, and it was applied at ${place}`,
+        `${id} applies operation ${operation} at ${index}, but it was already applied at ${place}`,
       );
     this.places.set(operation, index);
     this.checkRefused(operation);
@@ -30,7 +29,7 @@ export class AppliedOnce implements Checker {
     if (this.refusals.has(operation) && this.places.has(operation)) {
       throw new Violation(
         this.name,
-        `operation ${operation} was refused as certainly not applied, and is applied at ${this.places.get(operation)}`,
+        `operation ${operation} was definitely rejected, but is applied at ${this.places.get(operation)}`,
       );
     }
   }

@@ -1,41 +1,41 @@
 /**
- * What a checker of the Raft scenario sees. Each has a file of its own, headed by what it verifies and what it does
- * not.
+ * The interface of the Raft scenario's checkers. Each checker has its own file, whose header states what it verifies
+ * and what it does not.
  */
 import type { CoreState } from '../../src/raft/core/state.ts';
 import type { Entry, Message } from '../../src/raft/core/types.ts';
 
-/** A member after one of its events. */
+/** The state of a member after an event. */
 export interface Observed {
   readonly id: string;
-  /** Another object in each life of its process. */
+  /** A new object after each restart of the process. */
   readonly state: CoreState;
-  /** The log after its base; the same array as long as the base stays. */
+  /** The log entries after the base. The array stays the same until the base changes. */
   readonly entries: readonly Entry[];
 }
 
 export interface Surroundings {
-  /** Whether a member's disk would still have this entry, or a state with it, after a crash. */
+  /** Returns true if this entry, or a state that includes it, would survive a crash of the member. */
   durableAt(id: string, index: number, term: number): boolean;
 }
 
 export interface Checker {
   readonly name: string;
-  /** After each event of a running member. */
+  /** Called after each event of a running member. */
   afterEvent?(member: Observed, world: Surroundings): void;
-  /** A member sends a message of the core. */
+  /** Called when a member sends a core message. */
   sent?(member: Observed, message: Message): void;
-  /** A client was told that its operation was certainly not applied. */
+  /** Called when a client gets a definite rejection. */
   refused?(operation: number): void;
-  /** A member's state machine ran a command. */
+  /** Called when a member's state machine has run a command. */
   ran?(
     id: string,
     index: number,
     write: { readonly operation: number; readonly key: string; readonly value: string },
   ): void;
-  /** A member's state was replaced by what was stored as the state at `index`. */
+  /** Called when a member has loaded the stored state of `index`. */
   loaded?(id: string, index: number, values: ReadonlyMap<string, string>): void;
-  /** The member's state machine is done with everything up to `index`. */
+  /** Called when a member has applied all entries up to `index`. */
   applied?(id: string, index: number): void;
 }
 

@@ -1,7 +1,6 @@
 /**
- * Verifies what Raft promises about a committed entry: it is durable on a quorum at the moment when it first counts as
- * committed, no other entry ever commits at its index, and every leader of a later term has it. Does not verify what is
- * made of it; that is `states-agree`.
+ * Verifies Raft's guarantees for a committed entry: it is durable on a quorum when it is first committed, no other
+ * entry commits at its index, and every leader of a later term has it. `states-agree` verifies how it is applied.
  */
 import { quorumValue } from '../../src/raft/core/quorum.ts';
 import type { LogIndex } from '../../src/raft/core/types.ts';
@@ -12,11 +11,11 @@ export class CommittedSurvives implements Checker {
   /** Term of each committed entry, by index. */
   private readonly committed: number[] = [0];
   /**
-   * In which leader's term each was committed. A leader of an older term that hears late of its election need not have
-   * it.
+   * The term in which each entry was committed. A leader of an older term that receives its votes late may lack the
+   * entry.
    */
   private readonly committedIn: number[] = [0];
-  /** How far each member's commit index was looked at. */
+  /** The last checked commit index of each member. */
   private readonly seen = new Map<string, number>();
   private readonly checkedLeaders = new Set<number>();
 

@@ -40,9 +40,9 @@ export interface ConditionalOperation {
   readonly return: number;
 }
 
-/** More possible states than this are a mistake of the scenario. */
+/** Exceeding this number of states indicates a bug in the scenario. */
 const MAX_STATES = 1_000_000;
-/** Operations in the text of a violation. */
+/** The maximum number of operations in a violation message. */
 const MAX_SHOWN = 30;
 
 interface State {

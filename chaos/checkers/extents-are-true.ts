@@ -1,6 +1,6 @@
 /**
- * Verifies what a volume says of where it has data: what is called a hole reads as zeros, and while nothing changes,
- * what is called data has some in each of its sub-blocks. Does not verify how long an extent is.
+ * Verifies the extents that a volume reports: holes read as zeros and, while no write is in flight, every sub-block of
+ * a data extent contains data. Does not verify extent lengths.
  */
 import { Violation } from './checker.ts';
 import { SECTOR_BYTES } from './never-torn-nor-foreign.ts';
@@ -12,9 +12,9 @@ export interface ToldExtent {
 
 export interface ToldVolume {
   readonly subBlockSectors: number;
-  /** Throws where a range cannot be zeros. */
+  /** Throws if the range cannot be zeros. */
   expectZeros(first: number, count: number): void;
-  /** Whether nothing else than zeros can be there. */
+  /** Returns true if the range can only be zeros. */
   isZero(first: number, count: number): boolean;
 }
 
@@ -27,7 +27,8 @@ export function checkExtents(volume: ToldVolume, extents: readonly ToldExtent[],
     if (!allocated) volume.expectZeros(at, count);
     for (let sector = at; allocated && still && sector < at + count; ) {
       const next = Math.min(at + count, (Math.floor(sector / subBlockSectors) + 1) * subBlockSectors);
-      if (volume.isZero(sector, next - sector)) fail(`sectors ${sector} to ${next} are zeros, and called data`);
+      if (volume.isZero(sector, next - sector))
+        fail(`sectors ${sector} to ${next} are zeros, but are reported as data`);
       sector = next;
     }
     at += count;

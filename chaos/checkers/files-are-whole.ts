@@ -1,7 +1,7 @@
 /**
- * Verifies that an object is what its last acknowledged change has left, with all of its blocks as they were uploaded,
- * also for somebody who began to read before it was replaced; and that containers count what they have. Each object has
- * one client at a time.
+ * Verifies that an object matches its last acknowledged change and has all of its uploaded blocks, even for a download
+ * that started before an overwrite. Also verifies the object counts of containers. Each object has one client at a
+ * time.
  */
 import { Violation } from './checker.ts';
 
@@ -9,14 +9,14 @@ const NAME = 'files-are-whole';
 
 export function checkObject(name: string, expected: string | null, found: string | null): void {
   if (found !== expected)
-    throw new Violation(NAME, `${name} is ${found ?? 'not there'}, and should be ${expected ?? 'removed'}`);
+    throw new Violation(NAME, `${name} is ${found ?? 'missing'}, expected ${expected ?? 'removed'}`);
 }
 
 export function checkBlock(upload: string, place: number, expected: string, found: string): void {
   if (found !== expected)
-    throw new Violation(NAME, `block ${place} of ${upload} has '${found}', and should have '${expected}'`);
+    throw new Violation(NAME, `block ${place} of ${upload} contains '${found}', expected '${expected}'`);
 }
 
 export function checkCount(what: string, expected: number, found: number): void {
-  if (found !== expected) throw new Violation(NAME, `${what} counts ${found} objects, and has ${expected}`);
+  if (found !== expected) throw new Violation(NAME, `${what} counts ${found} objects, expected ${expected}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Verifies that a snapshot shows the same each time that a place of it is read. What it has to show at all,
- * linearizability tells.
+ * Verifies that every read of a snapshot's sector returns the same data. `linearizability` verifies that it is the
+ * right data.
  */
 import { Violation } from './checker.ts';
 

@@ -1,10 +1,12 @@
 /**
- * Verifies that after a power failure each sector shows what was flushed last, or something that was written since.
- * Does not verify the order of what was not flushed: any of it may be lost.
+ * Verifies that after a power failure, each sector holds the last flushed write or a later one. Does not verify the
+ * order of unflushed writes, any of which may be lost.
  */
 import { Violation } from './checker.ts';
 
-/** The twin allows `id` no place in the sector; `history` tells of the writes to the sector. */
+/**
+ * Returns the violation for a write `id` that the reference model excludes. `history` describes the sector's writes.
+ */
 export function lostWithPower(sector: number, id: number, history: string): Violation {
   return new Violation(
     'flushed-survives-power-loss',

@@ -1,7 +1,7 @@
 /**
- * Verifies that a volume moves from owner to owner by itself only to where a client's first write calls it: one that
- * attached since an administrator last moved the volume, while no client at the owner writes, and not within a second
- * of the last change of owner. Not that it does move then, nor anything about takeovers.
+ * Verifies that ownership moves automatically only to the node of a client's first write, and only if that client
+ * attached after the last manual migration, no client on the owner writes, and the owner has not changed within a
+ * second. Does not verify that ownership does move, and ignores takeovers.
  */
 import { Violation } from './checker.ts';
 
@@ -9,10 +9,10 @@ const MIN_STAY_MS = 1000;
 
 interface Client {
   readonly node: string;
-  /** How often administrators had moved the volume when it attached. */
+  /** The number of manual migrations before the client attached. */
   readonly placements: number;
   writes: boolean;
-  /** Its first write may still move the volume. */
+  /** True while the client's first write may still move the volume. */
   calls: boolean;
 }
 
@@ -28,12 +28,12 @@ export class FollowedWriters {
     this.clients.set(client, { node, placements: this.placements, writes: false, calls: false });
   }
 
-  /** The client asks for a write, its first or a later one. */
+  /** Records a write request of the client. */
   wrote(client: object, nowMs: number): void {
     const known = this.clients.get(client);
     if (known === undefined || known.writes) return;
     known.writes = true;
-    // While the owner is new, what counts is who writes when that is over.
+    // Within the minimum delay after a move, the writers at the end of the delay decide.
     known.calls = nowMs < this.sinceMs + MIN_STAY_MS || !this.writesAt(this.owner);
   }
 
@@ -41,12 +41,12 @@ export class FollowedWriters {
     this.clients.delete(client);
   }
 
-  /** An administrator asks for a move. */
+  /** Records a manual migration request. */
   placed(to: string): void {
     this.expected = to;
   }
 
-  /** The registry has another owner, or none. */
+  /** Records a change of the owner in the registry. */
   changed(owner: string | null, nowMs: number): void {
     if (owner === this.owner) return;
     const before = this.owner;
@@ -63,7 +63,7 @@ export class FollowedWriters {
       ({ node, calls, placements }) => node === owner && calls && placements === this.placements,
     );
     if (caller === undefined)
-      throw new Violation(this.name, `the volume went from ${before} to ${owner}, where no first write had called it`);
+      throw new Violation(this.name, `the volume moved from ${before} to ${owner} without a first write there`);
     caller.calls = false;
     if (this.writesAt(before))
       throw new Violation(this.name, `the volume left ${before}, where a client writes, for ${owner}`);

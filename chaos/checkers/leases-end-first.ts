@@ -1,6 +1,6 @@
 /**
- * Verifies that when a node is expired, no process of it still counts on a lease for what it owned, at the very moment
- * when the first member learns of it. Does not verify what was answered under a lease; that is for `linearizability`.
+ * Verifies that a node's processes no longer hold a valid lease when the first member applies its expiry.
+ * `linearizability` verifies the I/O served under a lease.
  */
 import type { LivenessEpoch } from '../../src/base/index.ts';
 import { Violation } from './checker.ts';
@@ -17,8 +17,8 @@ export class LeasesEndFirst {
   private readonly served = new Set<number>();
 
   /**
-   * Some member has applied more of the log; `holds` tells whether the node's data process has a lease for that
-   * liveness epoch now.
+   * Called when a member has applied more entries. `holds` returns true if the node's data process has a valid lease
+   * for that liveness epoch.
    */
   applied(nodes: readonly Node[], holds: (name: string, livenessEpoch: LivenessEpoch) => boolean): void {
     for (const { name, livenessEpoch, alive } of nodes) {
@@ -28,7 +28,7 @@ export class LeasesEndFirst {
       if (holds(name, livenessEpoch))
         throw new Violation(
           this.name,
-          `node ${name} is expired under liveness epoch ${livenessEpoch}, and has a lease`,
+          `node ${name} is expired in liveness epoch ${livenessEpoch}, but still has a lease`,
         );
     }
   }
@@ -41,7 +41,7 @@ export class LeasesEndFirst {
     this.served.add(epoch);
   }
 
-  /** Under which the volume was served. */
+  /** The number of epochs in which the volume was served. */
   get epochs(): number {
     return this.served.size;
   }

@@ -1,9 +1,9 @@
 /**
- * Verifies that what clients saw of each register is what one copy would have shown, with every operation at one moment
- * between its call and its return (Herlihy and Wing). Where each value was written once, that is decided by zones, in
- * no more time than sorting takes (Gibbons and Korach, Testing Shared Memories); else by a search in the manner of Wing
- * and Gong with Lowe's memory of visited states, as Porcupine has it. An operation without an answer may take effect at
- * any time after its call, or never. Does not look at members at all.
+ * Verifies that the clients' history of each register is linearizable: every operation takes effect at one point
+ * between its call and its return (Herlihy and Wing). If each value is written once, zones decide this in O(n log n)
+ * (Gibbons and Korach, Testing Shared Memories). Otherwise it uses the search of Wing and Gong with Lowe's cache of
+ * visited states, as Porcupine does. An operation without a response may take effect at any time after its call, or
+ * never. Does not inspect the members.
  */
 import { Violation } from './checker.ts';
 
@@ -11,31 +11,30 @@ export interface Operation {
   readonly id: number;
   readonly kind: 'read' | 'write';
   readonly key: string;
-  /** Written, or seen; undefined for an empty register. */
+  /** The value written or read; undefined for an empty register. */
   readonly value: string | undefined;
   readonly call: number;
   /** Infinite when the outcome is unknown. */
   readonly return: number;
-  /** Of a write: it has taken effect by its return, or never will. */
+  /** True for a write that takes effect by its return or never. */
   readonly optional?: boolean;
-  /** Where it was asked for, for whoever reads a violation. */
+  /** The node that received the request, for violation messages. */
   readonly node?: string;
 }
 
-/**
- * Visited states before the search gives up; then the history is too large for the check, which is a mistake of the
- * scenario.
- */
+/** The limit on visited states. A history that exceeds it is too large to check, which is a bug in the scenario. */
 const MAX_STATES = 2_000_000;
-/** Operations that a violation tells of: the last before it. */
+/** The number of operations before a violation that its message lists. */
 const MAX_TOLD = 40;
-/** Operations between the first that is not placed and the last that is, up to which a state is one number. */
+/**
+ * The maximum distance between the first unplaced and the last placed operation for which a state fits in one number.
+ */
 const WINDOW = 20;
 
 interface Frame {
   /** The first operation that was not placed when this frame began. */
   readonly first: number;
-  /** In the register before the operation that is placed here. */
+  /** The register's value before the operation that this frame places. */
   readonly value: string | undefined;
   readonly possible: readonly number[];
   tried: number;
@@ -44,7 +43,7 @@ interface Frame {
   spare: number | null;
   /** The highest operation that was placed when this frame began. */
   readonly highest: number;
-  /** The earliest return of those that were not placed. */
+  /** The earliest return of the unplaced operations. */
   readonly earliestReturn: number;
 }
 
@@ -57,33 +56,30 @@ export function checkLinearizable(history: readonly Operation[]): void {
   }
   for (const [key, operations] of byKey) {
     if (!isLinearizable(operations))
-      throw new Violation('linearizability', `no order explains what clients saw of ${key}:\n${describe(operations)}`);
+      throw new Violation('linearizability', `the history of ${key} is not linearizable:\n${describe(operations)}`);
   }
 }
 
-/** Whether some order of these operations on one register, empty at first, explains them. */
+/** Returns true if some order explains these operations on one initially empty register. */
 export function isLinearizable(history: readonly Operation[]): boolean {
   return decideByZones(history) ?? decideBySearch(history);
 }
 
-/**
- * A value, and all that has to do with it: in an order that explains the history its write comes first, and its reads
- * at once behind it.
- */
+/** A value with its write and its reads. In a valid order, the reads directly follow the write. */
 interface Zone {
-  /** When its write was called. */
+  /** The call time of the write. */
   readonly writtenFrom: number;
-  /** The earliest return of them all. */
+  /** The earliest return of the zone's operations. */
   firstReturn: number;
   /** The latest call. */
   lastCall: number;
 }
 
 /**
- * Null if a value was written twice, or has perhaps not been written. One value has to come before another where one of
- * its operations returned before one of the other's was called, and an order of the values that heeds this explains the
- * history. There is one unless two values each have to come before the other: of any longer circle, the value that was
- * called last and the one behind it are such two.
+ * Returns null if a value was written twice or by an optional write. One value must precede another if one of its
+ * operations returned before one of the other's was called, and any order of the values that respects this explains the
+ * history. Such an order exists unless two values must each precede the other: in any longer cycle, the value with the
+ * last call and its successor form such a pair.
  */
 function decideByZones(history: readonly Operation[]): boolean | null {
   const never = Number.NEGATIVE_INFINITY;
@@ -96,7 +92,7 @@ function decideByZones(history: readonly Operation[]): boolean | null {
     zones.set(value, { writtenFrom: call, firstReturn: end, lastCall: call });
   }
   for (const { kind, value, call, return: end } of history) {
-    // A read that nobody was told of says nothing.
+    // A read without a response constrains nothing.
     if (kind !== 'read' || end === Number.POSITIVE_INFINITY) continue;
     const zone = zones.get(value);
     if (zone === undefined || end < zone.writtenFrom) return false;
@@ -107,17 +103,17 @@ function decideByZones(history: readonly Operation[]): boolean | null {
 }
 
 /**
- * Whether no two of them each have to come before the other: the first return of each is before the last call of the
- * other.
+ * Returns true unless two zones must each precede the other, that is, the first return of each is before the last call
+ * of the other.
  */
 function mayBeOrdered(zones: readonly Zone[]): boolean {
-  // Those that were there for some time, for certain. Two of them must not share a moment.
+  // Values that the register certainly held for an interval. These intervals must not overlap.
   const lasting = zones
     .filter(({ firstReturn, lastCall }) => firstReturn < lastCall)
     .sort((a, b) => a.firstReturn - b.firstReturn);
   for (let at = 1; at < lasting.length; at++)
     if ((lasting[at] as Zone).firstReturn < (lasting[at - 1] as Zone).lastCall) return false;
-  // One that perhaps was there for a moment only must have had one outside of each of those.
+  // Every other value needs a point in time outside those intervals.
   return zones.every(({ firstReturn, lastCall }) => {
     if (firstReturn < lastCall) return true;
     let low = 0;
@@ -132,9 +128,9 @@ function mayBeOrdered(zones: readonly Zone[]): boolean {
 }
 
 /**
- * The same for any history; exported for the test that compares the two ways. A write that is not sure to have happened
- * is placed only where a read needs it, right before it: anywhere else it would be overwritten unseen. Of several with
- * the same value the one that has to happen first is taken, since whatever another could explain later it explains too.
+ * Decides any history by search; exported for the test that compares both algorithms. An uncertain write is placed only
+ * directly before a read that needs it, since anywhere else it would be overwritten unobserved. Among several with the
+ * same value, the one with the earliest return is used, which leaves the others available for later reads.
  */
 export function decideBySearch(history: readonly Operation[]): boolean {
   const isSure = ({ kind, return: end, optional }: Operation) =>
@@ -151,24 +147,24 @@ export function decideBySearch(history: readonly Operation[]): boolean {
   });
   const used = new Set<number>();
   const visited = new Set<number | string>();
-  // Values by number, so that a state can be one.
+  // Values are numbered so that a state can be encoded as a number.
   const numbers = new Map<string | undefined, number>([[undefined, 0]]);
   for (const { value } of operations) if (!numbers.has(value)) numbers.set(value, numbers.size);
   const done = new Uint8Array(operations.length);
   let highest = -1;
 
-  /** What is placed so far, one frame each; a loop and no recursion, because histories are long. */
+  /** One frame per placed operation. Histories are too long for recursion. */
   const frames: Frame[] = [];
 
   /**
-   * Goes on with `value` in the register; `from` is no later than the first operation that is not placed. True if all
-   * are explained.
+   * Continues with `value` in the register. `from` is at or before the first unplaced operation. Returns true if all
+   * operations are placed.
    */
   function enter(from: number, value: string | undefined): boolean {
     let first = from;
     while (first < operations.length && done[first] === 1) first++;
     if (first === operations.length) return true;
-    // Whoever returned before another was called comes first: only those called before the earliest return may be next.
+    // Real-time order: only operations called before the earliest return can be next.
     let earliestReturn = Number.POSITIVE_INFINITY;
     const candidates: number[] = [];
     for (let at = first; at < operations.length && (operations[at] as Operation).call <= earliestReturn; at++) {
@@ -184,7 +180,7 @@ export function decideBySearch(history: readonly Operation[]): boolean {
     return false;
   }
 
-  /** An uncertain write of this value that may happen now. */
+  /** Returns an uncertain write of this value that can take effect now. */
   function spareFor(value: string | undefined, earliestReturn: number): number | null {
     const latestCall = highest < 0 ? Number.NEGATIVE_INFINITY : (operations[highest] as Operation).call;
     for (const at of sparesOf.get(value) ?? []) {
@@ -222,7 +218,7 @@ export function decideBySearch(history: readonly Operation[]): boolean {
       frame.placed = at;
       const state = stateOf(frame.first, value);
       if (visited.has(state)) continue;
-      if (visited.size >= MAX_STATES) throw new Error('a history too large to check');
+      if (visited.size >= MAX_STATES) throw new Error('the history is too large to check');
       visited.add(state);
       if (enter(frame.first, value)) return true;
     }
@@ -230,8 +226,8 @@ export function decideBySearch(history: readonly Operation[]): boolean {
   }
 
   /**
-   * The value, and what is placed: all before `first`, nothing behind `highest`, and between the two as `done` says;
-   * and what is used up.
+   * Encodes the value, the used uncertain writes and the placed operations: all before `first`, none after `highest`,
+   * and those marked in `done` in between.
    */
   function stateOf(first: number, value: string | undefined): number | string {
     const place = first * numbers.size + (numbers.get(value) as number);
@@ -240,14 +236,14 @@ export function decideBySearch(history: readonly Operation[]): boolean {
       return `${place}|${done.subarray(first, highest + 1).join('')}${spent}`;
     let placed = 0;
     for (let at = first; at <= highest; at++) placed = placed * 2 + (done[at] as number);
-    // A one in front tells windows of different lengths apart.
+    // A leading 1 bit distinguishes windows of different lengths.
     return place * 2 ** (WINDOW + 1) + 2 ** (highest + 1 - first) + placed;
   }
 
   return search();
 }
 
-/** The operations that led to the first moment at which no order is left. */
+/** Lists the operations up to the first point at which no valid order remains. */
 function describe(operations: readonly Operation[]): string {
   const moments = operations.map(({ return: end }) => end).filter((end) => end !== Number.POSITIVE_INFINITY);
   moments.sort((a, b) => a - b);
@@ -268,7 +264,7 @@ function describe(operations: readonly Operation[]): string {
   return [...(left > 0 ? [`  (${left} earlier operations)`] : []), ...lines].join('\n');
 }
 
-/** What is known at a moment. */
+/** Returns the history as observed up to `moment`. */
 function before(operations: readonly Operation[], moment: number): Operation[] {
   const begun = operations.filter(
     ({ kind, call, return: end }) => call <= moment && (kind === 'write' || end <= moment),

@@ -1,7 +1,7 @@
 /**
- * Verifies that two logs that have an entry of the same index and term have the same entry there, and the same entries
- * before it. Each entry is looked at when it comes into a log: it must be the entry, behind one of the term, that the
- * first of its index and term was; so the rest follows by induction. Does not verify what is on disks.
+ * Verifies that if two logs have an entry with the same index and term, they are identical up to that entry. Each
+ * appended entry, and the term of its predecessor, must match the first entry seen with that index and term; the rest
+ * follows by induction. Does not verify the disks.
  */
 import type { CoreState } from '../../src/raft/core/state.ts';
 import type { Entry, LogIndex } from '../../src/raft/core/types.ts';
@@ -18,7 +18,7 @@ export class LogMatching implements Checker {
   /** By index, then by term. */
   private readonly firsts: Map<number, First>[] = [];
   private readonly checked = new WeakSet<Entry>();
-  /** The end of each member's log when it was looked at last, by the state of its life. */
+  /** The last checked entry of each member's log, keyed by the state of its current process. */
   private readonly ends = new WeakMap<CoreState, Entry | null>();
 
   afterEvent(member: Observed): void {
@@ -29,7 +29,7 @@ export class LogMatching implements Checker {
     this.ends.set(state, end);
     for (let position = entries.length - 1; position >= 0; position--) {
       const entry = entries[position] as Entry;
-      // What is before an entry changes only together with it, unless a restart has put it there.
+      // Earlier entries change only together with this one, except after a restart.
       if (before !== undefined && this.checked.has(entry)) return;
       this.checked.add(entry);
       this.check(member, entry);

@@ -1,8 +1,8 @@
 /**
- * Verifies that a leader has at most one membership change that is not committed, begins none before it has committed
- * an entry of its own term, and that the configuration before the change and the one after it share a member in every
- * two quorums. A leader that has committed nothing in its term may find several changes in its log, all but the last of
- * them committed: a restarted member knows only that as committed which its stored state has.
+ * Verifies that a leader has at most one uncommitted membership change, starts none before it has committed an entry of
+ * its own term, and that all quorums of the old and the new configuration intersect. A leader that has committed
+ * nothing in its term may find several changes in its log, of which all but the last are committed: after a restart,
+ * the commit index covers only the stored state.
  */
 import { decodeConfiguration, membersOf } from '../../src/raft/core/configuration.ts';
 import { quorumValue } from '../../src/raft/core/quorum.ts';
@@ -11,7 +11,7 @@ import { type Checker, type Observed, Violation } from './checker.ts';
 
 export class MembershipSafety implements Checker {
   readonly name = 'membership-safety';
-  /** The last change that was looked at, by member. */
+  /** The last checked change of each member. */
   private readonly checked = new Map<string, Entry>();
 
   afterEvent({ id, state }: Observed): void {
@@ -23,7 +23,7 @@ export class MembershipSafety implements Checker {
       .filter(({ kind }) => kind === 'configuration');
     const knowsCommitted = log.termAt(log.committed as LogIndex) === state.term;
     if (open.length > 1 && knowsCommitted)
-      throw new Violation(this.name, `${id} has ${open.length} membership changes under way in term ${state.term}`);
+      throw new Violation(this.name, `${id} has ${open.length} uncommitted membership changes in term ${state.term}`);
     const change = open.at(-1) as Entry;
     if (this.checked.get(id) !== change) {
       this.checked.set(id, change);
@@ -31,7 +31,7 @@ export class MembershipSafety implements Checker {
       if (!alwaysMeet(before, after))
         throw new Violation(
           this.name,
-          `${id} goes from one membership to another whose quorums may not meet, at ${change.index}`,
+          `${id} changes to a membership whose quorums may not intersect the old ones, at ${change.index}`,
         );
     }
     const own = open.find(({ term }) => term === state.term);
@@ -44,7 +44,7 @@ export class MembershipSafety implements Checker {
   }
 }
 
-/** Whether there are no two sets of members without a common one that could each decide. */
+/** Returns true if every quorum of one configuration intersects every quorum of the other. */
 function alwaysMeet(one: Configuration, other: Configuration): boolean {
   const ids = [...new Set([...membersOf(one), ...membersOf(other)])];
   for (let mask = 0; mask < 1 << ids.length; mask++) {

@@ -1,6 +1,6 @@
 /**
- * Verifies that wherever a log begins, at a compaction, a snapshot or a restart, its base names the members that the
- * log named there. Does not verify that a change of members was rightly begun; that is `membership-safety`.
+ * Verifies that after a compaction, snapshot or restart, the base of a log has the membership that was committed at
+ * that index. `membership-safety` verifies the changes themselves.
  */
 import { decodeConfiguration } from '../../src/raft/core/configuration.ts';
 import type { CoreState } from '../../src/raft/core/state.ts';
@@ -16,14 +16,14 @@ export class MembershipsAgree implements Checker {
   readonly name = 'memberships-agree';
   /** The committed configuration entries, in order. */
   private readonly changes: { readonly index: number; readonly members: string }[] = [];
-  /** Up to where they are known. */
+  /** The index up to which `changes` is complete. */
   private known = 0;
   private readonly begins = new Map<string, Begin>();
 
   afterEvent(member: Observed): void {
     const { id, state } = member;
     const { log } = state;
-    // A member that committed and compacted in one event has nothing to tell of what it dropped: others will.
+    // A member that committed and compacted in one event no longer has those entries. Other members supply them.
     if (log.committed > this.known && log.baseIndex <= this.known) this.learn(member);
     const begin = this.begins.get(id);
     if (begin?.state === state && begin.baseIndex === log.baseIndex) return;

@@ -1,12 +1,12 @@
 /**
- * Verifies that a member's commit index never falls within one life of its process, and that the terms it leads never
- * fall, across restarts too. A term that it told nobody may be forgotten in a crash, so other terms are not compared.
+ * Verifies that a member's commit index never decreases while its process runs, and that the terms it leads never
+ * decrease, even across restarts. Other terms are not compared, because a crash may lose a term that was never sent.
  */
 import type { CoreState } from '../../src/raft/core/state.ts';
 import { type Checker, type Observed, Violation } from './checker.ts';
 
 interface Seen {
-  /** Of which life. */
+  /** Identifies the process start. */
   state: CoreState;
   committed: number;
   ledTerm: number;

@@ -1,14 +1,14 @@
 /**
- * Verifies that each sector of 512 bytes shows one write wholly, and one that was made to this sector. Does not verify
- * that it is the right one; that is for `reads-are-current`, `acknowledged-survives-death` and
- * `flushed-survives-power-loss`.
+ * Verifies that each 512-byte sector holds exactly one write, and one that was addressed to this sector.
+ * `reads-are-current`, `acknowledged-survives-death` and `flushed-survives-power-loss` verify that it is the right
+ * write.
  */
 import { Violation } from './checker.ts';
 
 export const SECTOR_BYTES = 512;
 const SECTOR_WORDS = SECTOR_BYTES / 4;
 
-/** Fills a sector's bytes with what only this write to this sector has. */
+/** Fills a sector with a pattern that is unique to this write and sector. */
 export function fillSector(words: Uint32Array, at: number, id: number, sector: number): void {
   const from = at * SECTOR_WORDS;
   for (let word = 0; word < SECTOR_WORDS; word += 2) {
@@ -17,14 +17,14 @@ export function fillSector(words: Uint32Array, at: number, id: number, sector: n
   }
 }
 
-/** The write that a sector shows. */
+/** Returns the id of the write in a sector. */
 export function sectorId(words: Uint32Array, at: number, sector: number): number {
   const from = at * SECTOR_WORDS;
   const id = words[from] as number;
   for (let word = 0; word < SECTOR_WORDS; word += 2) {
     const [found, place] = [words[from + word], words[from + word + 1]];
     if (found !== id) fail(`sector ${sector} is torn: it shows writes ${id} and ${found}`);
-    if (place !== (id === 0 ? 0 : sector)) fail(`sector ${sector} shows what write ${id} put into sector ${place}`);
+    if (place !== (id === 0 ? 0 : sector)) fail(`sector ${sector} contains the data of write ${id} to sector ${place}`);
   }
   return id;
 }

@@ -1,7 +1,4 @@
-/**
- * Verifies that a volume whose sync has failed acknowledges no flush any more. Does not verify what a flush makes
- * durable.
- */
+/** Verifies that a volume acknowledges no flush after a failed sync. Does not verify what a flush makes durable. */
 import { Violation } from './checker.ts';
 
 export function checkFlushFails(failedBefore: boolean, flushed: boolean): void {

@@ -1,13 +1,13 @@
 /**
- * Verifies that whatever a volume or a snapshot that was not removed refers to is there: at every use, and in the end
- * for all of them. Does not verify that it holds the right data.
+ * Verifies that everything an existing volume or snapshot refers to exists, at each access and at the end of the run.
+ * Does not verify the content.
  */
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { Violation } from './checker.ts';
 
 const NAME = 'no-live-object-freed';
 
-/** Of an operation on something that was not removed. */
+/** Checks the error of an operation on an existing volume or snapshot. */
 export function checkFound(error: ArchipelagoError): void {
   // A map reports a missing page as damage.
   const isPageMissing =
@@ -15,10 +15,10 @@ export function checkFound(error: ArchipelagoError): void {
     error.cause.code === 'not-found' &&
     error.cause.message.startsWith('page ');
   if (error.code === 'not-found' || isPageMissing)
-    throw new Violation(NAME, `what is still in use is missing: ${error.message}`);
+    throw new Violation(NAME, `referenced data is missing: ${error.message}`);
 }
 
-/** Everything that is referred to, by name, against what is there. */
+/** Checks that every referenced name is present. */
 export function checkNoneMissing(reached: ReadonlySet<string>, present: ReadonlySet<string>): void {
   for (const name of reached) if (!present.has(name)) throw new Violation(NAME, `${name} is missing`);
 }

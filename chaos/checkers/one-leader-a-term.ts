@@ -1,4 +1,4 @@
-/** Verifies that no two members ever lead the same term. Does not verify that anyone leads. */
+/** Verifies that each term has at most one leader. Does not verify that a leader is elected. */
 import { type Checker, type Observed, Violation } from './checker.ts';
 
 export class OneLeaderATerm implements Checker {

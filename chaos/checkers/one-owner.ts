@@ -1,6 +1,5 @@
 /**
- * Verifies that a volume is served under one epoch by one process only. Not that others have noticed: what they answer,
- * the others verify.
+ * Verifies that only one process serves a volume in each epoch. Other checkers verify the responses of previous owners.
  */
 import { Violation } from './checker.ts';
 
@@ -8,7 +7,7 @@ export class OneOwner {
   readonly name = 'one-owner';
   private readonly owners = new Map<string, object>();
 
-  /** A process has opened a volume as its owner. */
+  /** Records that a process has opened a volume as its owner. */
   serves(volume: number, epoch: number, process: object, node: string): void {
     const key = `${volume}/${epoch}`;
     const known = this.owners.get(key);

@@ -1,7 +1,7 @@
 /**
- * Verifies that a member grants a pre-vote only to one whose log is no older than its own: otherwise those who cannot
- * be elected would raise terms and depose leaders. Does not verify that the asker's leader is gone, nor real votes;
- * what a wrong one of those leads to is seen by `committed-survives`.
+ * Verifies that a member grants a pre-vote only to a candidate whose log is at least as up to date as its own.
+ * Otherwise unelectable members would raise the term and depose leaders. Does not verify that the candidate has lost
+ * its leader, or real votes, whose effects `committed-survives` covers.
  */
 import type { Message } from '../../src/raft/core/types.ts';
 import { type Checker, type Observed, Violation } from './checker.ts';
@@ -13,7 +13,7 @@ interface Place {
 
 export class PreVotes implements Checker {
   readonly name = 'pre-votes';
-  /** By asker and term: the newest end of the log with which it asked. */
+  /** The newest log end in a pre-vote request, by candidate and term. */
   private readonly asked = new Map<string, Place>();
 
   sent({ id, state }: Observed, message: Message): void {
@@ -27,7 +27,8 @@ export class PreVotes implements Checker {
       if (asked !== undefined && isNewer({ lastTerm, lastIndex }, asked)) {
         throw new Violation(
           this.name,
-          `${id}, whose log ends at ${lastIndex} of term ${lastTerm}, tells ${message.to}, whose log ends at ${asked.lastIndex} of term ${asked.lastTerm}, to campaign`,
+          `${id} (last index ${lastIndex}, term ${lastTerm}) grants a pre-vote to ${message.to} (last index ` +
+            `${asked.lastIndex}, term ${asked.lastTerm})`,
         );
       }
     }

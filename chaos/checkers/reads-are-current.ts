@@ -1,11 +1,12 @@
 /**
- * Verifies that what a read finds in each sector was written by something that may still be seen there: nothing older
- * than what had been acknowledged, or read, before the read began. Does not verify what is left after a death or a
- * power failure.
+ * Verifies that a read returns nothing older than the data that was acknowledged or read before it started. Does not
+ * verify the state after a crash or power failure.
  */
 import { Violation } from './checker.ts';
 
-/** The twin allows `id` no place in the sector; `history` tells of the writes to the sector. */
+/**
+ * Returns the violation for a write `id` that the reference model excludes. `history` describes the sector's writes.
+ */
 export function staleRead(sector: number, id: number, history: string): Violation {
   return new Violation('reads-are-current', `sector ${sector} shows write ${id} ${history}`);
 }

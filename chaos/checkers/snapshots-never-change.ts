@@ -1,11 +1,11 @@
 /**
- * Verifies that a snapshot shows in each sector something that the volume may have shown at the cut, and the same at
- * every later look, after deaths, merges and collections. Does not verify that two sectors are of one moment; what is
- * acknowledged before the cut is in it.
+ * Verifies that each sector of a snapshot holds data that the volume may have had at the snapshot point, and that it
+ * never changes after crashes, merges or GC. Writes acknowledged before the snapshot point must be included. Does not
+ * verify that two sectors are from the same instant.
  */
 import { Violation } from './checker.ts';
 
-/** `possible` is what the volume may have shown at the cut; `before` what the snapshot showed at an earlier look. */
+/** `possible` lists the writes allowed at the snapshot point. `before` is the result of an earlier read. */
 export function checkSnapshotSector(
   sector: number,
   id: number,

@@ -1,12 +1,11 @@
 /**
- * Verifies that what an owner had under way when it lost the volume is settled by the first read under a later epoch: a
- * write that was submitted under earlier epochs alone, and that a read under a later one did not show, is never seen
- * afterwards. A linearizable history may still have it, because the write was not answered. Does not look at writes
- * that are submitted again, and starts anew when the power fails.
+ * Verifies that the first read in a later epoch decides the outcome of a previous owner's in-flight writes: if that
+ * read does not return such a write, no later read does. Linearizability alone would allow it, because the write was
+ * never acknowledged. Ignores resubmitted writes, and resets at a power failure.
  */
 import { Violation } from './checker.ts';
 
-/** A read while it is under way. */
+/** An in-flight read. */
 export interface EpochRead {
   readonly epoch: number;
   readonly startedAt: number;
@@ -15,7 +14,7 @@ export interface EpochRead {
 interface Seen {
   /** The latest epoch that each write was submitted under. */
   readonly submitted: Map<number, number>;
-  /** Since when, and by a read of which epoch, a write is out of the question. */
+  /** For each excluded write, the time and epoch of the read that excluded it. */
   readonly excluded: Map<number, { readonly at: number; readonly epoch: number }>;
 }
 
@@ -24,7 +23,7 @@ export class StaleWrites {
   private time = 0;
   private readonly places = new Map<string, Seen>();
 
-  /** A write is submitted to the volume's owner. */
+  /** Records that a write was submitted to the owner. */
   submitted(place: string, write: number, epoch: number): void {
     const { submitted, excluded } = this.at(place);
     submitted.set(write, Math.max(epoch, submitted.get(write) ?? 0));
@@ -41,7 +40,8 @@ export class StaleWrites {
     if (settled !== undefined && settled.at < startedAt) {
       throw new Violation(
         this.name,
-        `${place} shows write ${found} under epoch ${epoch}: it was submitted under epoch ${submitted.get(found)}, and a read under epoch ${settled.epoch} did not show it`,
+        `${place} shows write ${found} under epoch ${epoch}: it was submitted under epoch ` +
+          `${submitted.get(found)}, and a read under epoch ${settled.epoch} did not show it`,
       );
     }
     const at = ++this.time;

@@ -1,7 +1,7 @@
 /**
- * Verifies that state machines agree: each index runs the same command everywhere, or none anywhere; and a state that
- * was stored as that of an index, in a snapshot or before a restart, is what the commands up to it make. Does not
- * verify the order that clients see; that is `linearizability`.
+ * Verifies that all state machines run the same command, or none, at each index, and that a state stored in a snapshot
+ * or before a restart is the result of the commands up to its index. `linearizability` verifies the order that clients
+ * observe.
  */
 import { type Checker, Violation } from './checker.ts';
 
@@ -12,12 +12,12 @@ interface Change {
 
 export class StatesAgree implements Checker {
   readonly name = 'states-agree';
-  /** What ran at an index; an index that is missing below `reached` ran nothing. */
+  /** The command at each index. A missing index below `reached` ran no command. */
   private readonly commands = new Map<number, string>();
   private readonly histories = new Map<string, Change[]>();
-  /** The highest index that anyone is done with. */
+  /** The highest index that any member has applied. */
   private reached = 0;
-  /** What each member ran and is not done with. */
+  /** The commands that each member has run but not yet reported as applied. */
   private readonly running = new Map<string, Map<number, string>>();
   private readonly progress = new Map<string, number>();
 
