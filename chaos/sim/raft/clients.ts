@@ -1,5 +1,6 @@
 /**
- * Clients that write and read registers, one operation at a time each, at any running member, and note what they saw.
+ * Clients that read and write registers on random running members, one operation at a time each, and record the
+ * history.
  */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import type { Operation } from '../../checkers/linearizability.ts';
@@ -12,12 +13,12 @@ const TIMEOUT_MS = 4_000;
 
 export class Clients {
   private readonly reads: Operation[] = [];
-  /** With an infinite return until it is known. */
+  /** The return time is infinite until the write is acknowledged. */
   private readonly writes = new Map<number, Operation>();
   completed = 0;
   acknowledgedWrites = 0;
   private operations = 0;
-  /** A moment of the history: time, and a counter that tells moments of one time apart. */
+  /** A counter that orders history events with the same timestamp. */
   private moments = 0;
   private stopped = false;
   private readonly scheduler: Scheduler;
@@ -48,7 +49,7 @@ export class Clients {
     this.stopped = true;
   }
 
-  /** Everything so far; writes that were never answered are open for ever. */
+  /** The history so far. Unacknowledged writes stay pending forever. */
   get history(): Operation[] {
     return [...this.reads, ...this.writes.values()];
   }
@@ -75,7 +76,7 @@ export class Clients {
         this.writes.set(id, { id, kind: 'write', key, value, call, return: this.moment() });
         this.acknowledgedWrites++;
       } else if (error !== 'crash' && error.code === 'unavailable') {
-        // Nobody took it: it has no place in the history, and none in a log.
+        // Definitely rejected: the write must appear in neither the history nor a log.
         this.writes.delete(id);
         this.noteRefused(id);
       }
@@ -96,7 +97,7 @@ export class Clients {
     return this.random.below(this.setting.keys);
   }
 
-  /** Hears of an operation's end once: its answer, or the crash of the member that it was asked at. */
+  /** Calls `done` once, with the response or when the member crashes. */
   private watch(
     member: Member,
     answer: Promise<unknown>,

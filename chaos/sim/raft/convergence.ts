@@ -1,15 +1,18 @@
-/** All faults are over: everyone must agree soon, and each voter's proposal and read must be answered. */
+/**
+ * The liveness check after the faults end: all members must converge, and a proposal and a read must succeed on every
+ * voter.
+ */
 import type { RaftNode } from '../../../src/raft/index.ts';
 import { Stuck } from '../scenario.ts';
 import { encodeWrite } from './registers.ts';
 import type { Member, World } from './world.ts';
 
 const CONVERGENCE_MS = 30_000;
-/** Those of the last proposals, which no client has used. */
+/** The operation ids and the register of the final proposals, which no client uses. */
 const LAST_OPERATIONS = 1_000_000;
 const LAST_REGISTER = 100;
 
-/** Throws `Stuck`, or what goes wrong on the way. */
+/** Throws `Stuck`, or any violation found in the meantime. */
 export async function converge(world: World): Promise<void> {
   await agreement(world);
   const answers: Promise<unknown>[] = [];
@@ -30,7 +33,7 @@ export async function converge(world: World): Promise<void> {
   const lastMs = world.scheduler.nowMs + CONVERGENCE_MS;
   while (outcome === 'pending' && world.scheduler.nowMs < lastMs) await world.pass(50);
   if (outcome !== 'all')
-    throw outcome === 'pending' ? new Stuck(`proposals after healing get no answer: ${describe(world)}`) : outcome;
+    throw outcome === 'pending' ? new Stuck(`proposals after healing get no response: ${describe(world)}`) : outcome;
   await agreement(world);
 }
 

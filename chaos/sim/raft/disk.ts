@@ -1,7 +1,7 @@
 /**
- * A simulated disk with the contract of `RaftStorage`: a batch is durable as a whole when its write resolves. A crash
- * during a write leaves all of that batch or nothing of it; an error leaves that open as well. What is below that
- * (records, files, torn writes) is simulated by `level-disk.ts`, which has the production storage on top.
+ * A simulated disk with the contract of `RaftStorage`: a batch is durable when its write resolves. After a crash or
+ * error during a write, the batch is either complete or absent. `level-disk.ts` simulates the lower level (records,
+ * files, torn writes) under the production storage.
  */
 import { assert, crc32, type Prng } from '../../../src/base/index.ts';
 import type {
@@ -21,7 +21,7 @@ import type {
 } from '../../../src/raft/index.ts';
 import type { Host } from '../host.ts';
 
-/** What a crash leaves. */
+/** The state that survives a crash. */
 export interface Durable {
   hardState: HardState;
   base: SnapshotMeta;
@@ -32,7 +32,7 @@ export interface Durable {
 }
 
 export interface DiskConditions {
-  /** Usual time of a write, and the chance and length of a slow one. */
+  /** The normal write latency, and the probability and duration of a slow write. */
   writeMs: number;
   slowChance: number;
   slowMs: number;
@@ -41,40 +41,37 @@ export interface DiskConditions {
 }
 
 export interface DiskCounts {
-  /** Finished operations, reads among them. */
+  /** Completed operations, including reads. */
   completed: number;
   slow: number;
   writeErrors: number;
   readErrors: number;
-  /** Writes under way at a crash that left nothing, and that left everything. */
+  /** Writes in flight at a crash that were lost, and that survived. */
   lostAtCrash: number;
   savedAtCrash: number;
-  /**
-   * Crashes of disks that are simulated by the record, and what power failures did to the record that was being
-   * written.
-   */
+  /** For record-level disks: the kinds of crash, and the effect of power failures on the record being written. */
   processDeaths: number;
   powerFailures: number;
   tornRecords: number;
   damagedRecords: number;
 }
 
-/** What a write is about, for whoever waits for one of a kind. */
+/** The kind of a write, which the nemesis can wait for. */
 export type WriteKind = 'vote' | 'append' | 'overwrite' | 'state' | 'compaction' | 'installation';
 
-/** What a planted bug may change about a write. */
+/** The hooks of a planted bug in the disk. */
 export interface DiskBug {
-  /** The batch that is really stored. */
+  /** Returns the batch to store instead. */
   alter?(batch: StorageBatch): StorageBatch;
   /** Applies the batch in place of `store`. */
   store?(durable: Durable, batch: StorageBatch, usual: typeof store): void;
-  /** The database takes what is left of a torn batch for the batch; only where records are simulated. */
+  /** Treats the remains of a torn batch as complete. Only for record-level disks. */
   readonly tornBatchCounts?: boolean;
   /** Reports success before anything is durable. */
   readonly early?: boolean;
-  /** The place that a view of the state is labelled with. */
+  /** Returns the log position with which a state view is labelled. */
   viewed?(at: SnapshotMeta): SnapshotMeta;
-  /** The state that a snapshot leaves, in place of what was staged. */
+  /** Returns the state to install instead of the staged one. */
   installed?(
     staged: ReadonlyMap<string, Uint8Array>,
     old: ReadonlyMap<string, Uint8Array>,
@@ -100,12 +97,12 @@ export class Disk {
   readonly durable: Durable;
   readonly conditions: DiskConditions = { writeMs: 1, slowChance: 0, slowMs: 300, errorChance: 0, readErrorChance: 0 };
   bug: DiskBug = {};
-  /** Hears of writes of a kind: as they begin, and as they are through. */
+  /** Called when a write starts and when it completes. */
   onWrite: ((kind: WriteKind, through: boolean) => void) | null = null;
   private readonly host: Host;
   protected readonly random: Prng;
   protected readonly counts: DiskCounts;
-  /** Writes under way, oldest first. */
+  /** In-flight writes, oldest first. */
   protected pending: Change[] = [];
 
   constructor(host: Host, configuration: Configuration, random: Prng, counts: DiskCounts) {
@@ -135,7 +132,7 @@ export class Disk {
     this.pending = [];
   }
 
-  /** What a backup of it would be at this moment. */
+  /** Returns a copy of the current durable state. */
   copy(): Disk {
     const { host, random, counts, conditions, durable } = this;
     const copy = new Disk(host, durable.base.configuration, random.fork(), counts);
@@ -155,7 +152,7 @@ export class Disk {
     return entries[index - base.index - 1]?.term === term;
   }
 
-  /** The storage of one life of the process. */
+  /** Opens the storage for one start of the process. */
   async open(): Promise<RaftStorage> {
     this.durable.starts++;
     const storage = new DiskStorage(this);
@@ -186,7 +183,7 @@ export class Disk {
     });
   }
 
-  /** For reads, and for what is not part of the durable state. */
+  /** Simulates the latency and errors of a read, or of other I/O that changes no durable state. */
   read(): Promise<void> {
     const { conditions, counts, random } = this;
     return new Promise((resolve, reject) => {
@@ -202,7 +199,7 @@ export class Disk {
     });
   }
 
-  /** A write carries all before it with it. */
+  /** Makes a write durable, together with all earlier ones. */
   private carryOut(change: Change): void {
     const position = this.pending.indexOf(change);
     for (const earlier of this.pending.splice(0, position + 1)) earlier(this.durable);
@@ -217,7 +214,7 @@ export class Disk {
   }
 }
 
-/** A failure that was injected, and so is no crash of our code. */
+/** An injected failure, which does not count as a crash of the code under test. */
 export class SimulatedDiskError extends Error {
   override readonly name = 'SimulatedDiskError';
 
@@ -229,7 +226,7 @@ export class SimulatedDiskError extends Error {
 class DiskStorage implements RaftStorage {
   readonly initial: InitialState;
   readonly starts: number;
-  /** Of the write under way, too. */
+  /** Includes the in-flight write. */
   applied: LogIndex;
   private lastIndex: number;
   private readonly disk: Disk;

@@ -1,6 +1,6 @@
 /**
- * A look inside a running member, for checkers, planted bugs and the nemesis. Nothing of this is part of the library's
- * interface.
+ * Access to the internals of a running member, for checkers, planted bugs and the nemesis. None of this is part of the
+ * library's interface.
  */
 import type { Applier } from '../../../src/raft/applier.ts';
 import type { RaftCore } from '../../../src/raft/core/core.ts';
@@ -35,20 +35,18 @@ export function inside(node: RaftNode): Inside {
   };
 }
 
-/** The log after its base, as the core holds it now. */
+/** Returns the core's log entries after the base. */
 export function entriesOf({ log }: CoreState): readonly Entry[] {
   return (log as unknown as { entries: Entry[] }).entries;
 }
 
-/** As if its election timeout ended at this moment. */
+/** Starts a campaign, as if the election timeout had just expired. */
 export function campaignNow(node: RaftNode): void {
   inside(node).core.campaign();
   (node as unknown as { schedulePump(): void }).schedulePump();
 }
 
-/**
- * Tells of each frame, before it goes to the transport, what is in it: a message of the core, or a part of a snapshot.
- */
+/** Reports the content of each frame before it is sent: a core message or a snapshot chunk. */
 export function onTransmit(node: RaftNode, tell: (to: string, kind: string, message: Message | null) => void): void {
   const fields = node as unknown as { transmit(to: string, body: FrameBody): void };
   const transmit = fields.transmit.bind(node);

@@ -1,8 +1,7 @@
 /**
- * A simulated disk under the production storage: a LevelDB, whose log can be torn, and the file of the watermark. Two
- * sorts of crash: the process dies, and what it wrote stays; or the power fails, and what was not synced is lost from
- * some place on, the record there being torn or damaged. LevelDB drops such a record in silence when it opens, with all
- * behind it.
+ * A simulated disk under the production storage: a LevelDB whose log can be torn, and the watermark file. A process
+ * crash keeps everything written. A power failure loses a suffix of the unsynced records, and tears or damages the
+ * first of them. When LevelDB opens, it silently drops such a record and all later ones.
  */
 import { crc32, type Prng, silentLog, viewOf } from '../../../src/base/index.ts';
 import { type Configuration, LevelStorage, type RaftStorage, type StorageBatch } from '../../../src/raft/index.ts';
@@ -24,24 +23,24 @@ type Operation =
   | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: string };
 
-/** Of a record of the log: CRC-32 of what follows the header, and its length. */
+/** The header of a log record: the CRC-32 and the length of the payload. */
 const HEADER_BYTES = 8;
 
 export class LevelDisk extends Disk {
-  /** What is synced. */
+  /** The durable records. */
   private synced: Records = new Map();
-  /** What the process sees. */
+  /** The records that the process reads. */
   private live: Records = new Map();
   /** Written to the log since the last sync, oldest first. */
   private unsynced: Operation[][] = [];
   private readonly marks: SimulatedMarks;
-  /** The batches under way, oldest first: that of the storage, and one of a snapshot that is being staged. */
+  /** In-flight batches, oldest first: the storage's, and one of a snapshot that is being staged. */
   private underWay: Operation[][] = [];
   private metaRecord: Uint8Array | null = null;
   private meta: Meta | null = null;
-  /** Of the entries of each record. */
+  /** The entry terms of each record. */
   private readonly terms = new WeakMap<Uint8Array, readonly number[]>();
-  /** What the write under way is about. */
+  /** The kind of the in-flight write. */
   private kind: WriteKind = 'state';
   private readonly id: string;
   private readonly bootstrap: readonly string[];
@@ -110,7 +109,7 @@ export class LevelDisk extends Disk {
     const meta = this.syncedMeta();
     if (meta === null || index > meta.last.index) return false;
     if (index <= meta.base.index) return true;
-    // In the last record that begins no later: what the one before has from there on was replaced.
+    // Uses the last record that starts at or before the index. It supersedes the overlapping part of earlier records.
     for (let first = index; first >= meta.first.index; first--) {
       const record = this.synced.get(entryKey(first));
       if (record !== undefined) return this.termsOf(record, first)[index - first] === term;
@@ -118,11 +117,11 @@ export class LevelDisk extends Disk {
     return false;
   }
 
-  /** Keeps a part of what was written and not synced, up to a record that is perhaps there in part. */
+  /** Keeps a prefix of the unsynced records. The next record may be torn. */
   private loseUnsynced(batches: readonly Operation[][]): void {
     const { counts, random } = this;
     if (batches.length === 0) return;
-    // Sometimes everything has got there; more often the failure hits a record.
+    // Sometimes all records survive, but more often the failure hits one.
     const kept = random.chance(0.2) ? batches.length : random.below(batches.length);
     for (const operations of batches.slice(0, kept)) carryOut(this.synced, operations);
     const torn = batches[kept];
@@ -190,7 +189,7 @@ export class LevelDisk extends Disk {
     for (const key of keys) yield [key, records.get(key) as Uint8Array];
   }
 
-  /** What the disk says of its log; read again only when there is another record. */
+  /** Returns the durable log metadata, which is decoded again only if its record has changed. */
   private syncedMeta(): Meta | null {
     const record = this.synced.get(META_KEY);
     if (record === undefined) return null;
@@ -211,10 +210,10 @@ export class LevelDisk extends Disk {
   }
 }
 
-/** The file of the watermark: it is written without a sync, and synced now and then. */
+/** The watermark file. It is written without a sync, and synced occasionally. */
 class SimulatedMarks implements Marks {
   exists = false;
-  /** Since the last sync, oldest first; the first one is synced, unless there was no sync yet. */
+  /** The marks written since the last sync, oldest first. The first one is durable if there was a sync. */
   private written: Mark[] = [];
   private readonly random: Prng;
 
@@ -241,7 +240,7 @@ class SimulatedMarks implements Marks {
 
   close(): void {}
 
-  /** Any of what was written since the sync may be the last that is whole. */
+  /** Any mark written since the last sync may be the last intact one. */
   losePower(): void {
     if (!this.exists) this.written = [];
     else if (this.written.length > 1) this.written.length = 1 + this.random.below(this.written.length);
@@ -269,7 +268,7 @@ function carryOut(records: Records, operations: readonly Operation[]): void {
   }
 }
 
-/** A batch as it stands in the log. */
+/** Encodes a batch as a log record. */
 function recordOf(operations: readonly Operation[]): Uint8Array {
   const plain = operations.map((operation) =>
     operation.type === 'put' ? { ...operation, value: [...operation.value] } : operation,
@@ -282,7 +281,7 @@ function recordOf(operations: readonly Operation[]): Uint8Array {
   return record;
 }
 
-/** Null for a record that is not whole: LevelDB takes it for the end of the log. */
+/** Returns null for an incomplete or damaged record, which LevelDB treats as the end of the log. */
 function readRecord(record: Uint8Array): Operation[] | null {
   if (record.byteLength < HEADER_BYTES) return null;
   const payload = record.subarray(HEADER_BYTES);
@@ -293,7 +292,7 @@ function readRecord(record: Uint8Array): Operation[] | null {
   );
 }
 
-/** Nothing of it, a part from the front, or all with some bytes that are not those that were written. */
+/** Returns nothing, a prefix of the record, or the whole record with some corrupted bytes. */
 function tear(record: Uint8Array, random: Prng): Uint8Array {
   if (random.chance(0.15)) return new Uint8Array(0);
   if (random.chance(0.6)) return record.slice(0, 1 + random.below(record.byteLength - 1));

@@ -1,6 +1,6 @@
 /**
- * What a nemesis can do, and how a world's share of it is drawn: some worlds see a little of everything, others one
- * theme thick and fast, since many mistakes show only when the same trouble comes again before the group has recovered.
+ * The faults that the nemesis can inject. Some runs draw a broad mix, and others one theme at a high rate, because many
+ * bugs show only if a fault repeats before the group has recovered.
  */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import type { WriteKind } from './disk.ts';
@@ -57,7 +57,7 @@ const crashLeader: Move = (nemesis) => {
   if (leader !== null) nemesis.crash(leader, nemesis.downMs());
 };
 
-/** Several at once, back soon: they are asked the same questions again. */
+/** Crashes several voters and restarts them quickly, so that they receive the same requests again. */
 const crashVoters: Move = (nemesis) => {
   for (const id of nemesis.world.initialVoters)
     if (nemesis.random.chance(0.6)) nemesis.crash(id, nemesis.random.unit() * 200);
@@ -68,7 +68,7 @@ const crashAll: Move = (nemesis) => {
   for (const id of nemesis.world.ids) nemesis.crash(id, nemesis.downMs());
 };
 
-/** Right after a frame of some kind went out, while what it may promise is perhaps not on the disk. */
+/** Crashes a member right after it sends a frame, when the state that the frame implies may not be durable. */
 const crashAfterSending: Move = (nemesis) => {
   const kind = nemesis.oneOf(FRAME_KINDS);
   const spring = (id: string) => {
@@ -81,7 +81,7 @@ const crashAfterSending: Move = (nemesis) => {
   nemesis.trap({ on: 'sent', kind, spring }, 3_000);
 };
 
-/** While a write of some kind is under way, or a moment after it. */
+/** Crashes a member during or just after a disk write of one kind. */
 const crashAtWrite: Move = (nemesis) => {
   const { random } = nemesis;
   const on = random.chance(0.4) ? 'writes' : 'written';
@@ -116,7 +116,7 @@ const isolateSomeone: Move = (nemesis) => {
   nemesis.cutBetween([id], nemesis.others(id));
 };
 
-/** Nobody hears the leader, which goes on hearing old answers for a while. */
+/** Cuts the leader's outbound links, while delayed responses still reach it. */
 const muteLeader: Move = (nemesis) => {
   const { world, random } = nemesis;
   const leader = nemesis.leader();
@@ -126,7 +126,7 @@ const muteLeader: Move = (nemesis) => {
   const untilMs = random.unit() * 500;
   for (const id of nemesis.others(leader)) {
     world.network.slowLink(id, leader, delayMs);
-    // The answers that will be late are still asked for.
+    // The requests whose responses will be late still get through.
     nemesis.later(untilMs, () => world.network.cutLink(leader, id));
   }
 };
@@ -137,7 +137,7 @@ const oneWay: Move = (nemesis) => {
   for (const other of others) if (nemesis.random.chance(0.7)) nemesis.world.network.cutLink(other, deaf);
 };
 
-/** Two halves that only one member sees both of. */
+/** Splits the group into two halves that only one member connects. */
 const bridge: Move = (nemesis) => {
   nemesis.counts.bridgePartitions++;
   nemesis.world.network.heal();
@@ -146,7 +146,7 @@ const bridge: Move = (nemesis) => {
   nemesis.cutBetween(others.slice(0, at), others.slice(at));
 };
 
-/** One member is far away for a while: it knows late, or is heard late, or both. */
+/** Delays a member's inbound traffic, outbound traffic or both. */
 const lag: Move = (nemesis) => {
   const { world, random } = nemesis;
   nemesis.counts.lags++;
@@ -176,7 +176,7 @@ const slowDisk: Move = (nemesis) => {
   conditions.slowChance = conditions.slowChance > 0 ? 0 : 0.3;
 };
 
-/** Each write takes long for a while, and perhaps the member is cut off meanwhile, so that others go on without it. */
+/** Slows all disk writes of a member for a while, and may isolate it so that the others continue without it. */
 const stuckDisk: Move = (nemesis) => {
   const { world, random } = nemesis;
   const id = random.chance(0.6) ? nemesis.leader() : nemesis.pick();
@@ -214,7 +214,7 @@ const badNetwork: Move = (nemesis) => {
   };
 };
 
-/** Messages of one kind come late, or not, or come again much later. */
+/** Delays, drops or replays the messages of one kind. */
 const troubleMessages: Move = (nemesis) => {
   const { random, world } = nemesis;
   nemesis.counts.troubledMessages++;
@@ -228,7 +228,7 @@ const troubleMessages: Move = (nemesis) => {
   nemesis.later(500 + random.unit() * 3_000, () => world.network.troubles.delete(kind));
 };
 
-/** Whoever comes to lead next is lost to the others a moment later, and the one after that, and so on. */
+/** Crashes or isolates each of the next few leaders right after its election. */
 const ambush: Move = (nemesis) => {
   const { world, random } = nemesis;
   let rounds = 1 + random.below(5);
@@ -258,7 +258,7 @@ const changeMembers: Move = (nemesis) => {
   const ids = nemesis.shuffled();
   const voters = ids.slice(0, random.chance(0.7) ? initialVoters.length : 1 + random.below(ids.length));
   const learners = ids.filter((id) => !voters.includes(id) && random.chance(0.5));
-  // Every member that believes to lead is asked, as an operator might who does not know better.
+  // Sends the change to every member in the leader role, including deposed leaders, as an operator might.
   for (const id of world.ids) {
     const node = world.member(id)?.node;
     if (node?.status().role !== 'leader') continue;
@@ -266,19 +266,19 @@ const changeMembers: Move = (nemesis) => {
       node.changeMembers({ voters, learners });
       nemesis.counts.membershipChanges++;
     } catch (error) {
-      // Refused, which is the leader's right.
+      // The leader may reject the change.
       if (!(error instanceof ArchipelagoError)) throw error;
     }
   }
 };
 
-/** The leader is lost in the middle of a change of members. */
+/** Crashes or isolates the leader during a membership change. */
 const changeAndLose: Move = (nemesis) => {
   changeMembers(nemesis);
   nemesis.later(nemesis.random.unit() * 100, () => (nemesis.random.chance(0.5) ? crashLeader : isolateLeader)(nemesis));
 };
 
-/** A new leader is asked at once. */
+/** Requests a membership change right after an election. */
 const changeAtElection: Move = (nemesis) => {
   nemesis.trap(
     {
@@ -296,7 +296,7 @@ const changeAtElection: Move = (nemesis) => {
 const weighted = (weights: ReadonlyMap<Move, number>): WeightedMove[] =>
   [...weights].map(([move, weight]) => ({ move, weight }));
 
-/** In worlds of many sorts of trouble, each may be there or not. */
+/** The faults of a mixed run. Each is enabled at random. */
 const ANYTHING: readonly Move[] = [
   crash,
   crashLeader,
@@ -330,7 +330,7 @@ const ANYTHING: readonly Move[] = [
 ];
 
 const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
-  // Elections of every sort.
+  // Elections.
   [
     [rivals, 4],
     [lateVotes, 3],
@@ -341,14 +341,14 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [troubleMessages, 2],
     [heal, 3],
   ],
-  // One leader after the other.
+  // Frequent leader changes.
   [
     [ambush, 4],
     [crashLeader, 1],
     [isolateLeader, 1],
     [heal, 3],
   ],
-  // Leaders that do not know that they no longer lead.
+  // Stale leaders.
   [
     [isolateLeader, 1],
     [muteLeader, 2],
@@ -356,7 +356,7 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [pause, 1],
     [heal, 3],
   ],
-  // Followers that are behind.
+  // Lagging followers.
   [
     [crash, 1],
     [crashAtWrite, 2],
@@ -367,20 +367,20 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [troubleMessages, 3],
     [heal, 4],
   ],
-  // Snapshots that come late.
+  // Delayed snapshots.
   [
     [lateSnapshot, 3],
     [heal, 1],
   ],
   // Entries of older terms.
   [[olderTerm, 1]],
-  // Far members.
+  // High-latency members.
   [
     [lag, 4],
     [troubleMessages, 1],
     [heal, 1],
   ],
-  // Members that come and go.
+  // Membership changes.
   [
     [changeMembers, 3],
     [changeAndLose, 2],

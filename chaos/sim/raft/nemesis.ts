@@ -1,4 +1,4 @@
-/** Breaks things at seeded moments, and mends everything at the end. What it can do is in `moves.ts`. */
+/** Injects faults at seeded times, and heals all of them at the end. `moves.ts` lists the faults. */
 import type { Prng } from '../../../src/base/index.ts';
 import { CALM } from '../network.ts';
 import type { WriteKind } from './disk.ts';
@@ -35,21 +35,21 @@ const NO_COUNTS = {
 
 export type NemesisCounts = Record<keyof typeof NO_COUNTS, number>;
 
-/** Waits for a member to do something; it springs once. */
+/** A one-shot trigger on an action of a member. */
 interface Trap {
   readonly on: 'sent' | 'leads' | 'writes' | 'written';
-  /** Of the frame or the write; null for any. */
+  /** The kind of frame or write, or null for any. */
   readonly kind: string | null;
-  /** True if this was it. `to` is who the frame is for. */
+  /** Returns true if the trap is used up. `to` is the receiver of the frame. */
   spring(id: string, to: string): boolean;
 }
 
-/** Of the writes of its own: a register and numbers that no client uses. */
+/** The register and operation ids of the nemesis's own writes, which no client uses. */
 const REGISTER = 200;
 const FIRST_WRITE = 2_000_000;
-/** Slow enough that a member of no followers does not pile up more than they take in at once afterwards. */
+/** Slow enough that an isolated leader accumulates no more entries than its followers can later take at once. */
 const WRITE_GAP_MS = 40;
-/** Traps that wait; more are not set. */
+/** The maximum number of pending traps. */
 const MAX_TRAPS = 8;
 
 export class Nemesis implements Watch {
@@ -59,7 +59,7 @@ export class Nemesis implements Watch {
   private readonly moves: readonly WeightedMove[];
   private readonly meanGapMs: number;
   private traps: Trap[] = [];
-  /** Ends the plot that is under way. */
+  /** Ends the running fault pattern. */
   private plot: (() => void) | null = null;
   private writes = FIRST_WRITE;
   private stopped = false;
@@ -68,7 +68,7 @@ export class Nemesis implements Watch {
     this.world = world;
     this.random = random;
     this.moves = drawMoves(random);
-    // From frantic to rare, each order of magnitude as often as another.
+    // Log-uniform, from very frequent to rare faults.
     this.meanGapMs = 40 * 30 ** random.unit();
   }
 
@@ -109,16 +109,16 @@ export class Nemesis implements Watch {
     this.springTraps('leads', id, null);
   }
 
-  // --- what moves are made of ---
+  // --- building blocks of faults ---
 
-  /** Does something after a while, unless everything is being mended by then. */
+  /** Runs an action after a delay, unless the nemesis has stopped by then. */
   later(delayMs: number, action: () => void): void {
     this.world.scheduler.in(delayMs, () => {
       if (!this.stopped) action();
     });
   }
 
-  /** Waits for a while for something that a member does. */
+  /** Sets a trap for a limited time. */
   trap(trap: Trap, forMs: number): void {
     if (this.traps.length >= MAX_TRAPS) return;
     this.traps.push(trap);
@@ -127,12 +127,15 @@ export class Nemesis implements Watch {
     });
   }
 
-  /** A plot is under way that another one, or a heal, would spoil. */
+  /** True while a fault pattern runs that another pattern or a heal would disturb. */
   get isPlotting(): boolean {
     return this.plot !== null;
   }
 
-  /** Null if there is one already. What this returns ends it, and mends the network; so does the time. */
+  /**
+   * Starts a fault pattern, or returns null if one is running. The returned function, or the timeout, ends it and heals
+   * the network.
+   */
   beginPlot(forMs: number): (() => void) | null {
     if (this.plot !== null) return null;
     const end = () => {
@@ -145,12 +148,12 @@ export class Nemesis implements Watch {
     return end;
   }
 
-  /** Has a member propose writes for a while, since all clients may be waiting for one that is cut off. */
+  /** Makes a member propose writes for a while, because all clients may be waiting for an isolated member. */
   keepBusy(id: string, forMs: number): void {
     const endMs = this.world.scheduler.nowMs + forMs;
     const propose = () => {
       const answer = this.world.member(id)?.node.propose(encodeWrite(++this.writes, REGISTER), { timeoutMs: forMs });
-      // Nobody asks what became of them; if they are applied, then by all alike.
+      // The outcome is irrelevant. The checkers still verify that all members apply the same entries.
       answer?.catch(() => {});
       if (this.world.scheduler.nowMs < endMs) this.later(WRITE_GAP_MS, propose);
     };
@@ -166,7 +169,7 @@ export class Nemesis implements Watch {
     return values[this.random.below(values.length)] as Value;
   }
 
-  /** One that believes to lead. */
+  /** Returns a random member in the leader role, which may be deposed. */
   leader(): string | null {
     const leaders = this.world.ids.filter((id) => this.world.member(id)?.node.status().role === 'leader');
     return leaders.length === 0 ? null : this.oneOf(leaders);

@@ -1,13 +1,11 @@
-/**
- * Moves of several steps, each a situation in which a member must remember something, or must not believe something.
- */
+/** Multi-step fault patterns. Each tests that a member persists some state or distrusts a stale message. */
 import { campaignNow } from './inside.ts';
 import type { Move } from './moves.ts';
 import type { Nemesis } from './nemesis.ts';
 
 /**
- * All start anew and two campaign at the same moment. The others hear the second one late, lose the first one while it
- * is being elected, and crash: whoever forgets its vote then gives another.
+ * All members restart, and two campaign simultaneously. The others receive the second one's request late, are cut off
+ * from the first during its election, and crash. A member that forgets its vote then votes twice.
  */
 export const rivals: Move = (nemesis) => {
   const { world, random } = nemesis;
@@ -35,8 +33,8 @@ export const rivals: Move = (nemesis) => {
 };
 
 /**
- * All start anew, and one campaigns; the answers are late. By the time they come it campaigns again, against another
- * one that gets the votes of this second time.
+ * All members restart, and one campaigns. Its votes are delayed until it campaigns again, against a rival that wins the
+ * votes of that second term.
  */
 export const lateVotes: Move = (nemesis) => {
   const { world, random } = nemesis;
@@ -71,13 +69,14 @@ export const lateVotes: Move = (nemesis) => {
 };
 
 /**
- * Who sends a snapshot dies before it arrives. A new leader, which does not know that so much is committed, brings the
- * receiver beyond it; and now the snapshot arrives, before the receiver hears of any commit.
+ * The sender of a snapshot crashes before it arrives. A new leader with a lower commit index replicates entries beyond
+ * the snapshot to the receiver. The snapshot then arrives before any commit index does.
  */
 export const lateSnapshot: Move = (nemesis) => {
   const { world, random } = nemesis;
   const { network, setting } = world;
-  // Who keeps least of its log sends a snapshot soonest, and who keeps most can go on where that one ends.
+  // The member that retains the fewest entries sends a snapshot soonest. The one that retains the most can continue
+  // from its end.
   const voters = nemesis.shuffled().filter((id) => world.initialVoters.includes(id));
   const [leader = '', ...others] = voters.sort((a, b) => world.keptEntries(a) - world.keptEntries(b));
   const heir = others.pop() ?? '';
@@ -105,8 +104,8 @@ export const lateSnapshot: Move = (nemesis) => {
     };
     nemesis.trap({ on: 'sent', kind: 'chunk', spring }, 2_000);
   };
-  // What they acknowledge is committed without their hearing of it. Then the leader stores what it has applied, for the
-  // snapshot to have it.
+  // The entries that they acknowledge commit without their learning of it. The leader then stores its applied state, so
+  // that the snapshot includes it.
   const spring = (id: string) => {
     if (id !== heir) return false;
     deafen();
@@ -129,8 +128,8 @@ interface Roles {
 }
 
 /**
- * The heir leads, and what `leader` has sent to `behind` arrives when that has entries of the heir, whom it tells so
- * late.
+ * Elects `heir`, and delivers the snapshot from `leader` to `behind` once that has entries from `heir`. Its responses
+ * to `heir` are delayed.
  */
 function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end: () => void): void {
   const { random } = nemesis;
@@ -140,7 +139,7 @@ function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end
     nemesis.later(random.chance(0.5) ? 0 : random.unit() * 200, () => network.releaseLink(leader, behind));
     return true;
   };
-  // They forget whom they followed.
+  // A restart clears their current leader.
   for (const id of [behind, heir, ...others]) nemesis.crash(id, random.unit() * 10);
   lead(nemesis, heir, () => {
     nemesis.cutBetween([heir], others);
@@ -151,9 +150,9 @@ function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end
 }
 
 /**
- * Figure 8 of the Raft paper. One leader keeps an entry to itself, and then another one of a later term does; the first
- * leads again and hands on what it has, but the rest of that is lost, and so is the leader; now the second one leads
- * again, and the others have to take what it has.
+ * Figure 8 of the Raft paper. Two leaders of successive terms each append an entry without replicating it. The first is
+ * re-elected, replicates only part of its log, and crashes. The second is re-elected, and the others must accept its
+ * log.
  */
 export const olderTerm: Move = (nemesis) => {
   const { world, random } = nemesis;
@@ -166,7 +165,7 @@ export const olderTerm: Move = (nemesis) => {
   const spring = (one: string) => {
     if (!initialVoters.includes(one)) return false;
     const [two = '', ...rest] = nemesis.shuffled().filter((id) => id !== one && initialVoters.includes(id));
-    // They forget whom they follow, so that they are free to elect another.
+    // A restart clears their current leader, so that they can elect another.
     const forget = (ids: readonly string[]) => {
       for (const id of ids) nemesis.crash(id, random.unit() * 10);
     };
@@ -197,7 +196,7 @@ export const olderTerm: Move = (nemesis) => {
   nemesis.trap({ on: 'sent', kind: 'append', spring }, 1_000);
 };
 
-/** A leader reaches each of the others with an append or two more. */
+/** Cuts the leader's link to each of the others after a few more appends. */
 function cutAfterAppends(nemesis: Nemesis, leader: string, others: readonly string[]): void {
   const { world, random } = nemesis;
   const left = new Map(others.map((id) => [id, 1 + random.below(3)]));
@@ -213,7 +212,7 @@ function cutAfterAppends(nemesis: Nemesis, leader: string, others: readonly stri
   nemesis.trap({ on: 'sent', kind: 'append', spring }, 1_000);
 }
 
-/** Has a member lead, by the leave of who leads now. */
+/** Makes a member the leader by a leadership transfer. */
 function handOver(nemesis: Nemesis, to: string, then: () => void): void {
   const now = nemesis.leader();
   if (now === to) {
@@ -224,7 +223,7 @@ function handOver(nemesis: Nemesis, to: string, then: () => void): void {
   lead(nemesis, to, then);
 }
 
-/** Has a member campaign until it leads, if it can; `then` happens as soon as it does. */
+/** Makes a member campaign repeatedly, and calls `then` as soon as it is elected. */
 function lead(nemesis: Nemesis, who: string, then: () => void): void {
   const { world } = nemesis;
   let tries = 30;

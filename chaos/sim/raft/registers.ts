@@ -1,9 +1,9 @@
-/** The replicated state of the scenario: named registers, written by operations that are each known by a number. */
+/** The state machine of the scenario: named registers, written by numbered operations. */
 import type { StateChange, StateMachine } from '../../../src/raft/index.ts';
 
 /**
- * Of an encoded write, big-endian: the operation, then the number of the register. A value is stored as the operation
- * that wrote it.
+ * The size of an encoded write: the operation id, then the register number, both big-endian. A value is stored as the
+ * id of the operation that wrote it.
  */
 const WRITE_BYTES = 8;
 
@@ -13,7 +13,7 @@ export interface Write {
   readonly value: string;
 }
 
-/** What an operation writes. */
+/** Returns the value that an operation writes. */
 export function writtenBy(operation: number): string {
   return `v${operation}`;
 }
@@ -31,7 +31,7 @@ export function encodeWrite(operation: number, register: number): Uint8Array {
   return command;
 }
 
-/** Without a view: one for each command would cost more than all else here. */
+/** Avoids a `DataView`, whose allocation per command would dominate the cost. */
 function numberAt(bytes: Uint8Array, at: number): number {
   let number = 0;
   for (let end = at + 4; at < end; at++) number = number * 256 + (bytes[at] as number);

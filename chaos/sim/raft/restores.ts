@@ -1,4 +1,4 @@
-/** Disks that are put back to earlier copies, and the notes on another disk by which a member finds that out. */
+/** Restores of a disk from an older copy, and the node status records by which a member detects them. */
 import { type Prng, silentLog } from '../../../src/base/index.ts';
 import { NodeNotes } from '../../../src/node/recovery/status-records/node-notes.ts';
 import type { Note } from '../../../src/node/recovery/status-records/note.ts';
@@ -10,7 +10,7 @@ import type { Nemesis } from './nemesis.ts';
 
 const STORE_MS = 5;
 
-/** What all members note of themselves, in a store that never fails and never forgets. */
+/** The status records of all members, in a store that never fails or loses data. */
 export class MemberNotes {
   private readonly notes = new Map<string, Note>();
   private readonly starts = new WeakMap<Disk, RecordedStart>();
@@ -22,7 +22,7 @@ export class MemberNotes {
     this.acceptsLoss = acceptsLoss;
   }
 
-  /** False for a member that must not take part. */
+  /** Returns false if the member must not rejoin. */
   async admit(node: RaftNode, host: Host, disk: Disk): Promise<boolean> {
     const { id } = host;
     const later = <Value>(run: () => Value) =>
@@ -57,12 +57,12 @@ export class MemberNotes {
       });
       return true;
     } catch {
-      // The store does not fail: this is a refusal.
+      // The store never fails, so the member was rejected.
       return false;
     }
   }
 
-  /** A copy knows of the starts that its original had by then. */
+  /** Gives a disk copy the recorded start of its original. */
   copied(original: Disk, copy: Disk): Disk {
     const start = this.starts.get(original);
     if (start !== undefined) this.starts.set(copy, start);
@@ -70,7 +70,7 @@ export class MemberNotes {
   }
 }
 
-/** Copies the disk of a member, lets it start once more, and puts the copy back; over and over. */
+/** Repeatedly copies a member's disk, restarts the member, and restores the copy. */
 export function restoreNow(nemesis: Nemesis): void {
   const { world, random } = nemesis;
   const id = nemesis.pick();

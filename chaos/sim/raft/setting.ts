@@ -1,7 +1,6 @@
 /**
- * What a world is like, drawn from its seed. Worlds differ much from one another (small and large bounds, quick and
- * slow disks, few faults of one sort or many of all), since a mistake that never shows in an average world may show at
- * once in an odd one.
+ * The parameters of a run, drawn from its seed. They vary widely (limits, disk speed, fault mix), because a bug that
+ * never shows with average parameters may show immediately with extreme ones.
  */
 import type { Prng } from '../../../src/base/index.ts';
 import type { CoreOptions } from '../../../src/raft/core/types.ts';
@@ -10,16 +9,16 @@ export interface ClientSetting {
   readonly count: number;
   readonly thinkMs: number;
   readonly keys: number;
-  /** Part of the operations that write. */
+  /** The fraction of operations that are writes. */
   readonly writes: number;
 }
 
 export interface Setting {
-  /** Members that the group begins with, and others that wait to be invited. */
+  /** The number of initial voters, and of spare nodes that can be added. */
   readonly voters: number;
   readonly spares: number;
   readonly faultsMs: number;
-  /** Disks are simulated by the record, with the production storage on top, or by the batch. */
+  /** True: disks are simulated per record, under the production storage. False: per batch. */
   readonly records: boolean;
   readonly diskMs: number;
   readonly networkMs: number;
@@ -28,9 +27,9 @@ export interface Setting {
   readonly core: Partial<CoreOptions>;
   readonly snapshotChunkBytes: number;
   readonly clients: ClientSetting;
-  /** Disks are put back to earlier copies; so members note elsewhere what they must not have forgotten. */
+  /** Enables restores of disks from older copies, and the status records that detect them. */
   readonly restores: boolean;
-  /** Entries that a member keeps for followers that are behind; each draws its own. */
+  /** The choices for the number of entries retained for lagging followers. Each member draws its own. */
   readonly keepEntries: readonly number[];
 }
 
@@ -52,7 +51,7 @@ export function drawSetting(random: Prng): Setting {
     networkMs: pick([1, 5, 20]),
     electionTicks,
     heartbeatTicks,
-    // One entry a message in some worlds: then followers are often half-way.
+    // Some runs send one entry per message, so that followers are often partly caught up.
     core: { maxAppendBytes: pick([1, 200, 100_000]), maxInflightAppends: pick([1, 2, 128]) },
     snapshotChunkBytes: pick([16, 64, 100_000]),
     clients: {

@@ -1,7 +1,4 @@
-/**
- * One seeded world: members that run the production code on simulated hosts, disks and network, with every checker
- * watching.
- */
+/** One run of the Raft scenario: production members on simulated hosts, disks and network, with all checkers. */
 import { ArchipelagoError, AssertionFailure, Prng, silentLog } from '../../../src/base/index.ts';
 import type { CoreState } from '../../../src/raft/core/state.ts';
 import {
@@ -58,21 +55,21 @@ type Hook = Exclude<keyof Checker, 'name'>;
 export interface Member {
   readonly node: RaftNode;
   readonly registers: Registers;
-  /** Called when this life ends. */
+  /** Called when the process crashes. */
   readonly waiting: Set<() => void>;
 }
 
 const NOTHING_SEEN: Seen = { state: null, role: 'follower', term: 0, committed: 0, baseIndex: 0, end: undefined };
 
-/** What the nemesis may wait for. */
+/** The events that the nemesis can wait for. */
 export interface Watch {
-  /** A member hands a frame of a kind to the network. */
+  /** Called when a member sends a frame. */
   sent(id: string, to: string, kind: string): void;
-  /** A member has begun to lead. */
+  /** Called when a member becomes the leader. */
   leads(id: string): void;
 }
 
-/** As long as nothing of this changes, no checker has anything new to see. */
+/** The state that the checkers depend on. They run only when it changes. */
 interface Seen {
   state: CoreState | null;
   role: Role;
@@ -86,18 +83,18 @@ interface Place {
   readonly id: string;
   readonly host: Host;
   disk: Disk;
-  /** An earlier copy, which the next start finds in its place. */
+  /** An older copy that replaces the disk at the next start. */
   putBack: Disk | null;
   readonly keepEntries: number;
   member: Member | null;
   /** The process was started and is reading its disk. */
   booting: boolean;
-  /** Observed after its events while it runs. */
+  /** The checkers' view of the member while it runs. */
   observed: Observed | null;
   ledTerm: number;
-  /** What the checkers saw of it last. */
+  /** The state at the last check. */
   readonly seen: Seen;
-  /** The kind of the frame that it hands to the transport. */
+  /** The kind of the frame being sent. */
   sending: string;
 }
 
@@ -107,19 +104,19 @@ export class World implements Surroundings {
   readonly network: Network;
   readonly ids: readonly string[];
   readonly initialVoters: readonly string[];
-  /** The nemesis, if it waits for something. */
+  /** The nemesis, while it is active. */
   watch: Watch | null = null;
   private readonly seed: number;
   private readonly random: Prng;
   private readonly bug: Bug | null;
   private readonly places = new Map<string, Place>();
-  /** By what they want to hear of. */
+  /** The checkers, by the hooks that they implement. */
   private readonly checkers: Readonly<Record<Hook, readonly Checker[]>>;
   private readonly leaders = new OneLeaderATerm();
   private readonly clients: Clients;
   private readonly diskCounts: DiskCounts = { ...NO_DISK_COUNTS };
   private readonly notes: MemberNotes | null;
-  /** Members with events since the checkers looked last. */
+  /** Members with events since the last check. */
   private readonly touched: Place[] = [];
   private snapshotsInstalled = 0;
   private problem: Error | null = null;
@@ -159,7 +156,7 @@ export class World implements Surroundings {
     this.notes = this.setting.restores ? new MemberNotes(this.random.fork(), bug?.acceptsLoss ?? false) : null;
   }
 
-  /** Throws what went wrong: a `Violation`, `Stuck`, or a crash of the code under test. */
+  /** Throws a `Violation`, `Stuck`, or an error of the code under test. */
   async run(): Promise<WorldReport> {
     for (const id of this.ids) this.restart(id);
     const nemesis = new Nemesis(this, this.random.fork());
@@ -205,7 +202,7 @@ export class World implements Surroundings {
     return this.place(id).disk;
   }
 
-  /** Of its log, for followers that are behind. */
+  /** Returns the number of entries that the member retains for lagging followers. */
   keptEntries(id: string): number {
     return this.place(id).keepEntries;
   }
@@ -222,13 +219,13 @@ export class World implements Surroundings {
     for (const end of member?.waiting ?? []) end();
   }
 
-  /** Null where nothing of it is kept for the case. */
+  /** Returns null if this run keeps no status records. */
   copyDisk(id: string): Disk | null {
     const { disk } = this.place(id);
     return this.notes?.copied(disk, disk.copy()) ?? null;
   }
 
-  /** The next start finds this copy of its disk. */
+  /** Restores this copy of the member's disk at its next start. */
   putBack(id: string, copy: Disk): void {
     this.place(id).putBack = copy;
   }
@@ -324,10 +321,7 @@ export class World implements Surroundings {
     admission.resolve();
   }
 
-  /**
-   * What an administrator does who is told that a member was put back to an earlier copy, and has the newest disk
-   * still.
-   */
+  /** Switches back to the newest disk, as an administrator does after a member was rejected for an outdated one. */
   private restoreNewest(place: Place): void {
     place.putBack = null;
     this.crash(place.id);
@@ -398,7 +392,7 @@ export class World implements Surroundings {
     const place = this.place(to);
     const { host, member } = place;
     if (member === null) return;
-    // A paused process finds the frame when it goes on.
+    // A paused process receives the frame when it resumes.
     if (host.isPaused) {
       host.in(0, () => this.receive(member, from, frame));
     } else {
@@ -412,10 +406,10 @@ export class World implements Surroundings {
     member.node.receive(from, frame);
   }
 
-  /** A failed disk ends the process, as it should; anything else is ours. */
+  /** An injected disk error crashes the process, as designed. Any other error fails the run. */
   private onFatal(id: string, error: unknown): void {
     if (error instanceof ArchipelagoError && error.code === 'corrupt') {
-      this.fail(new Violation('recovery', `${id} does not take its disk back after a crash: ${error.message}`));
+      this.fail(new Violation('recovery', `${id} cannot reopen its disk after a crash: ${error.message}`));
     } else if (isInjected(error)) {
       this.crash(id);
       this.scheduler.in(100, () => this.restart(id));
@@ -447,7 +441,7 @@ export class World implements Surroundings {
     return null;
   }
 
-  /** Lets time pass. Throws what went wrong. */
+  /** Advances simulated time. Throws the first failure. */
   pass(durationMs: number): Promise<void> {
     const endMs = this.scheduler.nowMs + durationMs;
     return eachTurn(() => {
@@ -457,7 +451,7 @@ export class World implements Surroundings {
     });
   }
 
-  /** At what the last event has done. */
+  /** Runs the checkers on the members that the last event has touched. */
   private look(): void {
     const { touched } = this;
     for (const place of touched) {
@@ -473,7 +467,7 @@ export class World implements Surroundings {
   }
 }
 
-/** Whether a member's event changed something that checkers look at; notes what it is now. */
+/** Returns true if the state that the checkers depend on has changed, and updates `seen`. */
 function hasNews(seen: Seen, { state, entries }: Observed): boolean {
   const { role, term, log } = state;
   const end = entries[entries.length - 1];
@@ -495,7 +489,7 @@ function hasNews(seen: Seen, { state, entries }: Observed): boolean {
   return true;
 }
 
-/** Whether an error is one that the simulator injected, however often it was passed on. */
+/** Returns true if the error, or one of its causes, was injected by the simulator. */
 function isInjected(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return error instanceof SimulatedDiskError || isInjected(error.cause);

@@ -1,13 +1,13 @@
 /**
- * What a planted bug is. Bugs live here only: each wraps methods of one running member, or changes what its simulated
- * disk does.
+ * Types and helpers for planted Raft bugs. Each wraps methods of a running member or changes its simulated disk; none
+ * is in production code.
  */
 import type { Message, RaftNode } from '../../../../src/raft/index.ts';
 import type { PlantedBug } from '../../scenario.ts';
 import type { Disk } from '../disk.ts';
 import type { Inside } from '../inside.ts';
 
-/** One life of a member, into which a bug may be planted. */
+/** One start of a member, as a planted bug sees it. */
 export interface Patient {
   readonly id: string;
   readonly node: RaftNode;
@@ -17,7 +17,7 @@ export interface Patient {
 
 export interface Bug extends PlantedBug {
   plant(patient: Patient): void;
-  /** Members take part with whatever disk they find. */
+  /** Members rejoin even if their disk was restored from an older copy. */
   readonly acceptsLoss?: boolean;
 }
 

@@ -34,7 +34,7 @@ export const ELECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'pre-vote-ignores-log',
-    mistake: 'a member tells candidates to campaign whose log lacks entries',
+    mistake: 'a member grants pre-votes to candidates whose log lacks entries',
     seed: 5,
     caughtBy: 'pre-votes',
     plant({ inside: { core, state } }) {
@@ -48,7 +48,7 @@ export const ELECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'votes-twice',
-    mistake: 'a member does not remember within a term whom it voted for',
+    mistake: 'a member forgets its vote within a term',
     seed: 9,
     caughtBy: 'one-leader-a-term',
     plant(patient) {
@@ -74,7 +74,7 @@ export const ELECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'accepts-old-leader',
-    mistake: 'a follower takes entries from a leader of an older term',
+    mistake: 'a follower accepts entries from a leader of an older term',
     seed: 14,
     caughtBy: 'assertion: a and b both lead term N',
     plant(patient) {

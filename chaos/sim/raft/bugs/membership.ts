@@ -3,7 +3,7 @@ import { Progress } from '../../../../src/raft/core/progress.ts';
 import type { Configuration, Entry, LogIndex, Members } from '../../../../src/raft/index.ts';
 import { type Bug, type Patient, wrap } from './bug.ts';
 
-/** Appends a configuration as a leader does, without asking whether it may. */
+/** Appends a configuration entry as a leader does, without the safety checks. */
 function append({ inside: { state } }: Patient, configuration: Configuration): LogIndex {
   const { log, leadership } = state;
   if (leadership === null) return log.lastIndex;
@@ -94,7 +94,7 @@ export const MEMBERSHIP_BUGS: readonly Bug[] = [
   },
   {
     name: 'compaction-forgets-membership',
-    mistake: 'the base of a compacted log keeps the membership that the directory began with',
+    mistake: 'the base of a compacted log keeps the initial membership',
     seed: 14,
     caughtBy: 'memberships-agree',
     plant({ disk }) {

@@ -3,7 +3,7 @@ import { type Bug, onStep, wrap } from './bug.ts';
 export const READ_BUGS: readonly Bug[] = [
   {
     name: 'read-index-before-noop',
-    mistake: 'a new leader answers reads before it has committed anything in its term',
+    mistake: 'a new leader serves reads before it has committed an entry in its term',
     seed: 25,
     caughtBy: 'linearizability',
     plant({ inside: { core, state } }) {
@@ -24,7 +24,7 @@ export const READ_BUGS: readonly Bug[] = [
   },
   {
     name: 'read-without-quorum',
-    mistake: 'a leader answers reads because it believes to lead',
+    mistake: 'a leader serves reads without confirming its leadership',
     seed: 2,
     caughtBy: 'linearizability',
     plant({ inside: { core, state } }) {
@@ -36,7 +36,7 @@ export const READ_BUGS: readonly Bug[] = [
   },
   {
     name: 'late-heartbeat-confirms-newer-read',
-    mistake: 'any answer to a heartbeat confirms every read that waits, however long ago the heartbeat was sent',
+    mistake: 'any heartbeat response confirms all pending reads, however old the heartbeat is',
     seed: 1397,
     caughtBy: 'linearizability',
     plant(patient) {
@@ -48,7 +48,7 @@ export const READ_BUGS: readonly Bug[] = [
   },
   {
     name: 'read-before-applied',
-    mistake: 'a confirmed read does not wait until the state machine has got there',
+    mistake: 'a confirmed read does not wait until its index is applied',
     seed: 2,
     caughtBy: 'linearizability',
     plant({ inside: { barriers } }) {
@@ -61,7 +61,7 @@ export const READ_BUGS: readonly Bug[] = [
   },
   {
     name: 'read-joins-running-question',
-    mistake: 'a read shares the answer to a question that was asked before it came',
+    mistake: 'a read joins a read index request that was sent before it arrived',
     seed: 10,
     caughtBy: 'linearizability',
     plant({ inside: { barriers } }) {

@@ -3,12 +3,12 @@ import type { Entry, LogIndex, Message } from '../../../../src/raft/index.ts';
 import type { PendingBatch } from '../../../../src/raft/pending-writes.ts';
 import { afterEvents, type Bug, onStep, type Patient, wrap } from './bug.ts';
 
-/** What a leader believes that a voter has on its disk. */
+/** Returns the leader's match index for a voter. */
 function matchOf({ inside: { state } }: Patient, id: string): number {
   return id === state.id ? state.log.persisted : (state.leadership?.progress.get(id)?.match ?? 0);
 }
 
-/** Commits up to an index of a leader's log, as its own rule would if it were this lax. */
+/** Advances a leader's commit index, bypassing the commit rule. */
 function commit({ inside: { state } }: Patient, index: number): void {
   const { log, leadership } = state;
   if (leadership === null || index <= log.committed) return;
@@ -50,7 +50,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'stale-fsync-credited',
-    mistake: 'when a write is through, whatever came or was overwritten since it began counts as durable, too',
+    mistake: 'a completed disk write also marks entries appended or overwritten since its start as durable',
     seed: 1,
     caughtBy: 'committed-survives',
     plant({ node, inside: { writes } }) {
@@ -67,7 +67,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'leader-counts-unwritten',
-    mistake: 'a leader counts itself for entries that are still on their way to its disk',
+    mistake: 'a leader counts itself for entries that are not yet on its disk',
     seed: 1,
     caughtBy: 'committed-survives',
     plant({ inside: { state } }) {
@@ -85,7 +85,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'late-append-truncates',
-    mistake: 'an append replaces everything behind its start, even what it agrees with',
+    mistake: 'an append truncates the log at its first index, even if the entries match',
     seed: 10,
     caughtBy: 'committed-survives',
     plant({ inside: { state } }) {
@@ -101,7 +101,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'heartbeat-commits-too-much',
-    mistake: 'heartbeats carry the leader’s commit index although the follower’s log may not match so far',
+    mistake: "heartbeats carry the leader's commit index, even beyond the follower's match index",
     seed: 2,
     caughtBy: 'states-agree',
     plant(patient) {
@@ -121,7 +121,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'follower-applies-at-once',
-    mistake: 'a follower applies what it was sent without waiting for the commit',
+    mistake: 'a follower applies entries before they are committed',
     seed: 1,
     caughtBy: 'committed-survives',
     plant(patient) {
@@ -135,7 +135,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'skips-log-matching',
-    mistake: 'a follower takes entries without looking whether its log matches before them',
+    mistake: 'a follower accepts entries without checking that the previous entry matches',
     seed: 16,
     caughtBy: 'log-matching',
     plant(patient) {
@@ -158,7 +158,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'snapshot-truncates-matching-log',
-    mistake: 'a snapshot replaces the whole log, even entries behind it that the member has promised to keep',
+    mistake: 'a snapshot replaces the whole log, including later entries that the member has acknowledged',
     seed: 26,
     caughtBy: 'committed-survives',
     plant({ inside: { core, state } }) {
@@ -172,7 +172,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   },
   {
     name: 'tail-stays-on-disk',
-    mistake: 'overwriting a part of the log leaves the old entries behind it on the disk',
+    mistake: 'overwriting part of the log leaves the old tail on the disk',
     seed: 9,
     caughtBy: 'assertion: terms must not decrease along the log: N after N at N',
     plant({ disk }) {

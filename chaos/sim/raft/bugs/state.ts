@@ -39,7 +39,7 @@ export const STATE_BUGS: readonly Bug[] = [
   },
   {
     name: 'applied-index-ahead-of-state',
-    mistake: 'the applied index is stored one batch before the changes that it speaks of',
+    mistake: 'the applied index is stored one batch before its state changes',
     seed: 1,
     caughtBy: 'states-agree',
     plant({ disk }) {
@@ -75,7 +75,7 @@ export const STATE_BUGS: readonly Bug[] = [
   },
   {
     name: 'snapshot-keeps-old-state',
-    mistake: 'a snapshot is laid over the old state, which wins where both have a value',
+    mistake: 'a snapshot is merged into the old state, whose values take precedence',
     seed: 10,
     caughtBy: 'states-agree',
     plant({ disk }) {
@@ -93,7 +93,7 @@ export const STATE_BUGS: readonly Bug[] = [
   },
   {
     name: 'torn-batch-counts',
-    mistake: 'what a power failure left of a batch is taken for the batch',
+    mistake: 'a batch torn by a power failure is treated as complete',
     seed: 59,
     caughtBy: 'recovery',
     plant({ disk }) {
@@ -102,7 +102,7 @@ export const STATE_BUGS: readonly Bug[] = [
   },
   {
     name: 'timeout-called-refusal',
-    mistake: 'a proposal without an answer is reported as certainly not applied',
+    mistake: 'a proposal that times out is reported as definitely not applied',
     seed: 11,
     caughtBy: 'applied-once',
     plant({ inside: { proposals } }) {
@@ -115,7 +115,7 @@ export const STATE_BUGS: readonly Bug[] = [
   },
   {
     name: 'acknowledges-before-commit',
-    mistake: 'the leader answers a proposal when it is in its log',
+    mistake: 'the leader acknowledges a proposal as soon as it has appended it',
     seed: 1,
     caughtBy: 'linearizability',
     plant({ inside: { core, proposals, state } }) {
