@@ -1,14 +1,14 @@
 /**
- * How soon planted bugs are found: each from several base seeds, on one thread, with the CPU time and the worlds that
- * it took.
+ * Measures the CPU time and the number of runs needed to detect each planted bug, from several base seeds on one
+ * thread.
  */
 import { replayCommand, runWorld, type Scenario, seedWith } from './scenario.ts';
 
-/** A minute on two cores: what takes longer counts as not found. */
+/** One minute on two cores. A longer search counts as a miss. */
 const BUDGET_SECONDS = 120;
-/** Between base seeds, so that their series of worlds do not meet. */
+/** The distance between base seeds, so that their ranges do not overlap. */
 const BASE_STRIDE = 100_000;
-/** Of the base seeds, those from which a bug has to be found. */
+/** The fraction of base seeds from which a bug must be detected. */
 const NEEDED = 0.9;
 
 export interface BugRow {
@@ -16,7 +16,7 @@ export interface BugRow {
   readonly scenario: string;
   readonly bases: number;
   readonly found: number;
-  /** Until it was found, or given up. */
+  /** The CPU time until the search succeeded or gave up. */
   readonly medianSeconds: number;
   readonly maxSeconds: number;
   readonly medianWorlds: number;
@@ -50,18 +50,18 @@ export async function measureBug(scenario: Scenario, bug: string, first: number,
   };
 }
 
-export const TABLE_HEAD = `${'bug'.padEnd(44)} found  CPU s median    max  worlds median    max`;
+export const TABLE_HEAD = `${'bug'.padEnd(44)} found  CPU s median    max    runs median    max`;
 
 export function lineOf(row: BugRow): string {
   const number = (value: number, width: number, digits = 0) => value.toFixed(digits).padStart(width);
   const found = `${row.found}/${row.bases}`.padStart(5);
-  return `${row.bug.padEnd(44)} ${found}  ${number(row.medianSeconds, 12, 1)} ${number(row.maxSeconds, 6, 1)}  ${number(row.medianWorlds, 13)} ${number(row.maxWorlds, 6)}${row.passes ? '' : '  MISSED'}`;
+  return (
+    `${row.bug.padEnd(44)} ${found}  ${number(row.medianSeconds, 12, 1)} ${number(row.maxSeconds, 6, 1)}  ` +
+    `${number(row.medianWorlds, 13)} ${number(row.maxWorlds, 6)}${row.passes ? '' : '  MISSED'}`
+  );
 }
 
-/**
- * Runs world after world from a base seed on until one of them finds the bug. Throws if that world fails without the
- * bug as well.
- */
+/** Runs consecutive seeds until one exposes the bug. Throws if that seed also fails without the bug. */
 async function search(scenario: Scenario, bug: string, first: number): Promise<Search> {
   const started = process.cpuUsage();
   let seconds = 0;
@@ -77,7 +77,8 @@ async function search(scenario: Scenario, bug: string, first: number): Promise<S
     const without = await runWorld(scenario, seed, null);
     if (without.failure !== null)
       throw new Error(
-        `it fails without ${bug} as well: ${without.failure.text}\nreplay: ${replayCommand(scenario.name, seed, null)}`,
+        `the seed also fails without ${bug}: ${without.failure.text}\nreplay: ` +
+          `${replayCommand(scenario.name, seed, null)}`,
       );
     return { found: seconds <= BUDGET_SECONDS, seconds, worlds };
   }

@@ -1,15 +1,15 @@
-/** A simulated machine: it can crash, pause, and has a clock that runs a little fast or slow. */
+/** A simulated host that can crash and pause, and whose clock drifts. */
 import type { Clock, Timer } from '../../src/base/index.ts';
 import { type Scheduler, Task } from './scheduler.ts';
 
 export class Host {
   readonly id: string;
   readonly scheduler: Scheduler;
-  /** How fast its clock runs: 1.1 gains six minutes an hour. */
+  /** The clock rate: 1.1 gains six minutes per hour. */
   private readonly clockRate: number;
   /** Called before every event of the process. */
   readonly touched: () => void;
-  /** Counts the lives of its process; what an earlier life began comes to nothing. */
+  /** Incremented at each crash. Tasks scheduled before a crash never run. */
   life = 0;
   private pausedUntilMs = 0;
   private busyUntilMs = 0;
@@ -21,7 +21,7 @@ export class Host {
     this.clockRate = clockRate;
   }
 
-  /** Nothing of its process happens now. */
+  /** True while the process is stopped or busy, and so handles no events. */
   get isPaused(): boolean {
     return this.pauseLeftMs > 0;
   }
@@ -30,12 +30,12 @@ export class Host {
     return Math.max(this.pausedUntilMs, this.busyUntilMs) - this.scheduler.nowMs;
   }
 
-  /** Its process stands still, and does not only compute. */
+  /** True while the process is stopped, as opposed to busy. */
   get isStopped(): boolean {
     return this.scheduler.nowMs < this.pausedUntilMs;
   }
 
-  /** Ends the current life. */
+  /** Kills the current process. */
   crash(): void {
     this.life++;
     this.pausedUntilMs = 0;
@@ -46,18 +46,18 @@ export class Host {
     this.pausedUntilMs = Math.max(this.pausedUntilMs, this.scheduler.nowMs + durationMs);
   }
 
-  /** What happens now takes the processor for so long, after all that has done so before. */
+  /** Occupies the CPU for this long, after any work already queued. */
   compute(durationMs: number): void {
     this.busyUntilMs = Math.max(this.busyUntilMs, this.scheduler.nowMs) + durationMs;
   }
 
-  /** Tells at any later time whether the life that is now still goes on. */
+  /** Returns a function that reports whether the current process is still alive. */
   lifeline(): () => boolean {
     const { life } = this;
     return () => this.life === life;
   }
 
-  /** Runs something in this life of the process, after a delay of real time and any pause. */
+  /** Runs a callback in the current process, after a delay in scheduler time and after any pause. */
   in(delayMs: number, run: () => void): Timer {
     const task = new LifeTask(this, run);
     this.scheduler.add(delayMs, task);

@@ -1,8 +1,7 @@
 /**
- * Runs seeded worlds of the production code. `HELP` says how. The last line of the output is JSON.
+ * The command line of the simulator; see `HELP`. The last line of the output is JSON.
  *
- * With `--scenario all` the scenarios take turns: which one a seed runs depends on the seed. On failure it prints the
- * command that replays it.
+ * With `--scenario all`, the seed selects the scenario. A failure prints the command that replays it.
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -16,22 +15,28 @@ const RECORD_SEEDS = 2_000;
 
 const HELP = `npm run sim -- [options]
 
-Runs seeded worlds of the production code with faults, and the checkers that judge them.
+Runs the production code in a deterministic simulation with injected faults, and checks its invariants.
 
-  --scenario NAME  ${SCENARIOS.map(({ name }) => name).join(', ')}, or all, which take turns (the default)
-  --seeds N        so many worlds, from --seed on (1000 unless --seed, --minutes or --bug is given)
-  --seed S         the first seed (1); alone it runs that one world
-  --minutes M      worlds until then
-  --threads T      worlds side by side (1; with --bug 2)
-  --list-bugs      the names of the planted bugs
-  --bug NAME       plants one: worlds of its scenario until it is found, for a minute at most
-  --bases N        looks for each bug of the scenario, or the one of --bug, from N base seeds, on one thread, for at most 120 CPU seconds
-                   each (a minute on two cores), and prints a table of what it took. Exit 1 if one is found from less than nine in ten.
-  --record         checks the recorded seed of each bug of the scenario, or of the one of --bug. Where it no longer exposes the bug, searches
-                   --seeds seeds (${RECORD_SEEDS}) from --seed on and prints the \`seed\` and \`caughtBy\` to record. Exit 1 if a record must change.
-  --help
+  --scenario NAME  ${SCENARIOS.map(({ name }) => name).join(', ')}, or all (default: all, in rotation)
+  --seeds N        run N seeds, starting at --seed (default: 1000, unless --seed, --minutes or --bug is given)
+  --seed S         the first seed (default: 1); on its own, run only this seed
+  --minutes M      stop after M minutes
+  --threads T      run T seeds in parallel (default: 1, or 2 with --bug)
+  --list-bugs      list the planted bugs
+  --bug NAME       plant a bug and run its scenario until the bug is detected, by default for at most one minute
+  --bases N        search for each bug of the scenario (or --bug) from N base seeds, and print the cost. Each search
+                   uses one thread and at most 120 CPU seconds. Exit 1 if fewer than 90% of a bug's searches succeed.
+  --record         check the recorded seed of each bug of the scenario (or --bug). If it no longer exposes the bug,
+                   search --seeds seeds (default: ${RECORD_SEEDS}) starting at --seed, and print the \`seed\` and
+                   \`caughtBy\` to record. Exit 1 if a record must change.
+  --help           print this help
 
-Exit 0: clean; 1: a checker found a violation; 2: a world did not converge after healing; 3: our code crashed; 64: wrong options.
+Exit status:
+  0   all runs passed
+  1   a checker found a violation
+  2   a run did not converge after the faults ended
+  3   the code under test crashed
+  64  invalid options
 `;
 
 const { values } = parseArgs({
@@ -78,7 +83,7 @@ async function run(): Promise<number> {
   if (scenarios.length === 0) {
     if (bug === null)
       console.error(`no scenario ${values.scenario}; there are: ${SCENARIOS.map(({ name }) => name).join(', ')}, all`);
-    else console.error(`no bug ${bug}; --list-bugs names them`);
+    else console.error(`unknown bug ${bug}; see --list-bugs`);
     return 64;
   }
   if (values.record) return await recordSeeds(scenarios, bug);
@@ -108,7 +113,8 @@ async function recordSeeds(scenarios: readonly Scenario[], only: string | null):
         continue;
       }
       console.log(
-        `${bug.name}: not caught by '${bug.caughtBy}'. Search more --seeds, repair the hook, or record a detector that fits the mistake:`,
+        `${bug.name}: not caught by '${bug.caughtBy}'. ` +
+          'Search more --seeds, repair the hook, or record a detector that fits the mistake:',
       );
       for (const [detector, first] of others) {
         console.log(
@@ -169,7 +175,8 @@ async function runWorlds(scenarios: readonly Scenario[], bug: string | null): Pr
   if (exit === 0 && bug !== null) console.log(`${bug} was not found`);
   console.log(`faults: ${JSON.stringify(counts)}`);
   console.log(
-    `${totals.events} events in ${cpuSeconds.toFixed(1)} CPU seconds: ${Math.round(totals.events / cpuSeconds)} a second of one core`,
+    `${totals.events} events in ${cpuSeconds.toFixed(1)} CPU seconds: ` +
+      `${Math.round(totals.events / cpuSeconds)} per CPU second`,
   );
   console.log(JSON.stringify(totals));
   return exit;
@@ -180,7 +187,7 @@ function add(world: Report): void {
   for (const [name, number] of Object.entries(world.counts)) counts[name] = (counts[name] ?? 0) + number;
 }
 
-/** Says what happened and how to see it again; the exit code. */
+/** Prints a failure and its replay command. Returns the exit status. */
 async function report({ scenario, seed, failure }: Outcome, bug: string | null): Promise<number> {
   if (failure === null) return 0;
   if (failure.exit === 1) totals.violations++;

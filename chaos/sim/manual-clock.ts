@@ -5,7 +5,7 @@ interface Pending {
   readonly callback: () => void;
 }
 
-/** Time that stands still until a test moves it. */
+/** A clock that advances only when a test advances it. */
 export class ManualClock implements Clock {
   private now = 0;
   private readonly pending = new Set<Pending>();
@@ -24,7 +24,7 @@ export class ManualClock implements Clock {
     return { cancel: () => this.pending.delete(pending) };
   }
 
-  /** Moves on by `ms`, running what falls due in order. */
+  /** Advances by `ms` and runs the due timers in order. */
   advance(ms: number): void {
     const end = this.now + ms;
     for (;;) {

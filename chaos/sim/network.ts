@@ -1,20 +1,20 @@
 /**
- * A seeded network: delay, loss, duplication, reordering, links that are slow, or cut, one way or both, and messages of
- * one kind that are held back, lost, or heard again much later.
+ * A seeded network with delay, loss, duplication and reordering. Links can be slow or cut in one or both directions,
+ * and messages of one kind can be delayed, dropped or replayed.
  */
 import type { Prng } from '../../src/base/index.ts';
 import { type Scheduler, Task } from './scheduler.ts';
 
 export interface NetworkConditions {
-  /** Chances for each frame. */
+  /** Probabilities per frame. */
   loss: number;
   duplication: number;
-  /** Chance of a delay long enough to be overtaken by much, and by elections. */
+  /** The probability of a delay long enough to span many other messages, and elections. */
   straggling: number;
   delayMs: number;
 }
 
-/** Trouble for the frames of one kind only. */
+/** A fault that affects only one kind of frame. */
 export interface KindTrouble {
   readonly does: 'delay' | 'lose' | 'echo';
   readonly chance: number;
@@ -27,7 +27,7 @@ export interface NetworkCounts {
   duplicated: number;
   straggled: number;
   cut: number;
-  /** By trouble for their kind. */
+  /** Frames delayed by a fault for their kind. */
   heldBack: number;
   echoed: number;
 }
@@ -39,7 +39,7 @@ class Link {
   readonly to: string;
   isCut = false;
   slowMs = 0;
-  /** Null unless what arrives is held. */
+  /** The held frames, or null if the link is not held. */
   held: Passage[] | null = null;
 
   constructor(from: string, to: string) {
@@ -80,7 +80,7 @@ export class Network {
   };
   readonly deliver: (from: string, to: string, frame: Uint8Array) => void;
   conditions: NetworkConditions = CALM;
-  /** By the kind of frame, or by that, the sender and the receiver: `append a b`. */
+  /** Keyed by frame kind, or by kind, sender and receiver: `append a b`. */
   readonly troubles = new Map<string, KindTrouble>();
   private readonly links = new Map<string, Map<string, Link>>();
   private readonly scheduler: Scheduler;
@@ -92,7 +92,7 @@ export class Network {
     this.deliver = deliver;
   }
 
-  /** `kind` is what troubles go by. */
+  /** `kind` selects the entry in `troubles`. */
   send(from: string, to: string, frame: Uint8Array, kind: string): void {
     const { random, conditions, counts } = this;
     if (conditions.loss > 0 && random.chance(conditions.loss)) {
@@ -132,17 +132,17 @@ export class Network {
     this.link(from, to).slowMs = delayMs;
   }
 
-  /** Keeps what would arrive from now on, for as long as it pleases. */
+  /** Holds arriving frames until the link is released. */
   holdLink(from: string, to: string): void {
     this.link(from, to).held ??= [];
   }
 
-  /** Lets what was held arrive, even if its sender is gone. */
+  /** Delivers the held frames, even if their sender has crashed. */
   releaseLink(from: string, to: string): void {
     this.release(this.link(from, to));
   }
 
-  /** Makes links whole again. */
+  /** Restores all links. */
   heal(): void {
     for (const links of this.links.values()) {
       for (const link of links.values()) {

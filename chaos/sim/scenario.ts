@@ -1,11 +1,8 @@
-/**
- * What a scenario of the simulator is, and what becomes of one of its worlds, in words that can be passed between
- * threads.
- */
+/** The interface of a scenario, and the outcome of a run in a form that can be passed between threads. */
 import { ArchipelagoError, AssertionFailure } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
 
-/** Sums of all worlds, as the last line of the output has them. */
+/** Totals over all runs, as printed in the last line of the output. */
 export const NO_TOTALS = {
   events: 0,
   crashes: 0,
@@ -20,15 +17,15 @@ export const NO_TOTALS = {
 export type Totals = Record<keyof typeof NO_TOTALS, number>;
 
 export interface Report {
-  /** What has no meaning in a scenario is left out. */
+  /** A scenario omits the totals that do not apply to it. */
   readonly totals: Partial<Totals>;
-  /** How often each kind of fault, and of what else is worth knowing, happened. */
+  /** Counts of faults and other events, by kind. */
   readonly counts: Readonly<Record<string, number>>;
 }
 
 export interface PlantedBug {
   readonly name: string;
-  /** The mistake, as one would make it. */
+  /** A description of the programming mistake. */
   readonly mistake: string;
   /** The seed of a run that exposes the bug. `npm run sim -- --bug NAME --record` searches for one. */
   readonly seed: number;
@@ -40,36 +37,33 @@ export interface Scenario {
   readonly name: string;
   readonly bugs: readonly PlantedBug[];
   /**
-   * Runs one world, a function of its seed; a bug changes the code in it, and not what is run. Throws a `Violation`,
-   * `Stuck`, or whatever the code under test threw.
+   * Executes one run, which depends only on its seed. A bug changes the code under test, but not the workload. Throws a
+   * `Violation`, `Stuck`, or an error of the code under test.
    */
   run(seed: number, bug: string | null): Promise<Report>;
-  /**
-   * Whether that seed's world is of a kind that can have the bug; all are where this is left out. Whoever looks for the
-   * bug passes others over.
-   */
+  /** Returns true if the run of this seed can expose the bug (default: always). Searches skip other seeds. */
   canHave?(seed: number, bug: string): boolean;
 }
 
-/** The first seed from this one on whose world can have the bug. */
+/** Returns the first seed at or after `from` that can expose the bug. */
 export function seedWith({ canHave }: Scenario, from: number, bug: string): number {
   let seed = from;
   while (canHave?.(seed, bug) === false) seed++;
   return seed;
 }
 
-/** The command that runs a world again. */
+/** Returns the command that replays a run. */
 export function replayCommand(scenario: string, seed: number, bug: string | null): string {
   return `npm run sim -- --scenario ${scenario} --seed ${seed}${bug === null ? '' : ` --seeds 1 --bug ${bug}`}`;
 }
 
-/** A world that did not come to rest after all faults had ended. */
+/** A run did not converge after all faults had ended. */
 export class Stuck extends Error {
   override readonly name = 'Stuck';
 }
 
 export interface Failure {
-  /** The exit status that says it: 1 a checker found a violation, 2 the world did not converge, 3 our code crashed. */
+  /** The exit status: 1 for a violation, 2 if the run did not converge, 3 for a crash. */
   readonly exit: 1 | 2 | 3;
   /**
    * The check that failed: the name of a checker, `liveness` for a run that did not converge, `assertion: MESSAGE` for

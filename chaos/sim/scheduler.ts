@@ -1,8 +1,8 @@
-/** Simulated time: events in the order of their times, those of one moment in the order in which they were made. */
+/** Simulated time. Events run in time order, and simultaneous events in scheduling order. */
 
-/** Something that happens at a time. It may be scheduled again once it has happened. */
+/** A scheduled event. It can be scheduled again after it has run. */
 export abstract class Task {
-  /** Both are the scheduler's. */
+  /** The scheduler sets both fields. */
   atMs = 0;
   order = 0;
 
@@ -43,7 +43,7 @@ export class Scheduler {
     this.push(task);
   }
 
-  /** Runs the next event; false when none is left at or before `untilMs`, and then that is the time. */
+  /** Runs the next event. If none is due by `untilMs`, advances to that time and returns false. */
   step(untilMs: number): boolean {
     const next = this.heap[0];
     if (next === undefined || next.atMs > untilMs) {

@@ -1,12 +1,11 @@
 /**
- * Puts simulated events into turns of the real event loop, so that whatever an event set off with promises and
- * microtasks has come to rest before the next one begins, as in production. Node empties the queue of microtasks
- * between two callbacks of `setImmediate`; those of one batch cost no further round of the event loop. No decision
- * hangs on when a turn is.
+ * Runs each simulated event in its own `setImmediate` callback, so that its promises and microtasks finish before the
+ * next event, as in production. Node drains the microtask queue between two callbacks, and a batch of them takes only
+ * one event loop iteration. No decision depends on real time.
  */
 const BATCH = 32;
 
-/** Runs `step` in turn after turn until it returns false. Rejects with what it throws. */
+/** Calls `step` repeatedly until it returns false. Rejects if it throws. */
 export function eachTurn(step: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     let going = true;
@@ -31,7 +30,7 @@ export function eachTurn(step: () => boolean): Promise<void> {
   });
 }
 
-/** Resolves once everything that promises and microtasks have set off so far has come to rest. */
+/** Resolves after all pending microtasks have run. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,7 +1,4 @@
-/**
- * A thread that runs worlds: for each seed that it is sent it answers with the outcome. A world is a function of its
- * seed, wherever it runs.
- */
+/** A worker thread that runs each seed it receives and returns the outcome. A run depends only on its seed. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { runWorld } from './scenario.ts';
 import { scenarioOf } from './scenarios.ts';

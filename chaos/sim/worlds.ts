@@ -1,15 +1,15 @@
-/** Runs the worlds of a series of seeds, here or in several threads, until one fails or no seed is left. */
+/** Runs a series of seeds, in this thread or in workers, until one fails or none is left. */
 import { Worker } from 'node:worker_threads';
 import { type Outcome, runWorld, type Scenario, seedWith } from './scenario.ts';
 
 export interface Series {
-  /** They take turns: which one a seed runs depends on the seed alone. With a bug there is one. */
+  /** The seed alone selects the scenario. With a bug, there is only one. */
   readonly scenarios: readonly Scenario[];
   readonly first: number;
   readonly count: number;
   readonly bug: string | null;
   readonly threads: number;
-  /** Whether there is time for another world. */
+  /** Returns true if there is time for another run. */
   readonly goesOn: () => boolean;
 }
 

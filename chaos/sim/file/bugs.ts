@@ -1,7 +1,4 @@
-/**
- * Planted bugs in the file driver: most are steps towards durability, or fences, that are left out or come in another
- * order.
- */
+/** Planted bugs of the file driver. Most omit or reorder a sync or a fencing step. */
 import { constants } from 'node:fs';
 import { cacheName } from '../../../src/blocker/file/stored-logs.ts';
 import type { FileVolumeStore } from '../../../src/blocker/file/volume-store.ts';
@@ -11,14 +8,14 @@ import type { Hooks } from '../volume/setting.ts';
 import type { FileCalls } from './calls.ts';
 
 export interface FileBug extends PlantedBug {
-  /** Of each process. */
+  /** Patches the file calls of each process. */
   readonly calls?: (calls: FileCalls) => void;
   readonly hooks?: Hooks;
-  /** It shows only where the disk does not take all that it is given. */
+  /** The bug shows only with write-back errors. */
   readonly losesWrites?: true;
-  /** It is about several hosts over one directory. */
+  /** The bug needs several hosts that share one directory. */
   readonly isShared?: true;
-  /** It shows only where the rename that ends a claim can stall until after a takeover. */
+  /** The bug shows only if the rename that completes a fence can stall until after a takeover. */
   readonly stallsClaims?: true;
 }
 
@@ -27,7 +24,7 @@ const LOG_FILE = /^(.*\/volumes\/\w+\/\w+)\/(header|journal\.\w+)$/;
 const LOG = /\/volumes\/\w+\/\w+$/;
 const VOLUME = /\/volumes\/\w+$/;
 
-/** Syncs of what matches are answered, and not done. */
+/** Returns a patch that skips the syncs of matching paths and reports success. */
 function without(pattern: RegExp): (calls: FileCalls) => void {
   return (calls) => {
     for (const kind of ['fdatasync', 'fsync'] as const) {
@@ -57,7 +54,7 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'former-log-removed-too-early',
-    mistake: "the former log is removed before the new one's name is durable",
+    mistake: "the previous log is deleted before the new log's directory entry is durable",
     seed: 57,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
@@ -72,7 +69,7 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'write-under-way-left-out-of-flush',
-    mistake: 'a write counts as unsynced when it begins, and not when it has ended',
+    mistake: 'a write is marked as unsynced when it starts instead of when it completes',
     seed: 20,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
@@ -89,7 +86,7 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'claim-renamed-before-sync',
-    mistake: 'the copy that a claim makes gets the name before it is durable',
+    mistake: 'a fencing copy is renamed into place before it is durable',
     seed: 2,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/claims\//),
@@ -103,14 +100,14 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'names-of-objects-not-synced',
-    mistake: 'a flush leaves out the directories that name new objects',
+    mistake: 'a flush does not sync the directories of new objects',
     seed: 3,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
   {
     name: 'nothing-inherited',
-    mistake: 'what a dead owner has left in the page cache is not synced',
+    mistake: 'the data that a dead owner left in the page cache is not synced',
     seed: 57,
     caughtBy: 'corrupt',
     calls(calls) {
@@ -119,14 +116,14 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'claims-of-former-owners-go-on',
-    mistake: 'a takeover does not end the claims of the owners before',
+    mistake: 'a takeover does not abort the in-flight fencing of previous owners',
     seed: 65,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
       const [remove, removeDirectory] = [calls.rmSync.bind(calls), calls.rmdirSync.bind(calls)];
-      // The claims also survive the removal of the former log, which would end them too. Only removing the whole volume
-      // still works.
+      // The fencing copies also survive the removal of the previous log, which would abort the fencing too. Only
+      // removing the whole volume still works.
       let removesVolume = false;
       calls.rmSync = (path, options) => {
         if (VOLUME.test(path)) removesVolume = true;
@@ -138,7 +135,7 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'later-owner-not-looked-for',
-    mistake: 'who opens an object by name does not look for a later owner',
+    mistake: 'an owner opens an object by name without checking for a later owner',
     seed: 125,
     caughtBy: 'reads-are-current',
     hooks: {
@@ -160,7 +157,7 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'remount-not-noticed',
-    mistake: 'the page cache counts as the one that was written to as long as the host is not restarted',
+    mistake: 'the page cache is assumed to be intact until a reboot, even after a remount',
     seed: 3,
     caughtBy: 'corrupt',
     calls(calls) {
@@ -169,7 +166,7 @@ export const BUGS: readonly FileBug[] = [
   },
   {
     name: 'mount-noted-too-early',
-    mistake: 'a copied log has the word of this mount before its owner has recorded the takeover',
+    mistake: 'a copied log is marked with the current mount before its owner has recorded the takeover',
     seed: 69,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
@@ -181,7 +178,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'failed-whole-sync-forgotten',
     losesWrites: true,
-    mistake: 'who syncs the whole file system does not ask whether somebody else was told of an error',
+    mistake: 'a file system sync does not check whether another process has consumed a write-back error',
     seed: 15,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
@@ -192,7 +189,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'unsynced-object-closed',
     losesWrites: true,
-    mistake: 'the descriptor of an unsynced object is closed when others want its place',
+    mistake: 'the descriptor of an unsynced object is evicted from the cache',
     seed: 111,
     caughtBy: 'snapshots-never-change',
     hooks: {
@@ -210,7 +207,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'damaged-copy-used',
     losesWrites: true,
-    mistake: 'a copied log counts though the page cache has forgotten some of it',
+    mistake: 'a copied log is used although the page cache has dropped part of it',
     seed: 408,
     caughtBy: 'corrupt',
     calls(calls) {
@@ -222,7 +219,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'written-to-own-cache',
     isShared: true,
-    mistake: 'a write is answered when it is in the memory of the host that has asked for it',
+    mistake: "a write is acknowledged while it is only in the client host's page cache",
     seed: 1,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {

@@ -1,6 +1,6 @@
 /**
- * The file calls of one simulated process: what is not done at once ends late and in any order, may do a part, fails as
- * it is told, and dies with the process.
+ * The file system calls of one simulated process. Asynchronous calls complete late and in any order. Calls can be
+ * partial, fail with injected errors, and die with the process.
  */
 import { constants } from 'node:fs';
 import { assert, Prng } from '../../../src/base/index.ts';
@@ -13,25 +13,25 @@ const BLOCK_BYTES = 4096;
 const DISK_BLOCKS = 1 << 20;
 
 export interface CallFaults {
-  /** Of what needs room. */
+  /** The failure probability of calls that allocate space. */
   noSpace: number;
-  /** Of reads and writes. */
+  /** The failure probability of reads and writes. */
   ioError: number;
-  /** Of syncs. What they were to make durable counts as clean from then on, though the disk does not have it. */
+  /** The failure probability of syncs. The affected pages are marked clean, although they are not on the disk. */
   syncError: number;
 }
 
 interface Opened {
   readonly node: Node;
   readonly path: string;
-  /** What is written by it is on the disk when that has ended. */
+  /** True if writes through this descriptor are durable when they complete. */
   readonly isSynchronous: boolean;
-  /** Up to which it was told of failed writes. */
+  /** The number of write-back errors already reported to this descriptor. */
   errorsTold: number;
 }
 
 interface Call {
-  /** Does it, and returns what tells the caller. */
+  /** Executes the call and returns the function that delivers its result. */
   readonly begin: () => () => void;
 }
 
@@ -41,10 +41,10 @@ export class FileCalls implements FileSystem {
   readonly bootId: string;
   private readonly disk: FileDisk;
   private readonly descriptors = new Map<number, Opened>();
-  /** Files with something that only this process's host may have. */
+  /** Files whose data may exist only in this host's page cache. */
   private readonly cached = new Set<SimFile>();
   private readonly waiting: (Call | (() => void))[] = [];
-  /** Syncs of the whole file system: programs of their own, which go on to their end. */
+  /** File system syncs. They run as child processes, which survive a crash of this process. */
   private readonly programs = new Set<() => void>();
   private nextFd = 3;
   private made = 0;
@@ -56,7 +56,7 @@ export class FileCalls implements FileSystem {
     this.bootId = bootId;
   }
 
-  /** Goes on with one call that is under way, any of them; false when there is none. */
+  /** Advances a random in-flight call. Returns false if there is none. */
   step(): boolean {
     const { waiting, prng } = this;
     if (waiting.length === 0) return false;
@@ -67,28 +67,28 @@ export class FileCalls implements FileSystem {
     if (typeof call === 'function') call();
     else {
       const tell = call.begin();
-      // What is done is not known yet, and others go on meanwhile.
+      // The result may be delivered later, after other calls have run.
       if (prng.chance(0.5)) tell();
       else waiting.push(tell);
     }
     return true;
   }
 
-  /** The process dies: what it has begun may be done, and nobody hears of it. */
+  /** Kills the process. In-flight calls may still take effect, but deliver no result. */
   die(): void {
     for (const call of this.waiting.splice(0)) if (typeof call !== 'function' && this.prng.chance(0.5)) call.begin();
     for (const program of this.programs) {
       try {
         program();
       } catch {
-        // Nobody is there to be told, and the note stays.
+        // No caller is left to receive the error, and the marker file stays.
       }
     }
     for (const fd of [...this.descriptors.keys()]) this.closeNow(fd);
     this.dead = true;
   }
 
-  /** The same with the host, where the disk is another one's. */
+  /** Kills the process and its host. The disk belongs to a file server. */
   dieWithHost(): void {
     this.die();
     for (const file of this.cached) file.losePower(this.prng);
@@ -220,7 +220,7 @@ export class FileCalls implements FileSystem {
     return found;
   }
 
-  /** What it was opened as. */
+  /** Returns the path with which the descriptor was opened. */
   pathOf(fd: number): string {
     return this.descriptors.get(fd)?.path ?? '';
   }
@@ -255,13 +255,13 @@ export class FileCalls implements FileSystem {
     return count;
   }
 
-  /** With the way to it. */
+  /** Makes a file and its path durable. */
   private keep(file: SimFile, path: string): void {
     file.capture()();
     this.disk.keepWay(path);
   }
 
-  /** Now and then a call does a part, up to the end of a sector. */
+  /** Returns the length to write: occasionally a short write that ends at a sector boundary. */
   private partOf(length: number, position: number): number {
     const sectors = Math.floor((position + length - 1) / SECTOR) - Math.floor(position / SECTOR);
     if (sectors <= 0 || !this.prng.chance(0.1)) return length;
@@ -321,9 +321,9 @@ export class FileCalls implements FileSystem {
     };
   }
 
-  // ---- what is not done at once ----
+  // ---- asynchronous calls ----
 
-  /** `work` may return what is done at the end. */
+  /** Queues a call. `work` may return a function to run at completion. */
   private later<Result>(work: () => Result, done: (error: NodeJS.ErrnoException | null, result: Result) => void): void {
     if (this.dead) return;
     this.waiting.push({
@@ -424,7 +424,7 @@ export class FileCalls implements FileSystem {
         bavail: DISK_BLOCKS / 2,
       })),
     unlink: (path) => this.promise(() => this.unlinkSync(path)),
-    // Others may find it half done.
+    // Other processes may see a partly written file.
     writeFile: async (path, data, { flag = O_CREAT | O_TRUNC }) => {
       const fd = await this.promise(() => this.openSync(path, flag));
       const bytes = Buffer.from(data);
@@ -439,13 +439,13 @@ export class FileCalls implements FileSystem {
     },
   };
 
-  /** Other calls go on between the entries. */
+  /** Lists a directory. Other calls can run between two entries. */
   private async *listed(names: readonly string[]): AsyncGenerator<{ readonly name: string }> {
     for (const name of names) yield await this.promise(() => ({ name }));
   }
 }
 
-/** A name is kept by its directory, not by the file. */
+/** Creates a file. The directory, not the file, tracks whether its name is durable. */
 function newFile(): SimFile {
   const file = new SimFile();
   file.linked = true;

@@ -1,15 +1,15 @@
 /**
- * A disk with a file system on it, as the processes of one host see it and as a power failure leaves it. Of what was
- * not synced, any part may be kept: each sector, and each change of names by itself, so a later one without an earlier
- * one. Renames are whole, as all file systems of Linux have them. Real disks keep more order than that; nothing may
- * depend on it.
+ * A disk with a file system, as the processes of one host see it and as a power failure leaves it. Any subset of the
+ * unsynced changes may survive: each sector and each directory change independently, so a later change can survive
+ * without an earlier one. Renames are atomic, as on all Linux file systems. Real disks preserve more order, but the
+ * driver must not depend on that.
  */
 import type { Prng } from '../../../src/base/index.ts';
 import { SimFile, WriteBackErrors } from '../volume/file.ts';
 
 export class Directory {
   entries = new Map<string, Node>();
-  /** What the disk has. */
+  /** The entries on the disk. */
   durable = new Map<string, Node>();
 }
 
@@ -18,7 +18,7 @@ export type Node = Directory | SimFile;
 interface Name {
   readonly directory: Directory;
   readonly name: string;
-  /** Null: the name is free from then on. */
+  /** Null if the entry is removed. */
   readonly to: Node | null;
 }
 
@@ -26,22 +26,20 @@ export class FileDisk {
   readonly root = new Directory();
   boot = 1;
   mount = 1;
-  /** Calls that have come to their end, of all processes. */
+  /** The number of completed calls of all processes. */
   operations = 0;
-  /** Of all files, as a sync of the whole file system is told of them. */
+  /** The write-back errors of all files, as `syncfs` reports them. */
   errors = new WriteBackErrors();
-  /** Changes of names that a power failure may undo, in their order. */
+  /** Directory changes that a power failure may undo, in order. */
   private pending: Name[][] = [];
 
-  /** Changes names in one step. */
+  /** Changes directory entries atomically. */
   rename(...names: Name[]): void {
     for (const { directory, name, to } of names) set(directory.entries, name, to);
     this.pending.push(names);
   }
 
-  /**
-   * What a sync of a directory that begins now makes durable, or one of everything; the result is called when it ends.
-   */
+  /** Starts a sync of one directory, or of all. Returns the function that completes it. */
   capture(directory: Directory | null): () => void {
     const captured = this.pending.filter(
       (names) => directory === null || names.some((name) => name.directory === directory),
@@ -51,7 +49,7 @@ export class FileDisk {
     };
   }
 
-  /** Makes durable the names that lead to `path`, as far as there are such. */
+  /** Makes the existing directory entries along `path` durable. */
   keepWay(path: string): void {
     let directory: Node | undefined = this.root;
     for (const name of path.split('/').slice(1)) {
@@ -68,7 +66,7 @@ export class FileDisk {
     }
   }
 
-  /** Every file that a name below `directory` leads to, now or on the disk. */
+  /** Returns every file below `directory`, in the cache or on the disk. */
   files(directory = this.root): Set<SimFile> {
     const found = new Set<SimFile>();
     const look = (node: Node) => {
@@ -79,28 +77,25 @@ export class FileDisk {
     return found;
   }
 
-  /** The kernel writes back what it likes, when it likes. */
+  /** Writes back a random subset, as the kernel may at any time. */
   writeBack(prng: Prng): void {
     for (const names of [...this.pending]) if (prng.chance(0.3)) this.keep(names);
     for (const file of this.files()) if (file.isDirty && prng.chance(0.3)) file.writeBack(prng);
   }
 
-  /** The disk does not take what is dirty of a file. */
+  /** Fails the write-back of a file's dirty pages. */
   failWriteBack(file: SimFile): void {
     if (file.failWriteBack()) this.errors.add();
   }
 
-  /** The kernel needs memory. True when files do not read as before. */
+  /** Evicts clean pages, as under memory pressure. Returns true if the content of a file changed. */
   forget(prng: Prng): boolean {
     let hasChanged = false;
     for (const file of this.files()) if (prng.chance(0.5)) hasChanged = file.forget() || hasChanged;
     return hasChanged;
   }
 
-  /**
-   * The power fails, or the device goes away and comes back without a restart of the host; after the processes have
-   * died.
-   */
+  /** Simulates a power failure, or a remount of the device without a reboot. The processes must already be dead. */
   losePower(prng: Prng): void {
     this.mount++;
     if (prng.chance(0.5)) this.boot++;
@@ -116,7 +111,7 @@ export class FileDisk {
     const at = this.pending.indexOf(names);
     if (at < 0) return;
     for (const { directory, name, to } of names) set(directory.durable, name, to);
-    // What came before it for the same name can no longer show.
+    // Earlier changes of the same entry can no longer become visible.
     const isOver = (earlier: Name) =>
       names.some(({ directory, name }) => earlier.directory === directory && earlier.name === name);
     const before = this.pending

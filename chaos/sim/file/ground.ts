@@ -1,4 +1,4 @@
-/** The file driver over simulated file calls, as the processes of a world open it. */
+/** The file driver over simulated file system calls, for the processes of a run. */
 import { type Prng, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type FileSystem, systemFiles } from '../../../src/blocker/file/file-system.ts';
 import type { OwnerProcess } from '../../../src/blocker/file/owner-process.ts';
@@ -13,23 +13,23 @@ const DIRECTORY = '/store';
 /** Time that passes in a step. */
 const STEP_MS = 0.5;
 const CALLS_A_STEP = 24;
-/** How often the disk fails while the kernel writes back. */
+/** The probability that a write-back fails. */
 const LOSSES = 0.5;
-/** What makes the driver think that calls wait for the disk. */
+/** A call duration that the driver treats as blocking on the disk. */
 const SLOW_MS = 5;
 /** A stalled rename waits for at most this many empty calls, one after the other. */
 const MOST_STALLED_CALLS = 40;
 
 export interface FileGroundOptions {
   readonly losesWrites?: boolean;
-  /** The disk is a server's, and each process has a host of its own. */
+  /** The disk is on a file server, and each process runs on its own host. */
   readonly isShared?: boolean;
   /**
-   * The rename that ends a claim is slow, so that it can still be in flight when the next owner has claimed the same
+   * Delays the rename that completes a fence, so that it can still be in flight when the next owner has fenced the same
    * object.
    */
   readonly stallsClaims?: boolean;
-  /** Puts a mistake into the calls of each process. */
+  /** Plants a bug in the calls of each process. */
   readonly plant?: ((calls: FileCalls) => void) | undefined;
 }
 
@@ -51,7 +51,7 @@ export class FileGround implements Ground {
     return this.options.losesWrites === true;
   }
 
-  /** What a server has answered counts whenever it was written. */
+  /** Writes acknowledged by a file server are valid across reboots. */
   get boot(): number {
     return this.options.isShared ? 0 : this.disk.boot;
   }
@@ -88,7 +88,7 @@ export class FileGround implements Ground {
     const store: WorldStore = Object.assign(storeIn({ ...options, ...bounds }, { bootId, files, process, isDead }), {
       faults: calls.faults,
       atOnce: 0.3,
-      // An operation of the store is several calls.
+      // One store operation takes several calls.
       step: () => {
         time.advance(STEP_MS);
         let went = false;
@@ -120,7 +120,7 @@ export class FileGround implements Ground {
 
   writeBack(prng: Prng): boolean {
     if (this.losesWrites && prng.chance(LOSSES)) {
-      // Where a log is hit as well, its owner is told in any case.
+      // Sometimes only block objects fail, because the owner always detects a failure that also hits its log.
       const hit = prng.chance(0.5) ? this.disk.files(this.below('blocks') ?? undefined) : this.disk.files();
       for (const file of hit) if (prng.chance(0.3)) this.disk.failWriteBack(file);
     }
@@ -142,7 +142,7 @@ function stallClaims(calls: FileCalls): void {
   };
 }
 
-/** The calls as an object that can be copied. */
+/** Returns the calls as a plain object with bound methods. */
 function bound(calls: FileCalls): FileSystem {
   const names = Object.keys(systemFiles) as (keyof FileSystem)[];
   return Object.fromEntries(

@@ -20,7 +20,7 @@ export const FILE: Scenario = {
 
   run(seed, bugName) {
     const bug = BUGS.find(({ name }) => name === bugName);
-    // A mistake in what a flush covers shows only if the next one comes before another write.
+    // A bug in the coverage of a flush shows only if the next flush comes before another write.
     const often = { flushes: seed % 2 === 0 ? 0 : 0.3, cutTakeovers: 0.1 };
     const disk = diskOf(seed);
     return runVolumes(seed, {

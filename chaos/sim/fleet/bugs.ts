@@ -1,26 +1,25 @@
-/** What a node may do wrong when it has hundreds of volumes to take over at once. */
+/** Planted bugs of a node that must take over hundreds of volumes at once. */
 import { wrap } from '../ownership/bugs/bug.ts';
 import type { WorldBug } from '../ownership/world/bugs/bug.ts';
 
 export const FLEET_BUGS: readonly WorldBug[] = [
   {
     name: 'takeovers-in-one-turn',
-    mistake: 'all volumes of a node that died are taken over at once, and meanwhile the process answers nobody',
+    mistake: 'a node takes over all volumes of a dead node at once, and is unresponsive meanwhile',
     seed: 1,
     caughtBy: 'liveness',
     data: ({ takeovers }) => wrap(takeovers, 'next', () => () => Promise.resolve()),
   },
   {
     name: 'turns-wait-for-each-other',
-    mistake:
-      'who gives a volume away keeps the turn until the next owner serves it, and that one may be giving one away himself',
+    mistake: 'a handover holds the takeover queue until the target serves the volume, so mutual handovers deadlock',
     seed: 1,
     caughtBy: 'liveness',
     data({ takeovers, volumes }) {
       let last: Promise<unknown> = Promise.resolve();
       const alone = <Result>(work: () => Promise<Result>): Promise<Result> => {
         const run = last.then(work);
-        // Its caller hears of a failure.
+        // The caller receives the failure.
         last = run.catch(() => undefined);
         return run;
       };

@@ -1,4 +1,4 @@
-/** A machine that writes now and then to a disk of its own, and starts at another node when its own has died. */
+/** A VM that writes periodically to its own volume, and restarts on another node when its node dies. */
 import type { Device } from '../../../src/volume/device.ts';
 import { write } from '../ownership/io.ts';
 import type { DataProcess } from '../ownership/world/data-process.ts';
@@ -8,7 +8,7 @@ const PERIOD_MS = 2_000;
 const RETRY_MS = 200;
 
 export class Machine {
-  /** When it asked for what was answered last. */
+  /** The submission time of the last acknowledged write. */
   askedMs = 0;
   writes = 0;
   readonly volume: string;
@@ -23,7 +23,7 @@ export class Machine {
     this.elsewhere = elsewhere;
   }
 
-  /** Writes again and again, from so much later on. */
+  /** Starts the periodic writes after a delay. */
   begin(delayMs: number): void {
     this.node.dataHost.scheduler.in(delayMs, () => void this.turn());
   }
@@ -33,7 +33,7 @@ export class Machine {
     this.process = null;
     this.device = null;
     this.node = this.elsewhere();
-    // What was under way is not answered any more.
+    // The in-flight write will never complete.
     this.begin(RETRY_MS);
   }
 

@@ -1,4 +1,4 @@
-/** Nodes with very many volumes: what each of these costs must not keep a node from saying that it lives. */
+/** Nodes with many volumes. The per-volume work must not make a node miss its heartbeats. */
 import type { Scenario } from '../scenario.ts';
 import { FLEET_BUGS } from './bugs.ts';
 import { Fleet } from './world.ts';

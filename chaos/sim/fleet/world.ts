@@ -1,6 +1,6 @@
 /**
- * A thousand machines on three nodes, each with a volume of its own, where every takeover takes its time of the
- * processor. All begin at once, hosts are slow for seconds, one dies, and those that are left drain to each other.
+ * A thousand VMs on three nodes, each with its own volume, where every takeover costs CPU time. All VMs start at once,
+ * the hosts stall for seconds, one dies, and the other two drain to each other.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -15,7 +15,7 @@ import { type Report, Stuck } from '../scenario.ts';
 import { Machine } from './machine.ts';
 
 const MACHINES = 1_000;
-/** As long as a disk that others use as well lets it last. */
+/** The duration of a takeover on a busy disk. */
 const TAKEOVER_MS = 30;
 const WITHIN_MS = 20_000;
 const STEP_MS = 100;
@@ -23,7 +23,7 @@ const STEP_MS = 100;
 export class Fleet extends Surroundings {
   private readonly machines: readonly Machine[];
   private readonly bug: WorldBug | null;
-  /** Lives of nodes that have lost their lease. */
+  /** The liveness epochs that have expired. */
   private readonly expired = new Set<string>();
   private handovers = 0;
 
@@ -49,7 +49,7 @@ export class Fleet extends Surroundings {
     for (const node of this.nodes) node.start();
     await this.makeVolumes();
     for (const machine of this.machines) machine.begin(1_000 * this.random.unit());
-    await this.expectServed('they have begun');
+    await this.expectServed('the start');
     this.expectLeases(0, 'all began to write');
 
     for (const { dataHost } of this.nodes) dataHost.compute(500 + 1_500 * this.random.unit());
@@ -115,12 +115,12 @@ export class Fleet extends Surroundings {
         createdAt: new Date(0).toISOString(),
       });
     for (const machine of this.machines) make(machine)?.catch((error: unknown) => this.fail(error));
-    await this.until('all volumes are made', () =>
+    await this.until('all volumes are created', () =>
       this.nodes.every(({ data }) => data?.volumes.names().length === MACHINES),
     );
   }
 
-  /** Each machine gets an answer to something that it asks for from now on. */
+  /** Waits until every VM has completed a write submitted after this call. */
   private async expectServed(when: string): Promise<void> {
     const sinceMs = this.scheduler.nowMs;
     const waiting = () => this.machines.filter(({ askedMs }) => askedMs < sinceMs).length;
@@ -135,7 +135,7 @@ export class Fleet extends Surroundings {
     );
   }
 
-  /** Each gives most of what it has to the other, in the time that one request may take. */
+  /** Drains the nodes to each other. Each must move most of its volumes within one request timeout. */
   private async drainToEachOther(nodes: readonly SimNode[]): Promise<void> {
     let draining = nodes.length;
     const drain = async ({ name, control }: SimNode): Promise<void> => {

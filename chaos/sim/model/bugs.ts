@@ -80,7 +80,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   },
   {
     name: 'adoption-applies-older-backup',
-    mistake: '`gc adopt` goes by the outdated backup of an earlier leader',
+    mistake: '`gc adopt` uses the outdated backup of an earlier leader',
     seed: 10,
     caughtBy: 'newest-state-wins',
     plant: () =>
@@ -176,7 +176,8 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
   {
     name: 'tombstone-taken-for-receipt',
     mistake:
-      'a DELETE takes the tombstone that another request has left for proof of its own success, although it has a request id',
+      'a DELETE takes the tombstone that another request has left for proof of its own ' +
+      'success, although it has a request id',
     seed: 12,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),

@@ -56,7 +56,7 @@ interface Account {
 export class Model {
   /** Volumes and snapshots. */
   disks = new Map<VolumeId, Disk>();
-  /** Also of disks that were removed or reverted, because an old registry can bring their records back. */
+  /** Includes removed and reverted disks, because an old registry can bring their records back. */
   readonly contents = new Map<VolumeId, Content>();
   /** The possible states of the container: several while the outcome of a failed request is unknown. */
   objects: readonly Objects[] = [new Map()];

@@ -26,9 +26,9 @@ export class Rollback {
   private readonly run: Run;
   /** The disks that the recovery started with, if a newer backup has turned up since. */
   private outdated: ReadonlyMap<VolumeId, Disk> = new Map();
-  /** Disks of which the newest state leaves no reason for doubt. */
+  /** Disks that the newest state gives no reason to mark as doubtful. */
   private readonly sound = new Set<VolumeId>();
-  /** Of the newest registry state that is left. */
+  /** The position of the newest surviving registry state. */
   private position = 0;
 
   constructor(run: Run, newest: RegistryState) {
@@ -119,7 +119,7 @@ export class Rollback {
     if (namesake !== null && this.outdated.get(namesake.id)?.name === disk.name) disk.name = record.name;
   }
 
-  /** A volume that the adoption has made of a log. */
+  /** Checks a volume that the adoption has created from a log. */
   private compareFound(record: VolumeRecord): void {
     const { run } = this;
     const disk = diskOf(record);

@@ -5,7 +5,7 @@ import { nextTurn } from '../../turns.ts';
 
 /** Longer than every timeout of the product. */
 const STUCK_MS = 30 * 60_000;
-/** Work that needs only turns of the event loop must not run into a timeout, so time starts slowly. */
+/** Time starts slowly, so that work that needs only event loop iterations does not time out. */
 const SLOW_STEPS = 100;
 const SLOW_STEP_MS = 2;
 const STEP_MS = 250;

@@ -32,7 +32,7 @@ async function changeUser(run: Run): Promise<void> {
     );
   users.set(user, key.keyHash);
   if (!run.model.hasContainer || run.mayFail('write')) return;
-  // The account gets something to leave behind.
+  // Gives the account a container that outlives its users.
   const createdAt = run.position;
   await run.succeed(
     node.gateway.ask('changeContainer', { account, container: CONTAINER, headers: {}, mayCreate: true }),
@@ -54,8 +54,9 @@ function forgetLostUsers({ model }: Run): void {
 }
 
 /**
- * After `gc adopt`, of the registry states that the recovery has used. `file` is that of a backup file which was all
- * there was. Allowance: without one the time of the loss is unknown, so every account may need `--reuse`.
+ * Updates the model after `gc adopt`, from the registry states that the recovery used. `file` is the state of a backup
+ * file that was the only source. Allowance: without one, the time of the loss is unknown, so every account may need
+ * `--reuse`.
  */
 export function noteLostUsers(
   run: Run,
