@@ -3,7 +3,7 @@ import { it } from 'vitest';
 import { SweptFiles } from '../../chaos/damage/file-store.ts';
 import { expectOutcomes } from './damage-outcomes.ts';
 
-/** Log 1 is that of a volume, log 8 that of the object index. */
+/** Log 1 belongs to a volume, and log 8 to the object index. */
 it('gives correct data or an error while a metadata file is damaged, and loses nothing', () =>
   expectOutcomes(() => new SweptFiles(), {
     'running: volumes/1/3/header deleted': 'error',

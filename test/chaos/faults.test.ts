@@ -7,8 +7,8 @@ function rounds(seed: number, nodes: number, count = 200) {
   return Array.from({ length: count }, () => planner.nextRound());
 }
 
-describe('a plan of faults', () => {
-  it('comes from the seed', () => {
+describe('a fault plan', () => {
+  it('is determined by the seed', () => {
     expect(rounds(1, 5)).toEqual(rounds(1, 5));
     expect(rounds(1, 5)).not.toEqual(rounds(2, 5));
   });
@@ -16,14 +16,14 @@ describe('a plan of faults', () => {
   it.each([
     [3, [1]],
     [5, [1, 2]],
-  ])('strikes any minority of %i nodes', (nodes, sizes) => {
+  ])('targets any minority of %i nodes', (nodes, sizes) => {
     const planned = rounds(1, nodes);
     expect([...new Set(planned.map(({ length }) => length))].sort()).toEqual(sizes);
     for (const round of planned) expect(new Set(round.map(({ place }) => place)).size).toBe(round.length);
     expect(new Set(planned.flat().map(({ place }) => place)).size).toBe(nodes);
   });
 
-  it('has every kind among any nine faults in a row, and pauses of half a second to ten', () => {
+  it('has every kind in any nine consecutive faults, and pauses of 0.5 to 10 seconds', () => {
     const faults = rounds(1, 3)
       .flat()
       .flatMap((victim) => victim.faults);

@@ -1,4 +1,4 @@
-/** The client of the soak `objects` at a gateway that does what it promises, and at one behind which a file is lost. */
+/** The client of the `objects` soak, against a correct gateway and against one that loses an object. */
 import { expect, it, onTestFinished } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
 import { CONTAINER, FileClient } from '../../chaos/process/file-client.ts';
@@ -26,13 +26,13 @@ async function startSoak() {
   const storageUrls = [`http://127.0.0.1:${server.port}/v1/AUTH_demo`];
   const client = new FileClient({ name: 'c1', prng: new Prng(1), storageUrls, token, signal: stop.signal });
   const running = client.run();
-  // What it finds is looked at below.
+  // The findings are checked below.
   running.catch(() => undefined);
   await expect.poll(() => client.acknowledged, { timeout: 60_000 }).toBeGreaterThan(CHANGES);
   return { ...world, client, running, stop };
 }
 
-it('finds nothing wrong where nothing is', async () => {
+it('reports no violation for a correct gateway', async () => {
   const { client, running, stop } = await startSoak();
   stop.abort();
   await running;
@@ -41,7 +41,7 @@ it('finds nothing wrong where nothing is', async () => {
   expect(Math.min(client.counts.copies, client.counts.deletions, client.counts.reads)).toBeGreaterThan(0);
 });
 
-it('finds a file that is gone', async () => {
+it('detects a lost object', async () => {
   const { objects, running } = await startSoak();
   const query = { limit: 500, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
   const rows = objectsIn(await objects.objects({ account: 'demo', container: CONTAINER, query }));

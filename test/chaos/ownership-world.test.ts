@@ -1,23 +1,23 @@
-/** Random worlds of ownership: a few of them are clean, and one can be replayed. */
+/** Randomized runs of the ownership scenario: a few seeds pass, and a run is reproducible. */
 import { describe, expect, it } from 'vitest';
 import { isLinearizable, type Operation } from '../../chaos/checkers/linearizability.ts';
 import { World } from '../../chaos/sim/ownership/world/world.ts';
 
 const CLEAN_SEEDS = [101, 102, 103, 104];
 
-describe('a world', () => {
-  it.each(CLEAN_SEEDS)('of seed %i is clean', async (seed) => {
+describe('a randomized run', () => {
+  it.each(CLEAN_SEEDS)('passes with seed %i', async (seed) => {
     const report = await new World(seed, null).run();
     expect(report.acknowledgedWrites).toBeGreaterThan(0);
   });
 
-  it('is a function of its seed', async () => {
+  it('is determined by its seed', async () => {
     const [one, other] = [await new World(101, null).run(), await new World(101, null).run()];
     expect(one).toEqual(other);
   });
 });
 
-describe('a write that may be repeated until it is answered', () => {
+describe('a write that may be repeated until it is acknowledged', () => {
   const history = (repeatedUntil: number): Operation[] => [
     { id: 1, kind: 'write', key: 'k', value: 'a', call: 1, return: 10 },
     { id: 2, kind: 'read', key: 'k', value: 'a', call: 2, return: 3 },
@@ -26,14 +26,14 @@ describe('a write that may be repeated until it is answered', () => {
     { id: 5, kind: 'read', key: 'k', value: 'b', call: 7, return: 8 },
   ];
 
-  it('may come back, once, before its answer, and may not', () => {
+  it('may take effect once more before its acknowledgement, but need not', () => {
     expect(isLinearizable(history(10))).toBe(true);
     expect(isLinearizable([...history(10), { id: 6, kind: 'read', key: 'k', value: 'a', call: 9, return: 12 }])).toBe(
       true,
     );
   });
 
-  it('does not come back after its answer', () => {
+  it('does not take effect again after its acknowledgement', () => {
     const reads: Operation[] = [
       { id: 6, kind: 'read', key: 'k', value: 'b', call: 11, return: 12 },
       { id: 7, kind: 'read', key: 'k', value: 'a', call: 13, return: 14 },

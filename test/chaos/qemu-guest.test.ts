@@ -1,4 +1,4 @@
-/** What judges a guest has to notice each way in which its disk may fail it. */
+/** The checks of the QEMU guest must detect every kind of disk failure. */
 import { expect, it } from 'vitest';
 import {
   bootSector,
@@ -21,19 +21,19 @@ function reports(...texts: string[]) {
   return texts.map((text, atMs) => ({ text, atMs }));
 }
 
-it('the boot sector is one that a BIOS boots', () => {
+it('the boot sector is bootable by a BIOS', () => {
   const sector = bootSector();
   expect(sector.byteLength).toBe(SECTOR_BYTES);
   expect(sector.toString('hex', 0x88, 0x90), 'the packet lies where the program says').toBe('1000010000800000');
   expect(sector.toString('hex', 510)).toBe('55aa');
 });
 
-it('a disk with every number that was reported is right, and one more does no harm', () => {
+it('accepts a disk with every reported number, and with one more', () => {
   expect(problemsOfDisk(disk(1, 2, 3, 4, 5, null, null), LAST)).toEqual([]);
   expect(problemsOfDisk(disk(1, 2, 3, 4, 5, 6, null), LAST)).toEqual([]);
 });
 
-it('a number that is lost, old, damaged, or was never written is noticed', () => {
+it('detects a number that is lost, stale, damaged or was never written', () => {
   expect(problemsOfDisk(disk(1, 2, null, 4, 5, null), LAST)).toHaveLength(1);
   expect(problemsOfDisk(disk(1, 2, 3, 4, null, null), LAST)).toHaveLength(1);
   expect(problemsOfDisk(disk(1, 2, 2, 4, 5, null), LAST)).toHaveLength(1);
@@ -44,7 +44,7 @@ it('a number that is lost, old, damaged, or was never written is noticed', () =>
   expect(problemsOfDisk(disk(1, 2, 3), LAST)).not.toEqual([]);
 });
 
-it('numbers are reported one after the other, and an error is named', () => {
+it('requires consecutive numbers, and reports a guest error', () => {
   expect(problemsOfReports(reports('00000001', '00000002', '00000003'))).toEqual([]);
   expect(problemsOfReports(reports('00000001', '00000003'))).toHaveLength(1);
   expect(problemsOfReports(reports('00000001', '00000001'))).toHaveLength(1);

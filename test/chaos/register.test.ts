@@ -1,8 +1,8 @@
-/** What a register may hold after commands whose outcome nobody knows. */
+/** The possible values of a register after commands with unknown outcomes. */
 import { expect, it } from 'vitest';
 import { Register } from '../../chaos/process/register.ts';
 
-it('may be written late, as often as somebody tried', () => {
+it('allows one late write per attempt with an unknown outcome', () => {
   const register = new Register<string | null>('a');
   register.unknown(null);
   register.unknown(null);
@@ -15,7 +15,7 @@ it('may be written late, as often as somebody tried', () => {
   expect(register.observe('a')).toBe(false);
 });
 
-it('keeps what it has once nobody can write any more', () => {
+it('keeps its value once no attempt is pending', () => {
   const register = new Register<string>('a');
   register.unknown('b');
   expect(register.observe('a')).toBe(true);

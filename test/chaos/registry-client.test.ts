@@ -1,7 +1,4 @@
-/**
- * The client of the soak at a registry whose nodes sleep: it finds nothing in one that does what it promises, and what
- * is wrong in one that does not.
- */
+/** The soak's registry client against paused nodes: it accepts a correct registry and detects a faulty one. */
 import { expect, it } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
 import type { RawAdminClient } from '../../chaos/process/raw-admin.ts';
@@ -20,8 +17,8 @@ interface Volume {
 }
 
 /**
- * One registry behind three nodes. A request to a node that sleeps has no answer, and is carried out when the node
- * wakes up, or never.
+ * One registry behind three nodes. A request to a paused node gets no response, and is executed when the node resumes,
+ * or never.
  */
 class SleepyCluster {
   calls = 0;
@@ -31,7 +28,7 @@ class SleepyCluster {
   private readonly carriesOutTwice: boolean;
   private nextId = 1;
 
-  /** With `carriesOutTwice` a node does what it is asked before it sleeps, and once more when it wakes up. */
+  /** With `carriesOutTwice`, a node executes a request before it pauses, and again when it resumes. */
   constructor(seed: number, { carriesOutTwice = false } = {}) {
     this.prng = new Prng(seed);
     this.carriesOutTwice = carriesOutTwice;
@@ -67,7 +64,7 @@ class SleepyCluster {
   private wake(node: string): void {
     const waiting = this.asleep.get(node) ?? [];
     this.asleep.delete(node);
-    // One that is killed instead never learns of what it was asked.
+    // A node that is killed instead never executes the request.
     const killedAt = this.prng.chance(0.3) ? this.prng.below(waiting.length + 1) : waiting.length;
     for (const request of waiting.slice(0, killedAt)) this.quietly(request);
   }
@@ -76,7 +73,7 @@ class SleepyCluster {
     try {
       request();
     } catch {
-      // Refused, and nobody waits for the answer.
+      // The request was rejected, and no client waits for the response.
     }
   }
 
@@ -104,7 +101,7 @@ class SleepyCluster {
   }
 }
 
-/** Until the client has made its calls, everything that sleeps is awake, and all was looked at. */
+/** Runs until the client has made its calls, all nodes have resumed, and the final state is checked. */
 async function run(cluster: SleepyCluster, seed: number): Promise<RegistryClient> {
   const ended = new AbortController();
   const prng = new Prng(seed);
@@ -120,7 +117,7 @@ async function run(cluster: SleepyCluster, seed: number): Promise<RegistryClient
   return client;
 }
 
-it('finds nothing wrong when a command by name comes late, and meets what another attempt made under that name', async () => {
+it('accepts a late command by name that hits the volume of another attempt', async () => {
   let acknowledged = 0;
   let unknown = 0;
   for (let seed = 1; seed <= RUNS; seed++) {
@@ -132,7 +129,7 @@ it('finds nothing wrong when a command by name comes late, and meets what anothe
   expect(unknown).toBeGreaterThan(RUNS * 10);
 });
 
-it('finds what is carried out twice', async () => {
+it('detects a command that is executed twice', async () => {
   const found: string[] = [];
   for (let seed = 1; seed <= RUNS; seed++) {
     try {

@@ -4,7 +4,7 @@ import { observeAll, type Shown, VolumeModel } from '../../chaos/process/registr
 
 const HERE = 'n1';
 
-/** A volume that was made and seen, with `count` acknowledged changes. */
+/** A volume that was created and observed, with `count` acknowledged changes. */
 function made(count = 0): VolumeModel {
   const volume = new VolumeModel('a.0', 'a');
   volume.created();
@@ -13,7 +13,7 @@ function made(count = 0): VolumeModel {
   return volume;
 }
 
-/** As a node shows it after the changes 1 to `last`, or after those named. */
+/** The volume as a node shows it after changes 1 to `last`, or after the given changes. */
 function shown(
   last: number,
   changes = Array.from({ length: last }, (_, place) => place + 1),
@@ -37,12 +37,12 @@ function checkerOf(look: () => void): string | null {
   }
 }
 
-describe('what a volume may show', () => {
-  it('is what was acknowledged', () => {
+describe('valid observations of a volume', () => {
+  it('include the acknowledged state', () => {
     expect(checkerOf(() => made(3).observe([shown(3)], HERE))).toBeNull();
   });
 
-  it('is a change with an unknown outcome once: before it comes, when it comes, and not again over something newer', () => {
+  it('include a change with an unknown outcome, applied at most once', () => {
     const volume = made(1);
     volume.changed(volume.nextChange().number, 'unknown');
     volume.observe([shown(1)], HERE);
@@ -52,7 +52,7 @@ describe('what a volume may show', () => {
     expect(checkerOf(() => volume.observe([shown(3)], HERE))).toBe('order');
   });
 
-  it('is no change a second time that is known to have come before something newer', () => {
+  it('exclude a repeat of a change that was observed before a newer one', () => {
     const volume = made(1);
     volume.changed(volume.nextChange().number, 'unknown');
     volume.changed(volume.nextChange().number, 'acknowledged');
@@ -60,7 +60,7 @@ describe('what a volume may show', () => {
     expect(checkerOf(() => volume.observe([shown(2, [1, 2, 3])], HERE))).toBe('order');
   });
 
-  it('is a name with an unknown outcome once', () => {
+  it('include a rename with an unknown outcome, applied at most once', () => {
     const volume = made();
     volume.renamed('b', 'unknown');
     volume.observe([shown(0, [], 'b')], HERE);
@@ -68,7 +68,7 @@ describe('what a volume may show', () => {
     expect(checkerOf(() => volume.observe([shown(0, [], 'b')], HERE))).toBe('order');
   });
 
-  it('is nothing, while its creation or removal is unknown', () => {
+  it('include its absence while the outcome of its creation or removal is unknown', () => {
     const coming = new VolumeModel('a.0', 'a');
     coming.observe([], HERE);
     coming.observe([shown(0)], HERE);
@@ -81,9 +81,9 @@ describe('what a volume may show', () => {
   });
 });
 
-describe('what a volume may not show', () => {
+describe('invalid observations of a volume', () => {
   it.each<[string, string, (volume: VolumeModel) => void]>([
-    ['that it is lost', 'committed-survives', (volume) => volume.observe([], HERE)],
+    ['a lost volume', 'committed-survives', (volume) => volume.observe([], HERE)],
     ['a lost change', 'committed-survives', (volume) => volume.observe([shown(1, [1])], HERE)],
     ['an older last change', 'order', (volume) => volume.observe([shown(1, [1, 2])], HERE)],
     ['half of a change', 'states-agree', (volume) => volume.observe([shown(3, [1, 2])], HERE)],
@@ -92,14 +92,14 @@ describe('what a volume may not show', () => {
       'applied-once',
       (volume) => volume.observe([shown(volume.nextChange().number)], HERE),
     ],
-    ['a name that nobody gave it', 'order', (volume) => volume.observe([shown(2, [1, 2], 'b')], HERE)],
+    ['a name that it never had', 'order', (volume) => volume.observe([shown(2, [1, 2], 'b')], HERE)],
     ['another id', 'applied-once', (volume) => volume.observe([shown(2, [1, 2], 'a', '8')], HERE)],
-    ['itself twice', 'applied-once', (volume) => volume.observe([shown(2), shown(2, [1, 2], 'b', '8')], HERE)],
+    ['a duplicate', 'applied-once', (volume) => volume.observe([shown(2), shown(2, [1, 2], 'b', '8')], HERE)],
   ])('%s', (_, checker, look) => {
     expect(checkerOf(() => look(made(2)))).toBe(checker);
   });
 
-  it('itself, after it was refused or removed', () => {
+  it('a volume that was rejected or removed', () => {
     const refused = new VolumeModel('a.0', 'a');
     refused.refused();
     expect(checkerOf(() => refused.observe([shown(0)], HERE))).toBe('applied-once');
@@ -108,7 +108,7 @@ describe('what a volume may not show', () => {
     expect(checkerOf(() => removed.observe([shown(0)], HERE))).toBe('applied-once');
   });
 
-  it('itself, if nobody asked for it', () => {
+  it('a volume that was never requested', () => {
     expect(checkerOf(() => observeAll([], [shown(0)], HERE))).toBe('applied-once');
     expect(checkerOf(() => observeAll([made()], [shown(0), { id: '1', name: 'first', labels: {} }], HERE))).toBeNull();
   });

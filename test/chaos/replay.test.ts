@@ -23,8 +23,8 @@ async function firstFound(scenario: Scenario, bug: string, first: number): Promi
 describe('a seed', () => {
   it.each([
     ['only histories', 'reads-move-ownership', 'histories'],
-    ['only worlds', 'new-leader-expires-at-once', 'worlds'],
-  ])('that finds a bug of %s is one of them without the bug too', async (_what, bug, kind) => {
+    ['only randomized runs', 'new-leader-expires-at-once', 'worlds'],
+  ])('that exposes a bug of %s runs the same kind of simulation without the bug', async (_what, bug, kind) => {
     for (const first of [1, 2]) {
       const { scenario, seed, failure } = await firstFound(OWNERSHIP, bug, first);
       expect(await runWorld(scenarioOf(scenario), seed, bug)).toMatchObject({ failure });

@@ -1,4 +1,4 @@
-/** Keeps docs/design/histories.md equal to what the simulator tells and plants. */
+/** Keeps docs/design/histories.md in sync with the simulator's histories and planted bugs. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { CUT_HISTORIES } from '../../chaos/sim/ownership/histories/cuts.ts';
@@ -19,7 +19,7 @@ const FILES = {
 
 const TEXT = readFileSync(new URL('../../docs/design/histories.md', import.meta.url), 'utf8');
 
-it('lists every history with its rule, the file that tells it, and its planted bug', () => {
+it('lists every history with its rule, its script and its planted bug', () => {
   const rows = [...TEXT.matchAll(/^\| (.+) \| .{15,} \| `([a-z-]+\.ts)` \| `([a-z-]+)`( \*)? \|$/gm)];
   const inWorlds = (name: string) => TOLD_IN_WORLDS.some((bug) => bug.name === name);
   const told = Object.entries(FILES).flatMap(([file, histories]) =>
@@ -29,7 +29,7 @@ it('lists every history with its rule, the file that tells it, and its planted b
   expect(told).toHaveLength(HISTORIES.length);
 });
 
-it('lists every bug that only worlds have', () => {
+it('lists every bug that only randomized runs have', () => {
   const rows = [...TEXT.matchAll(/^\| `([a-z-]+)` \| (.+) \|$/gm)];
   expect(rows.map(([, name, mistake]) => ({ name, mistake }))).toEqual(
     WORLD_BUGS.map(({ name, mistake }) => ({ name, mistake: asHeading(mistake) })),

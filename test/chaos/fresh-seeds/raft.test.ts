@@ -10,7 +10,7 @@ itRunsFreshSeeds(RAFT, 1000);
 itFindsBugsBySearch(RAFT, 2000);
 
 it.each([
-  // Votes and entries alike.
+  // Affects both votes and entries.
   ['acknowledges-before-fsync', 'committed-survives', 'one-leader-a-term'],
   ['follower-applies-at-once', 'committed-survives'],
   ['read-before-applied', 'linearizability'],
@@ -33,5 +33,5 @@ it.each([
     expect(checkers).toContain(found.checker);
     return;
   }
-  expect.fail('no world found it');
+  expect.fail('no run detected the bug');
 });

@@ -9,17 +9,17 @@ import { SCENARIOS } from '../../../chaos/sim/scenarios.ts';
 import { runClean } from '../seeds.ts';
 
 async function sim(...options: string[]): Promise<string[]> {
-  // Exit 1: it was found.
+  // Exit status 1 means that the bug was detected.
   const { stdout } = await promisify(execFile)(process.execPath, ['chaos/sim/main.ts', ...options]).catch(
     (error: { stdout: string }) => error,
   );
   return stdout.split('\n');
 }
 
-describe('what is reported', () => {
+describe('a reported failure', () => {
   it.each([
     ['of a history', 'reads-move-ownership', '7'],
-    ['of a world', 'new-leader-expires-at-once', '2'],
+    ['of a randomized run', 'new-leader-expires-at-once', '2'],
   ])('%s is replayed by the command that is printed', async (_what, bug, seed) => {
     const [text, replay = '', without] = await sim(
       '--scenario',
@@ -35,7 +35,7 @@ describe('what is reported', () => {
     expect(replay).toContain('replay: npm run sim -- ');
     const again = await sim(...replay.replace('replay: npm run sim -- ', '').split(' '));
     expect(again.slice(0, 3)).toEqual([text, replay, without]);
-    // Not another one further on.
+    // The replay must not continue to a later seed.
     expect(JSON.parse(again.at(-2) ?? '')).toMatchObject({ seeds: 1, violations: 1 });
   });
 });

@@ -15,7 +15,7 @@ it(`${SEEDS} seeds or more pass all checkers, and crashes interrupt every kind o
   for (const [name, count] of counts) expect(count, name).toBeGreaterThan(0);
 });
 
-it('a second failure keeps the objects of a failed sync in the note of lost writes', async () => {
+it('a second failure keeps the objects of a failed sync in the record of lost writes', async () => {
   expect((await runClean(FILE, 851_652_521)).totals.crashes).toBeGreaterThan(0);
 });
 
