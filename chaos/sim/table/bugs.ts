@@ -1,4 +1,4 @@
-/** Planted bugs of the world of files: rules of the table, of its owner and of collection, each left out. */
+/** Planted bugs of the table scenario. Each omits a rule of the object index, its owner or GC. */
 import type { Generation } from '../../../src/base/index.ts';
 import type { Collection, CollectionOptions } from '../../../src/mapper/collection/collector.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
@@ -23,7 +23,7 @@ export interface Bug extends PlantedBug {
   readonly hooks: Hooks;
 }
 
-/** What an owner has once the table is open. */
+/** The state of an owner with an open index. */
 interface Owned {
   readonly table: OpenTable;
   readonly service: ObjectService;
@@ -47,7 +47,7 @@ interface InsideTable {
 const insideOwner = (owner: TableOwner): InsideOwner => owner as unknown as InsideOwner;
 const insideTable = ({ table }: Owned): InsideTable => table as unknown as InsideTable;
 
-/** Changes what was opened before anybody is answered by it. */
+/** Patches the open index before it serves a request. */
 function whenOpen(plant: (owned: Owned) => void): Hooks {
   return {
     owner(owner) {
@@ -73,7 +73,7 @@ function whileCollecting(plant: (options: CollectionOptions) => Partial<Collecti
 export const BUGS: readonly Bug[] = [
   {
     name: 'files-uploads-are-candidates',
-    mistake: 'collection looks at the generations by which files are being stored',
+    mistake: 'GC sweeps the generations that uploads are still using',
     seed: 5,
     caughtBy: 'no-live-object-freed',
     hooks: whileCollecting(({ records }) => ({
@@ -82,7 +82,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-journal-does-not-count',
-    mistake: 'what only the journal of the table names is collected',
+    mistake: 'GC deletes blocks that only the journal of the object index refers to',
     seed: 2,
     caughtBy: 'no-live-object-freed',
     hooks: whileCollecting(({ store }) => ({
@@ -96,7 +96,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-commit-closed-names',
-    mistake: 'an upload whose gateway was taken for dead is committed all the same',
+    mistake: "an upload is committed after its gateway's generation was closed",
     seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
@@ -106,7 +106,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-graves-are-empty',
-    mistake: 'what was replaced or removed is collected under those who still read it',
+    mistake: 'GC deletes an overwritten or deleted object during a download',
     seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service: { tombstones } }) => {
@@ -116,7 +116,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-answer-before-the-sync',
-    mistake: 'a change is answered when the journal has it, whether that is durable or not',
+    mistake: 'a change is acknowledged before its journal record is durable',
     seed: 1,
     caughtBy: 'files-are-whole',
     hooks: whenOpen((owned) => {
@@ -125,7 +125,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-go-on-from-what-failed',
-    mistake: 'changes are decided on what one has left that did not get into the journal',
+    mistake: 'later changes build on a change whose journal append failed',
     seed: 13,
     caughtBy: 'files-are-whole',
     hooks: whenOpen((owned) => {
@@ -134,7 +134,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-outlive-what-they-count-on',
-    mistake: 'a change gets into the journal although one before it did not',
+    mistake: 'a change is journaled although an earlier one was not',
     seed: 166,
     caughtBy: 'assertion: what is counted was counted before',
     hooks: whenOpen((owned) => {
@@ -143,7 +143,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-answer-without-a-lease',
-    mistake: 'an owner that was paused answers from what it knew',
+    mistake: 'an owner that was paused serves requests from stale state',
     seed: 13,
     caughtBy: 'files-are-whole',
     hooks: {
@@ -154,7 +154,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-clone-late',
-    mistake: 'a volume is made of a file by a map whose generation is closed',
+    mistake: 'a volume is cloned from an object with a map whose generation is closed',
     seed: 3,
     caughtBy: 'corrupt',
     hooks: {
@@ -166,7 +166,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-keep-maps-for-ever',
-    mistake: 'a volume can be made of a file by a map that is older than the grave of the file',
+    mistake: "a volume can be cloned from a map that has outlived the object's tombstone",
     seed: 4,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
@@ -181,7 +181,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-give-up-what-maps-need',
-    mistake: 'room is made on a full disk while a volume can still be made of what was deleted',
+    mistake: 'tombstones are purged on a full disk while the deleted objects can still be cloned',
     seed: 122,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
@@ -190,7 +190,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-borrow-snapshots',
-    mistake: 'the copy of a snapshot needs the snapshot itself',
+    mistake: 'an object copied from a snapshot depends on the original snapshot',
     seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
@@ -205,7 +205,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-leave-snapshots-behind',
-    mistake: 'what an owner had made for a copy when it died stays for ever',
+    mistake: 'the hidden snapshot for a copy leaks if the owner crashes',
     seed: 16,
     caughtBy: 'files-are-whole',
     hooks: whenOpen((owned) => {
@@ -214,7 +214,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-maps-are-not-synced',
-    mistake: 'a volume is made of a file by a map that a power failure takes back',
+    mistake: 'a volume is cloned from an object with a map that is not durable',
     seed: 27,
     caughtBy: 'corrupt',
     hooks: whenOpen((owned) => {
@@ -230,7 +230,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     name: 'files-stay-in-the-journal',
-    mistake: 'a journal that does not grow is never folded, and keeps what was removed long ago',
+    mistake: 'an idle journal is never checkpointed, and keeps long-deleted objects alive',
     seed: 2,
     caughtBy: 'all-dead-objects-freed',
     hooks: whenOpen((owned) => {

@@ -1,6 +1,6 @@
 /**
- * Volumes that begin as files, in a world of files. Nobody writes to them: what counts is that they have what the file
- * had, whatever has become of that.
+ * Volumes cloned from objects. They are never written, and must keep the object's content whatever happens to the
+ * object.
  */
 import { ArchipelagoError, type PageRef, type VolumeId } from '../../../src/base/index.ts';
 import { PageWalk } from '../../../src/mapper/index.ts';
@@ -14,7 +14,7 @@ type Clone = Extract<Command, { type: 'cloneFile' }>;
 
 interface Disk {
   readonly id: VolumeId;
-  /** Of the file that it was made of. */
+  /** The upload id of the source object. */
   readonly upload: string;
   readonly root: PageRef | null;
 }
@@ -23,7 +23,7 @@ const DISK_BYTES = 1 << 20;
 
 export class WorldDisks {
   made = 0;
-  /** The registry no longer took a map that was made long before. */
+  /** Clones that the registry rejected because their map was too old. */
   tooLate = 0;
   private readonly registry: WorldRegistry;
   private readonly planted: (clone: Clone, registry: WorldRegistry) => Clone;
@@ -56,7 +56,7 @@ export class WorldDisks {
     }
   }
 
-  /** Takes one out of the list, so that nobody removes it meanwhile; null when there is none. */
+  /** Takes a disk out of the list, so that it is not removed while in use. Returns null if there is none. */
   take(below: (limit: number) => number): Disk | null {
     return this.disks.splice(below(this.disks.length), 1)[0] ?? null;
   }
@@ -70,7 +70,7 @@ export class WorldDisks {
   }
 }
 
-/** What the map leads to, in the order of the disk. */
+/** Returns the blocks that the map refers to, in disk order. */
 export async function blocksOf({ root }: Pick<Disk, 'root'>, store: WorldStore): Promise<BlockRun[]> {
   const blocks: BlockRun[] = [];
   const walk = new PageWalk({

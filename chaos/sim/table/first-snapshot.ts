@@ -1,4 +1,4 @@
-/** The snapshot of a disk, as files are made of, in a world without owners of disks. */
+/** The snapshot that objects are copied from. This scenario has no volume owners to create it. */
 import type { VolumeId } from '../../../src/base/index.ts';
 import { newMap } from '../../../src/mapper/index.ts';
 import type { WorldRegistry } from '../volume/registry.ts';
@@ -6,7 +6,7 @@ import type { WorldStore } from '../volume/setting.ts';
 
 const DISK_BYTES = 1 << 20;
 
-/** Its volume is gone when this resolves. */
+/** Creates a snapshot with these blocks, and removes its volume. */
 export async function makeSnapshot(
   registry: WorldRegistry,
   store: WorldStore,

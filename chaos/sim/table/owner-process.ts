@@ -1,4 +1,4 @@
-/** A node's process in a world of files: it may own their table. Its lease is over when its clock says so. */
+/** A node's process that can own the object index. Its lease expires by its own clock. */
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import type { FileCalls } from '../../../src/objects/calls.ts';
@@ -9,9 +9,9 @@ import { ManualClock } from '../manual-clock.ts';
 import type { WorldRegistry } from '../volume/registry.ts';
 import type { Ground, WorldStore } from '../volume/setting.ts';
 
-/** Later than any world lasts. */
+/** Later than the end of any run. */
 const LEASE_END_MS = 1e12;
-/** How long an answer waits for a lease that is over. */
+/** How long a response waits for the renewal of an expired lease. */
 const HOLD_MS = 10_000;
 
 export class OwnerProcess {
@@ -19,7 +19,7 @@ export class OwnerProcess {
   readonly store: WorldStore;
   readonly clock = new ManualClock();
   readonly owner: TableOwner;
-  /** Rejects when it dies. */
+  /** Rejects when the process dies. */
   readonly gone: Promise<never>;
   isGone = false;
   private readonly registry: WorldRegistry;
@@ -32,7 +32,7 @@ export class OwnerProcess {
     this.gone = new Promise((_, reject) => {
       this.end = reject;
     });
-    // Most of the time nobody waits for it.
+    // Usually no request is waiting for it.
     this.gone.catch(() => undefined);
     const livenessEpoch: LivenessEpoch = registry.start(node);
     const lease = new Lease(this.clock, HOLD_MS);
@@ -52,7 +52,7 @@ export class OwnerProcess {
     this.hear();
   }
 
-  /** Of what the registry has for the table now. */
+  /** Passes the current registry record of the index to the owner. */
   hear(): void {
     if (!this.isGone) this.owner.update(this.record);
   }
@@ -76,14 +76,14 @@ export class OwnerProcess {
     return Promise.race([this.owner.answer(name, request), this.gone]);
   }
 
-  /** The process dies. */
+  /** Kills the process. */
   die(): void {
     this.store.die();
     this.isGone = true;
-    this.end(new ArchipelagoError('timeout', `node ${this.node} does not answer any more`));
+    this.end(new ArchipelagoError('timeout', `node ${this.node} is unresponsive`));
   }
 
-  /** Paused until its lease was over, it goes on with what it has under way, and hears of nothing. */
+  /** Simulates a pause beyond the lease. In-flight work continues, but the process gets no registry updates. */
   expire(): void {
     this.isGone = true;
     this.clock.advance(2 * LEASE_END_MS);

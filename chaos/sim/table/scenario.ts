@@ -1,4 +1,4 @@
-/** Files: gateways, owners of their table, and collectors over one disk. */
+/** The object store: gateways, owners of the object index and collectors over one disk. */
 import { Prng } from '../../../src/base/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';

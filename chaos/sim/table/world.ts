@@ -1,6 +1,6 @@
 /**
- * Files over a simulated disk: gateways upload, replace, copy, read and remove objects, while the owners of their table
- * die, are paused and lose their disk's power, and collectors remove what nothing refers to. One seed is one history.
+ * One run of the object store over a simulated disk. Gateways upload, overwrite, copy, read and delete objects while
+ * index owners crash, pause and lose power, and GC runs. The seed determines the history.
  */
 import { type ArchipelagoError, Prng, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { storeCall } from '../../../src/blocker/index.ts';
@@ -33,11 +33,11 @@ const NAMES = ['x', 'y', 'z'];
 const NODES = ['n1', 'n2'];
 const GATEWAYS = 2;
 const MOST_BLOCKS = 3;
-/** What the snapshot of the disk has. */
+/** The content tag of the initial snapshot. */
 const FIRST = 'first';
 const STEP_MS = 500;
 const MOST_STEPS = 10_000;
-/** Longer than graves are kept, and generations of gateways that say nothing. */
+/** Longer than the retention of tombstones, and of the generations of unresponsive gateways. */
 const LONG_MS = 3 * 3_600_000;
 
 export interface TableWorldOptions {
@@ -53,17 +53,17 @@ export interface TableWorldOptions {
 interface File {
   readonly container: string;
   readonly name: string;
-  /** The upload that is there, as the last answer says. */
+  /** The current upload, according to the last response. */
   upload: string | null;
   isBusy: boolean;
 }
 
-/** A process that writes blocks, and has them committed. */
+/** A process that writes blocks and commits them. */
 interface Gateway {
   readonly store: WorldStore;
   readonly clock: ManualClock;
   readonly stock: BlockIdAllocator;
-  /** It does nothing, and says nothing, for as long as others like. */
+  /** True while the gateway is paused, which can last arbitrarily long. */
   isPaused: boolean;
 }
 
@@ -99,20 +99,20 @@ export class TableWorld {
     NAMES.map((name) => ({ container, name, upload: null, isBusy: false })),
   );
   private readonly disks: WorldDisks;
-  /** Of a disk; null once it was removed. */
+  /** The initial snapshot, or null after its removal. */
   private snapshot: VolumeId | null = null;
   private readonly waiting: (() => void)[] = [];
   private uploads = 0;
-  /** Of those who read an object. */
+  /** The stores of running downloads. */
   private readonly readers = new Set<WorldStore>();
   private failure: unknown = null;
   private isCalm = false;
   private isDigging = false;
-  /** Somebody waits until much time has gone by. */
+  /** True while an operation waits for a long jump in time. */
   private isHurried = false;
   /**
-   * Files that go while a disk is made of them. Few owners die meanwhile, as the next one would begin anew with the
-   * ages of graves and maps.
+   * The number of objects being deleted while they are cloned. Owners rarely crash meanwhile, because a new owner
+   * restarts the ages of tombstones and maps.
    */
   private losing = 0;
 
@@ -190,10 +190,10 @@ export class TableWorld {
       if (!isPaused) for (let i = prng.below(4); i > 0; i--) store.step();
     for (const { store } of this.collectors) for (let i = prng.below(20); i > 0; i--) store.step();
     for (const process of this.processes) if (prng.chance(0.3)) process.hear();
-    // Now and then much time goes by, though not while somebody reads: he may take two hours.
+    // Time occasionally jumps, but not during a download, which is guaranteed only for two hours.
     const isLong = this.readers.size === 0 && !this.isDigging && (this.isHurried || prng.chance(0.01));
     if (isLong) this.isHurried = false;
-    // Room is wanted at once: before the generations of maps are closed by themselves.
+    // A purge for free space must happen before the generations of maps close by themselves.
     this.advance(isLong ? LONG_MS : STEP_MS * prng.below(this.isDigging ? 2 : 20));
     for (const wake of this.waiting.splice(0)) wake();
     this.endCollectors();
@@ -215,10 +215,10 @@ export class TableWorld {
     const over = work.finally(() => {
       isOver = true;
     });
-    // Told at the end.
+    // The error is thrown at the end.
     over.catch(() => undefined);
     for (let steps = 0; !isOver; steps++) {
-      if (steps > MOST_STEPS) throw new Stuck('something does not come to its end');
+      if (steps > MOST_STEPS) throw new Stuck('an operation did not finish');
       await this.step();
     }
     return over;
@@ -248,7 +248,7 @@ export class TableWorld {
     return { store: this.ground.open(this.prng.next32()), clock, stock, isPaused: false };
   }
 
-  /** A process dies, perhaps with the power of all, or it is paused until its lease is over. */
+  /** Crashes a process, fails the power of all, or pauses a process beyond its lease. */
   private replace(place: number): void {
     const { prng, stale } = this;
     const process = this.processes[place] as OwnerProcess;
@@ -341,7 +341,7 @@ export class TableWorld {
     }
   }
 
-  /** False when the gateway has died: nobody hears of it any more. */
+  /** Returns false if the gateway has died. */
   private async write(
     gateway: Gateway,
     { generation, first }: BlockIdRange,
@@ -356,7 +356,7 @@ export class TableWorld {
     return this.gateways.includes(gateway);
   }
 
-  /** It serves as the sum of its content too. */
+  /** Returns a new upload id, which also serves as the ETag. */
   private nextUpload(): string {
     return (++this.uploads).toString(16).padStart(32, '0');
   }
@@ -372,7 +372,7 @@ export class TableWorld {
 
   private async copy(file: File): Promise<void> {
     const source = this.pick(this.files);
-    // Of a snapshot each object has its own.
+    // Each copy of a snapshot has its own hidden snapshot.
     if (source.isBusy || source === file || isOfSnapshot(source.upload)) return;
     source.isBusy = true;
     const names = await this.pick(this.gateways).stock.take(0);
@@ -396,7 +396,7 @@ export class TableWorld {
     source.isBusy = false;
   }
 
-  /** Of the disk's, or once that is removed of the one that another file has. */
+  /** Copies the initial snapshot or, after its removal, the snapshot of another object. */
   private async copySnapshot(file: File): Promise<void> {
     const { prng } = this;
     const source = this.files.find((each) => each !== file && !each.isBusy && isOfSnapshot(each.upload));
@@ -461,7 +461,7 @@ export class TableWorld {
     }
   }
 
-  /** Others may replace the file once its map was made, and much time may go by. */
+  /** Clones an object. After the map is built, the object may be overwritten and much time may pass. */
   private async makeDisk(file: File): Promise<void> {
     const place = { account: ACCOUNT, container: file.container, name: file.name };
     const { object } = await this.ask('look', place);
@@ -479,9 +479,7 @@ export class TableWorld {
     this.disks.make(object.etag, map);
   }
 
-  /**
-   * It is removed, and what it had may be collected: because its time is over, or because room is wanted before that.
-   */
+  /** Deletes an object and lets GC reclaim it, after its tombstone has expired or was purged for free space. */
   private async loseFile(file: File): Promise<void> {
     this.isDigging = this.prng.chance(0.5);
     await this.remove(file);
@@ -491,7 +489,7 @@ export class TableWorld {
     while (collector.outcome === null && this.collectors.includes(collector)) await this.turn();
   }
 
-  /** Twice: the grave goes, and then the journal that speaks of it. */
+  /** Jumps in time twice: first the tombstone expires, then the journal that refers to it is checkpointed. */
   private async outliveGraves(): Promise<void> {
     for (let times = 2; times > 0; times--) {
       this.isHurried = true;
@@ -500,7 +498,10 @@ export class TableWorld {
     }
   }
 
-  /** As it is, or written out where its blocks are among those of others. False when the gateway died over that. */
+  /**
+   * Lays an object out as a disk, and rewrites it if it shares a generation with others. Returns false if the gateway
+   * died.
+   */
   private async layOut({ upload, etag, blocks, size, snapshot }: ObjectRecord, query: DiskQuery): Promise<boolean> {
     if (snapshot !== null) return true;
     if ((blocks[0]?.first ?? 0) === 0) {
@@ -532,7 +533,7 @@ export class TableWorld {
     this.readers.delete(store);
   }
 
-  /** Others may replace the object once it was looked up. */
+  /** Downloads an object, which may be overwritten after the lookup. */
   private async read(file: File): Promise<void> {
     const store = this.ground.open(this.prng.next32());
     this.readers.add(store);
@@ -587,7 +588,7 @@ export class TableWorld {
     }
   }
 
-  // ---- collection ----
+  // ---- garbage collection ----
 
   private collect(): WorldCollector {
     const collector = new WorldCollector(
@@ -604,14 +605,14 @@ export class TableWorld {
   private endCollectors(): void {
     for (const { outcome, freed } of this.collectors) {
       if (outcome === null) continue;
-      // Another one has gone by.
+      // Another collector has overtaken this one.
       if (outcome.error && (outcome.error as ArchipelagoError).code !== 'unavailable') throw outcome.error;
       this.counts.collected += freed;
     }
     this.collectors = this.collectors.filter(({ outcome }) => outcome === null);
   }
 
-  /** As for a full disk. Nobody reads meanwhile, since it cuts off those who do. */
+  /** Purges tombstones, as on a full disk. No download may run, because the purge would break it. */
   private async giveUpGraves(): Promise<void> {
     this.isDigging = true;
     await this.ask('giveUpGraves', {});
@@ -619,9 +620,9 @@ export class TableWorld {
     this.counts.digs++;
   }
 
-  /** In the end the store has what the table refers to, and nothing else. */
+  /** Checks that the store finally holds exactly the data that the index refers to. */
   private async collectAll(): Promise<void> {
-    // Another ownership sees what the last one has left undone.
+    // A new ownership finishes the cleanup of the previous one.
     await this.until(Promise.all(this.processes.map(({ owner }) => owner.release())));
     await this.until(this.ask('look', { account: ACCOUNT, container: null, name: null }));
     for (let round = 0; round < 4; round++) {
@@ -630,7 +631,7 @@ export class TableWorld {
     }
     const kept = this.registry.records().filter(({ kind, name }) => kind === 'snapshot' && isHidden(name));
     checkCount(
-      'the registry, which keeps snapshots for them,',
+      "the registry's list of hidden snapshots",
       this.files.filter(({ upload }) => isOfSnapshot(upload)).length,
       kept.length,
     );

@@ -1,6 +1,5 @@
 /**
- * Collectors of a simulated world: processes of their own over its disk, which may be slow, paused, overlap and be
- * followed by others.
+ * Simulated collectors: separate processes on the same disk, which can be slow, pause, overlap and overtake each other.
  */
 import type { Clock } from '../../../src/base/index.ts';
 import { Collection } from '../../../src/mapper/collection/collector.ts';
@@ -12,7 +11,7 @@ import { nextTurn } from '../turns.ts';
 import type { WorldRegistry } from './registry.ts';
 import type { Ground, WorldStore } from './setting.ts';
 
-/** Time stands still: a collector never gives up waiting. */
+/** A stopped clock, so that a collector never times out. */
 const PATIENT_CLOCK: Clock = {
   nowMs: () => 0,
   wallMs: () => 0,
@@ -46,7 +45,7 @@ export class WorldCollector {
       store,
       bootId: `boot ${disk.boot}`,
       closed,
-      // At some moment between the question and the answer.
+      // Reads the registry at some point between request and response.
       records: () => store.promise(() => registry.records()),
       takeOver: () => Promise.resolve(),
       mayRemove: () => Promise.resolve(),
@@ -67,10 +66,7 @@ export class WorldCollector {
   }
 }
 
-/**
- * All that is on the disk has to be reachable, and the other way round. Only while nobody uses it, and all volumes are
- * released.
- */
+/** Checks that the disk holds exactly the reachable data. The disk must be idle and all volumes released. */
 export async function expectNothingDead(store: WorldStore, registry: WorldRegistry): Promise<void> {
   const reached = { object: new Set<string>(), page: new Set<string>() };
   const object = (generation: number, index: number) => reached.object.add(`${generation}/${index}`);

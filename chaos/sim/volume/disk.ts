@@ -1,12 +1,12 @@
 /**
- * A disk that outlives every process. With the power, each unsynced sector, creation and removal is kept or dropped.
+ * A disk that outlives every process. A power failure keeps or drops each unsynced sector, creation and deletion.
  *
- * A volume's log is kept as the file driver keeps it: each epoch has its own, a copy of the one before that is trusted
- * only under the boot that made it, until the first sync settles it. Objects have one of two fences, as the drivers
- * have them: 'guard' refuses what comes under a lower epoch than the last claim's, as RADOS does; with 'copy' a claim
- * puts a copy in the object's place, and who has the former file open goes on with that one.
+ * Logs work as in the file driver: each epoch has a copy of the previous log, which is valid only in the boot that
+ * created it until the first sync settles it. Objects use one of the drivers' two fences. 'guard' rejects changes from
+ * an epoch below that of the last fence, as RADOS does. 'copy' replaces the object with a copy, while a process that
+ * has the old file open keeps using it.
  *
- * One that is exact, as RADOS is, does each change as a whole or not at all, and loses nothing that it has answered.
+ * An exact disk, like RADOS, applies each change atomically and loses no acknowledged write.
  */
 import type { Prng, VolumeId } from '../../../src/base/index.ts';
 import type { SimFile } from './file.ts';
@@ -17,11 +17,11 @@ export interface SimLog {
   settled: boolean;
   header: Uint8Array | null;
   readonly segments: Map<number, SimFile>;
-  /** Removed, and perhaps back after a power failure. */
+  /** Deleted segments, which a power failure may bring back. */
   readonly removed: Map<number, SimFile>;
-  /** Somebody who died may have left anything unsynced. */
+  /** True if a crashed owner may have left unsynced data. */
   unsynced: boolean;
-  /** The process whose log it is, and what it has open under this epoch. */
+  /** The owner's store for this epoch. */
   owner: SimVolumeStore | null;
 }
 
@@ -31,14 +31,14 @@ export class SimDisk {
   readonly objects = new Map<string, SimFile>();
   readonly pages = new Map<string, SimFile>();
   readonly logs = new Map<VolumeId, Map<number, SimLog>>();
-  /** What a name led to before claims that are not durable yet: a power failure may bring it back. */
+  /** The files replaced by fencing copies that are not durable yet. A power failure may bring them back. */
   readonly replaced = new Map<string, SimFile>();
   readonly fence: Fence;
   readonly isExact: boolean;
-  /** Refuses what takes more room. */
+  /** Rejects operations that need more space. */
   isFull = false;
   boot = 1;
-  /** Operations that have come to their end, of all stores. */
+  /** The number of completed operations of all stores. */
   operations = 0;
 
   constructor(fence: Fence = 'copy', isExact = false) {
@@ -46,13 +46,13 @@ export class SimDisk {
     this.isExact = isExact;
   }
 
-  /** The power fails, after the processes have died. */
+  /** Fails the power. The processes must already be dead. */
   losePower(prng: Prng): void {
     if (this.isExact) return;
     this.boot++;
     for (const [name, former] of this.replaced) {
       const file = this.objects.get(name);
-      // A rename takes nothing away: where the new entry is not kept, the former one is, if that was.
+      // A rename is atomic: if the new entry is lost, the old one survives, provided that it was durable.
       if (file !== undefined && (prng.chance(0.5) || (former.linked && !file.linked))) this.objects.set(name, former);
     }
     this.replaced.clear();

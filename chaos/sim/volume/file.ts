@@ -1,14 +1,11 @@
-/**
- * A file of the simulated disk: what the page cache shows, and what a power failure leaves of it, by sectors of 512
- * bytes.
- */
+/** A file of the simulated disk: its content in the page cache and its durable content, in 512-byte sectors. */
 import type { Prng } from '../../../src/base/index.ts';
 
 export const SECTOR = 512;
 
 /**
- * What the kernel tells of writes to the disk that have failed: once to each who was there before, and to the first of
- * those who come later.
+ * The kernel's reporting of write-back errors: once to each descriptor that was open before the error, and to the first
+ * one opened later.
  */
 export class WriteBackErrors {
   private count = 0;
@@ -19,12 +16,12 @@ export class WriteBackErrors {
     this.isTold = false;
   }
 
-  /** For somebody who comes now. */
+  /** Returns the cursor for a newly opened descriptor. */
   sample(): number {
     return this.isTold ? this.count : -1;
   }
 
-  /** What to ask with next time; the same when there is nothing new. */
+  /** Returns the next cursor, which equals `since` if there is no new error. */
   tell(since: number): number {
     if (since !== this.count) this.isTold = true;
     return this.count;
@@ -38,21 +35,19 @@ export class SimFile {
   private durableLength = 0;
   /** Sectors whose content on the disk may be older, and the number of their last change. */
   private readonly dirty = new Map<number, number>();
-  /** The change that the disk has of each sector. */
+  /** The number of each sector's last durable change. */
   private readonly settled = new Map<number, number>();
   private changes = 0;
-  /**
-   * Of these, the ones that a truncation has taken away and nobody has written since: there is nothing to write back.
-   */
+  /** Dirty sectors that were truncated away and not written since, and so need no write-back. */
   private readonly cut = new Set<number>();
-  /** Sectors that could not be written and count as clean: the page cache has them until it forgets them. */
+  /** Sectors whose write-back failed. They count as clean, and stay in the page cache until evicted. */
   private readonly lost = new Set<number>();
   errors = new WriteBackErrors();
-  /** How many descriptors lead here, of living processes. */
+  /** The number of open descriptors in live processes. */
   users = 0;
-  /** The directory entry survives. */
+  /** True if the directory entry is durable. */
   linked = false;
-  /** Of the last owner that made or claimed it, where the store guards objects. */
+  /** For the 'guard' fence: the epoch of the last owner that created or fenced the object. */
   epoch = 0;
 
   get isDirty(): boolean {
@@ -90,7 +85,7 @@ export class SimFile {
     this.length = length;
   }
 
-  /** What a sync that begins now makes durable; the result is called when it ends. */
+  /** Starts a sync. Returns the function that completes it. */
   capture(): () => void {
     const { length } = this;
     const sectors = [...this.dirty].map(([sector, change]) => [sector, change, this.sector(sector)] as const);
@@ -101,14 +96,14 @@ export class SimFile {
     };
   }
 
-  /** The kernel writes back what it likes, when it likes. */
+  /** Writes back a random subset, as the kernel may at any time. */
   writeBack(prng: Prng): void {
     for (const [sector, change] of [...this.dirty])
       if (prng.chance(0.5)) this.settle(sector, change, this.sector(sector));
     if (prng.chance(0.5)) this.durableLength = this.length;
   }
 
-  /** The disk takes nothing of what is dirty. False: there was nothing. */
+  /** Fails the write-back of all dirty sectors. Returns false if there were none. */
   failWriteBack(): boolean {
     const written = [...this.dirty.keys()].filter((sector) => !this.cut.has(sector));
     if (written.length === 0) return false;
@@ -120,10 +115,7 @@ export class SimFile {
     return true;
   }
 
-  /**
-   * The page cache drops what counts as clean, and with the last user what is known of errors. True when something has
-   * changed by that.
-   */
+  /** Evicts the clean sectors and, if the file is not open, its error state. Returns true if the content changed. */
   forget(): boolean {
     if (this.users === 0 && this.dirty.size === 0) this.errors = new WriteBackErrors();
     if (this.lost.size === 0) return false;
@@ -137,13 +129,13 @@ export class SimFile {
     return true;
   }
 
-  /** False: the file is gone. */
+  /** Applies a power failure. Returns false if the file is lost. */
   losePower(prng: Prng): boolean {
     if (!this.linked && prng.chance(0.5)) return false;
     const kept = prng.below(3) / 2;
     for (const [sector, change] of [...this.dirty])
       if (prng.chance(kept)) this.settle(sector, change, this.sector(sector));
-    // A length that the file has had, or the end of a piece that was written back.
+    // Either a length that the file has had, or the end of a range that was written back.
     const [least, most] = [Math.min(this.length, this.durableLength), Math.max(this.length, this.durableLength)];
     const between = Math.ceil((least + prng.below(most - least + 1)) / SECTOR) * SECTOR;
     this.length = [this.durableLength, this.length, Math.min(between, most)][prng.below(3)] as number;
@@ -170,7 +162,7 @@ export class SimFile {
     return this.cached.slice(sector * SECTOR, (sector + 1) * SECTOR);
   }
 
-  /** A change reaches the disk, unless a later one has. */
+  /** Makes a change durable, unless a later one already is. */
   private settle(sector: number, change: number, bytes: Uint8Array): void {
     if ((this.settled.get(sector) ?? 0) >= change) return;
     this.settled.set(sector, change);

@@ -1,6 +1,6 @@
 /**
- * Worlds on a store that is full now and then, in which time passes: some writes find room before they have waited too
- * long, and some do not.
+ * Runs on a store that is intermittently full. Time advances, so some writes get free space before their timeout and
+ * others do not.
  */
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { type Fence, SimDisk } from './disk.ts';
@@ -8,7 +8,7 @@ import type { Ground, WorldOptions } from './setting.ts';
 import { SimStore } from './store.ts';
 import { World } from './world.ts';
 
-/** How long the present state lasts at a time: writes wait for ten seconds. */
+/** The possible durations of a full or non-full phase. Writes wait for ten seconds. */
 const PASSING_MS = [0, 600, 4000, 11_000];
 
 export interface FullStore {
@@ -32,7 +32,7 @@ export function worldOfFullStore(
     losesWrites: false,
     open: (seed) => new SimStore(disk, seed),
     hasHeader: (volume) => disk.hasHeader(volume),
-    // What happens to the disk by itself, now and then.
+    // Background activity of the disk.
     writeBack: (prng) => {
       disk.writeBack(prng);
       world.process.clock.advance(PASSING_MS[prng.below(PASSING_MS.length)] as number);

@@ -1,4 +1,4 @@
-/** Guests of a world: random I/O on a volume, with the twin told of all of it, and questions where there is data. */
+/** Guest workload: random I/O and extent queries on a volume, all recorded in the reference model. */
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
@@ -32,7 +32,7 @@ export function randomIo(world: World, volume: Disk): void {
   }
 }
 
-/** In sectors: small ones, whole sub-blocks, whole blocks, and such as reach into the next block. */
+/** Draws a sector range: small, whole sub-blocks, a whole block, or across a block boundary. */
 export function randomRange(world: World): [number, number] {
   const { prng } = world;
   const block = world.pick(USED_BLOCKS);
@@ -61,14 +61,14 @@ export function submit(world: World, volume: Disk, kind: IoKind, first: number, 
   const failed = map?.failed ?? null;
   let change: PendingChange | null = null;
   if (kind === IO_WRITE || kind === IO_ZERO) {
-    // Now and then what is written is all zeros.
+    // Some writes are all zeros.
     const id = kind === IO_ZERO || world.prng.chance(0.03) ? 0 : world.nextWrite++;
     for (let place = 0; place < count; place++) fillSector(words, place, id, first + place);
     change = twin.beginChange(first, count, id);
   } else if (kind === IO_READ) words.fill(0xdead);
   const end = change ? world.begin('write') : kind === IO_FLUSH ? world.begin('flush') : null;
   const io = new WorldIo((error) => {
-    // Of a process that has died.
+    // The process has died since.
     if (life !== world.life) return;
     end?.();
     volume.inFlight--;
@@ -98,7 +98,7 @@ export function submit(world: World, volume: Disk, kind: IoKind, first: number, 
   served.submit(io);
 }
 
-/** What is called a hole reads as zeros; and while nothing changes, what is called data does not. */
+/** Checks that holes read as zeros and, while no write is in flight, that data extents do not. */
 export async function lookForData(world: World, volume: Disk): Promise<void> {
   const { served, twin } = volume;
   const { life } = world;

@@ -1,7 +1,4 @@
-/**
- * What owners do to whole volumes of a world, as `src/volume/operations.ts` does it: snapshots, handovers, removals,
- * releases.
- */
+/** Operations on whole volumes, mirroring `src/volume/operations.ts`: snapshots, handovers, removals and releases. */
 import type { Generation } from '../../../src/base/index.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
 import { Twin } from './twin.ts';
@@ -14,7 +11,7 @@ export async function fold(world: World, volume: Disk): Promise<void> {
   end();
 }
 
-/** As `snapshotVolume` does it. */
+/** Mirrors `snapshotVolume`. */
 export async function snapshot(world: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = world;
@@ -50,7 +47,7 @@ export async function snapshot(world: World, volume: Disk): Promise<void> {
   }
 }
 
-/** As `handOverVolume` does it, to another process of the same host. */
+/** Mirrors `handOverVolume`, with another process on the same host as the target. */
 export async function handOver(world: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = world;
@@ -77,7 +74,7 @@ export async function handOver(world: World, volume: Disk): Promise<void> {
       takeover.store.adoptUnsynced(unsynced, letGo);
       await world.serve(volume, epoch, takeover, naming);
     } finally {
-      // Guests find the next owner first.
+      // Guests switch to the new owner before the old map closes.
       await map.close();
     }
     if (life === world.life) world.handovers++;
@@ -86,7 +83,7 @@ export async function handOver(world: World, volume: Disk): Promise<void> {
     world.expected(error, life);
     if (life !== world.life) return;
     if (volume.served) volume.served.resumeAdmitting();
-    // Handed over, and the new owner could not open it: it is as good as dead.
+    // The new owner could not open the volume, so treat it as dead.
     else world.registry.void(volume.id);
   } finally {
     end();
@@ -94,12 +91,12 @@ export async function handOver(world: World, volume: Disk): Promise<void> {
   }
 }
 
-/** As `removeVolume` does it. */
+/** Mirrors `removeVolume`. */
 export async function remove(world: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = world;
   if (!served || !map || volume.maintained) return;
-  // One stays, whatever else is being removed at the moment.
+  // Keeps at least one volume, even with concurrent removals.
   if (world.volumes.every((other) => other === volume || other.maintained)) return;
   volume.maintained = true;
   const end = world.begin('remove');
@@ -131,7 +128,7 @@ export function dropSnapshot(world: World, place: number): void {
   if (gone) world.registry.remove(gone.id);
 }
 
-/** As `releaseVolume` does it. */
+/** Mirrors `releaseVolume`. */
 export async function release(world: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   if (!served || !map) return;

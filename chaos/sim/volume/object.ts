@@ -1,4 +1,4 @@
-/** An object, as its owner or a reader of a snapshot handles it. */
+/** A handle on a block object, for its owner or a snapshot reader. */
 import type { ArchipelagoError, Generation } from '../../../src/base/index.ts';
 import { objectExists, objectMissing } from '../../../src/blocker/errors.ts';
 import type { StoreWaiter, WritableBlockObject } from '../../../src/blocker/store.ts';
@@ -101,17 +101,14 @@ export class SimObject implements WritableBlockObject {
       if (file === undefined) return objectMissing(this.generation, this.index);
       if (file.epoch > volume.epoch) return volume.supersededError;
       file.epoch = volume.epoch;
-      // What an owner before has written since our last sync is ours to sync from here on: a snapshot may come to hold
-      // it.
+      // This owner must now sync the previous owner's writes too, because a snapshot may include them.
       this.changed();
       return null;
     };
     return volume.submit(waiter, 'cut', land, NOTHING);
   }
 
-  /**
-   * First the copy, then, at any later time, the rename: an owner that was superseded in between finds its copy gone.
-   */
+  /** Fences by a copy and, at any later time, a rename. If the owner is superseded in between, the rename fails. */
   private replace(waiter: StoreWaiter): boolean {
     const volume = this.writer();
     const { disk } = this.store;
@@ -125,8 +122,8 @@ export class SimObject implements WritableBlockObject {
       const copy = from.copy();
       copy.capture()();
       const rename = (): void => {
-        // Else a power failure could bring back the log of the owner before, with records of what it has written to the
-        // former file since.
+        // Otherwise a power failure could bring back the previous owner's log, with records of its later writes to the
+        // old file.
         volume.settle();
         copy.linked = from.linked;
         if (!disk.replaced.has(this.name)) disk.replaced.set(this.name, from);
@@ -148,8 +145,8 @@ export class SimObject implements WritableBlockObject {
   }
 
   /**
-   * What `by` does to the file that this handle leads to: the one that was open at submission, or else the one of that
-   * name then.
+   * Returns an operation that applies `by` to the file that was open at submission, or else to the file that has this
+   * name when the operation runs.
    */
   private onFile(by: (file: SimFile) => void, changes: boolean): () => ArchipelagoError | null {
     const { volume } = this;

@@ -1,14 +1,14 @@
-/** Operations of a simulated store that are under way. */
+/** In-flight operations of a simulated store. */
 
 export interface Operation {
   readonly run: () => void;
-  /** How it lands when its process dies before it ends. */
+  /** Applies the effect, if any, when the process dies before completion. */
   readonly die: () => void;
-  /** Of what is asked of an object, or of a journal. */
+  /** Set for operations on an object or journal. */
   readonly kind?: OperationKind;
 }
 
-/** Only changes need room, of which one is a write into an object that there is; a cut gives some back. */
+/** 'change' and 'write' (to an existing object) need free space. 'cut' and 'read' do not. */
 export type OperationKind = 'change' | 'write' | 'cut' | 'read';
 
 export const NOTHING = (): void => undefined;

@@ -1,6 +1,5 @@
 /**
- * The registry as the owners of a simulated world use it. Commands take effect at once; what is late or lost is the
- * stories' business.
+ * The registry for simulated owners. Commands take effect immediately; the ownership scenario covers delays and losses.
  */
 import {
   ArchipelagoError,
@@ -16,7 +15,7 @@ import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { Registry } from '../../../src/registry/registry.ts';
 
 const CREATED_AT = new Date(0).toISOString();
-/** Where collectors run; it never dies. */
+/** The node that runs the collectors. It never dies. */
 const COLLECTING_NODE = 'collector';
 
 export class WorldRegistry {
@@ -106,7 +105,7 @@ export class WorldRegistry {
     return this.apply({ type: 'snapshot', id, epoch, generation, name: this.name(), root, createdAt: CREATED_AT }).id;
   }
 
-  /** The owner of a volume has died. Each has nodes of its own. */
+  /** Ends the ownership of a volume whose owner has died. Each volume has its own nodes. */
   void(id: VolumeId): void {
     const { owner } = this.record(id);
     if (owner) this.start(owner.node);
@@ -122,7 +121,7 @@ export class WorldRegistry {
     for (const node of nodesOf(id)) this.start(node);
   }
 
-  /** Its processes begin anew, and own nothing. */
+  /** Restarts a node, which ends its ownerships. */
   start(name: string): LivenessEpoch {
     const version = versionOf(LATEST_LEVEL);
     return this.apply({

@@ -1,4 +1,4 @@
-/** Volumes over one disk, with deaths, failovers, power failures and collections. */
+/** Volumes over one disk, with crashes, failovers, power failures and GC. */
 import { Prng } from '../../../src/base/index.ts';
 import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
@@ -6,12 +6,10 @@ import { worldOfFullStore } from './full.ts';
 import type { WorldOptions } from './setting.ts';
 import { World } from './world.ts';
 
-/** One of so many worlds is on a store that is full at times. */
+/** Every Nth run uses a store that is intermittently full. */
 const FULL_EVERY = 4;
 
-/**
- * Worlds differ much from one another: a mistake that never shows in an average world may show at once in an odd one.
- */
+/** Draws widely varying parameters: a bug that never shows with average ones may show immediately with extreme ones. */
 function drawOptions(seed: number): WorldOptions {
   const random = new Prng(seed).fork();
   const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
@@ -37,7 +35,7 @@ export const VOLUME: Scenario = {
   },
 };
 
-/** On a store that is full now and then, in turn as each driver is. */
+/** Runs on an intermittently full store, alternating between the semantics of the two drivers. */
 async function runFull(seed: number, options: Pick<WorldOptions, 'hooks'>): Promise<Report> {
   const isExact = seed % (2 * FULL_EVERY) === 0;
   const { world, counts } = worldOfFullStore(

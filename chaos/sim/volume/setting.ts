@@ -1,7 +1,4 @@
-/**
- * What a world of volumes is made of: its sizes, its options, the volumes and snapshots that it knows, and the
- * processes that own them.
- */
+/** The building blocks of a volume simulation: sizes, options, volumes, snapshots and owner processes. */
 import type { ArchipelagoError, PageRef, Prng, VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
 import type { Collection } from '../../../src/mapper/collection/collector.ts';
@@ -17,9 +14,9 @@ import type { Twin } from './twin.ts';
 export const BLOCK_BYTES = 64 * 1024;
 export const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 export const SUB_BLOCK_SECTORS = BLOCK_SECTORS / SUB_BLOCKS;
-/** The blocks that are used: neighbours, and some that are far away in the map's tree. */
+/** The blocks in use: some adjacent, and some far apart in the map's tree. */
 export const USED_BLOCKS = [0, 1, 2, 700, 701, 90_000];
-/** The last block is cut short. */
+/** The last block is shorter than the others. */
 export const SIZE_BYTES = 90_000 * BLOCK_BYTES + 37 * SECTOR_BYTES;
 export const MAX_IN_FLIGHT = 12;
 export const MAX_VOLUMES = 4;
@@ -32,33 +29,33 @@ export const STEP_MS = 0.5;
 /** The store of one process. */
 export interface WorldStore extends BlockStore {
   readonly faults: SimFaults;
-  /** How often an operation is done at once. */
+  /** The probability that an operation completes synchronously. */
   atOnce: number;
-  /** Goes on with something that is under way, any of it; false when there is nothing. */
+  /** Advances a random in-flight operation. Returns false if there is none. */
   step(): boolean;
-  /** The process dies: nothing is answered any more. */
+  /** Kills the process. No further operation completes. */
   die(): void;
-  /** Does something at a later moment. */
+  /** Runs an operation asynchronously. */
   promise<Result>(operation: () => Result): Promise<Result>;
 }
 
-/** What outlives every process: a disk, and the way to open it. */
+/** The storage that outlives every process, and the way to open it. */
 export interface Ground {
-  /** Since the power failed last. */
+  /** Identifies the current boot. */
   readonly boot: number;
-  /** Operations that have come to their end, of all stores. */
+  /** The number of completed operations of all stores. */
   readonly operations: number;
-  /** The disk fails to take what is in the page cache, which keeps that for a while. */
+  /** True if write-backs can fail. The page cache keeps the data for a while. */
   readonly losesWrites: boolean;
   open(seed: number): WorldStore;
   hasHeader(volume: VolumeId): boolean;
-  /** The kernel writes back what it likes, when it likes. True when it has forgotten what the disk did not take. */
+  /** Writes back a random subset. Returns true if the page cache has dropped data whose write-back failed. */
   writeBack(prng: Prng): boolean;
-  /** After the processes have died. */
+  /** Fails the power. The processes must already be dead. */
   losePower(prng: Prng): void;
 }
 
-/** What a planted bug may replace. */
+/** The hooks of a planted bug. */
 export interface Hooks {
   readonly map?: (map: OpenMap) => void;
   readonly served?: (served: ServedVolume) => void;
@@ -72,19 +69,19 @@ export interface WorldOptions {
   readonly hooks?: Hooks;
   /** A simulated store over a simulated disk by default. */
   readonly ground?: Ground;
-  /** How often, in a step. */
+  /** The probability of a crash per step. */
   readonly deaths?: number;
-  /** The same, for an owner that is only paused: what it has under way lands later. */
+  /** The probability per step that the owner pauses beyond its lease. Its in-flight I/O lands later. */
   readonly failovers?: number;
   readonly handOvers?: number;
   readonly collections?: number;
-  /** How often, before a volume is opened, another process takes its log over and dies. */
+  /** The probability that another process takes over a volume's log and dies, before the volume is opened. */
   readonly cutTakeovers?: number;
-  /** Of all I/O, what is a flush besides the usual ones. */
+  /** The fraction of I/Os that are additional flushes. */
   readonly flushes?: number;
 }
 
-/** What a crash may cut short. */
+/** The operations that a crash can interrupt. */
 export type CutShort = 'write' | 'flush' | 'snapshot' | 'clone' | 'remove' | 'fold' | 'merge' | 'handOver' | 'collect';
 
 export class WorldIo extends VolumeIo {
@@ -108,7 +105,7 @@ export class Disk {
   served: ServedVolume | null = null;
   inFlight = 0;
   maintained = false;
-  /** The newest epoch of which its user knows that the disk did not take all. */
+  /** The newest epoch for which a lost write was reported to the guest. */
   lossTold = 0;
   /** The newest epoch under which it was served. */
   servedUnder = 0;
@@ -119,7 +116,7 @@ export class Disk {
     this.twin = twin;
   }
 
-  /** What is written after that is promised like anything else. */
+  /** Records a reported loss. Later writes have the usual guarantees. */
   tellLoss(epoch: number): void {
     this.twin.giveUp();
     this.lossTold = epoch;
@@ -134,7 +131,7 @@ export interface Snapshot {
   readonly possible: Map<number, number[]>;
 }
 
-/** A process: its lease is over when its clock says so. */
+/** A process whose lease expires by its own clock. */
 export class Process {
   readonly store: WorldStore;
   readonly clock = new ManualClock();
@@ -145,7 +142,7 @@ export class Process {
     this.lease.extend(LEASE_END_MS);
   }
 
-  /** Paused until its lease was over, it goes on with what it has under way, and answers nobody. */
+  /** Simulates a pause beyond the lease. In-flight I/O continues, but is not acknowledged. */
   expire(): void {
     this.clock.advance(LEASE_END_MS);
   }

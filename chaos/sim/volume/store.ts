@@ -1,6 +1,6 @@
 /**
- * A store that answers late and in any order, fails as it is told, and dies with its process: then what was under way
- * lands wholly, in part or not at all. Its disk survives it.
+ * A store that completes operations late and in any order, fails with injected errors, and dies with its process.
+ * In-flight operations then land completely, partly or not at all. The disk survives.
  */
 import { ArchipelagoError, type Epoch, type Generation, Prng, type VolumeId } from '../../../src/base/index.ts';
 import { objectExists, pageMissing, superseded } from '../../../src/blocker/errors.ts';
@@ -21,11 +21,11 @@ import type { Ground, WorldStore } from './setting.ts';
 import { SimVolumeStore } from './volume-store.ts';
 
 export interface SimFaults {
-  /** Of creations, writes, appends, pages and headers. */
+  /** The failure probability of creations, writes, appends, pages and headers. */
   noSpace: number;
-  /** Of the same and of reads. */
+  /** The failure probability of those operations and of reads. */
   ioError: number;
-  /** Of syncs. */
+  /** The failure probability of syncs. */
   syncError: number;
 }
 
@@ -34,7 +34,7 @@ export class SimStore implements WorldStore {
   readonly disk: SimDisk;
   readonly prng: Prng;
   readonly faults: SimFaults = { noSpace: 0, ioError: 0, syncError: 0 };
-  /** How often an operation is done at once. */
+  /** The probability that an operation completes synchronously. */
   atOnce = 0.3;
   dead = false;
   private readonly underWay: Operation[] = [];
@@ -48,7 +48,7 @@ export class SimStore implements WorldStore {
     return this.underWay.length > 0;
   }
 
-  /** Completes one operation that is under way, any of them. */
+  /** Completes a random in-flight operation. */
   step(): boolean {
     const { underWay } = this;
     if (underWay.length === 0) return false;
@@ -60,7 +60,7 @@ export class SimStore implements WorldStore {
     return true;
   }
 
-  /** The process dies: nothing is answered any more. */
+  /** Kills the process. No further operation completes. */
   die(): void {
     this.dead = true;
     for (const { die } of this.underWay) die();
@@ -157,7 +157,7 @@ export class SimStore implements WorldStore {
       if (this.disk.objects.has(name)) throw objectExists(generation, index);
       const file = new SimFile();
       file.write(0, bytes);
-      // Durable when it is answered.
+      // The block is durable when it is acknowledged.
       file.capture()();
       this.disk.objects.set(name, file);
     });
@@ -189,7 +189,7 @@ export class SimStore implements WorldStore {
 
   async *list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]> {
     const names = [...this.named(kind).keys()].map(nameOf).filter(({ generation }) => wanted(generation));
-    // Small pieces, so that much happens between them.
+    // Small batches, so that other operations interleave.
     for (let at = 0; at < names.length; at += 3) yield await this.promise(() => names.slice(at, at + 3));
   }
 
@@ -213,7 +213,7 @@ export class SimStore implements WorldStore {
     return kind === 'object' ? this.disk.objects : this.disk.pages;
   }
 
-  /** The log that the next owner goes on from. */
+  /** Returns the log that the next owner continues from. */
   private trusted(volume: VolumeId): [number, SimLog] | undefined {
     return [...(this.disk.logs.get(volume) ?? [])]
       .sort(([a], [b]) => b - a)

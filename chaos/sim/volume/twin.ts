@@ -1,8 +1,7 @@
 /**
- * What a naive disk would hold. For each sector it keeps the writes that may still be seen: a write is out of the
- * question once another one, which began after it had ended, is known to have taken effect; after a power failure, once
- * another one like that is known to be durable. A write that failed, or whose process died, may have taken effect or
- * not.
+ * The reference model of a disk. For each sector it keeps the writes that a read may still return. A write is excluded
+ * once another one, which started after it had completed, has certainly taken effect; after a power failure, once such
+ * a write is certainly durable. A write that failed, or whose process died, may or may not have taken effect.
  */
 import { lostAtDeath } from '../../checkers/acknowledged-survives-death.ts';
 import { lostWithPower } from '../../checkers/flushed-survives-power-loss.ts';
@@ -16,43 +15,43 @@ interface Candidate {
   readonly id: number;
   readonly start: number;
   end: number;
-  /** From when on it is known to have taken effect. */
+  /** The time by which the write has certainly taken effect. */
   visibleBy: number;
   durable: boolean;
-  /** From when on it is known that another value took its place, or that it never took effect. */
+  /** The time by which the write was certainly overwritten, or certainly never took effect. */
   hiddenBy: number;
-  /** The page cache has forgotten some of it perhaps, before it was answered. */
+  /** True if the page cache may have dropped part of the write before its acknowledgement. */
   isForgotten?: true;
 }
 
-/** A write or zero under way. */
+/** An in-flight write or zeroing. */
 export interface PendingChange {
   readonly first: number;
   readonly candidates: Candidate[];
 }
 
-/** A read under way: what it may show is remembered until it has ended. */
+/** An in-flight read. Its possible results are kept until it ends. */
 export interface PendingRead {
   readonly start: number;
 }
 
 export class Twin {
-  /** Changes begun so far. */
+  /** The number of changes started so far. */
   changes = 0;
   acknowledged = 0;
   private time = 0;
   /**
-   * When the page cache dropped something, and nobody was told yet. Until then a read shows what the disk has at that
-   * place: zeros, or what was there before.
+   * The time of an unreported page cache loss. Until it is reported, a read returns the disk's content: zeros or older
+   * data.
    */
   private forgottenAt = NEVER;
   /**
-   * When somebody was told last that something may be lost. What had begun by then the page cache shows until it
-   * forgets it, and no later flush answers for that.
+   * The time of the last reported loss. Writes started before it stay readable until they are evicted, but no later
+   * flush covers them.
    */
   private givenUpAt = 0;
   private readonly sectors = new Map<number, Candidate[]>();
-  /** Answered and not flushed. */
+  /** Writes that are acknowledged but not flushed. */
   private unflushed: Candidate[] = [];
   private readonly pending = new Set<PendingChange>();
   private readonly reading = new Set<PendingRead>();
@@ -61,7 +60,7 @@ export class Twin {
     return ++this.time;
   }
 
-  /** True while a change is under way. */
+  /** True while a change is in flight. */
   get changing(): boolean {
     return this.pending.size > 0;
   }
@@ -95,7 +94,7 @@ export class Twin {
     });
   }
 
-  /** To be ended, whether it succeeded, failed or will never be answered. */
+  /** Starts a read. The caller must end it, even if it fails or never completes. */
   beginRead(): PendingRead {
     const read = { start: this.now() };
     this.reading.add(read);
@@ -106,7 +105,7 @@ export class Twin {
     this.reading.delete(read);
   }
 
-  /** Checks what a read that began at `start`, and has not ended yet, has found. */
+  /** Checks the result of an open read that started at `start`. */
   checkRead(first: number, words: Uint32Array, start: number): void {
     if (this.forgottenAt !== NEVER) return;
     const now = this.now();
@@ -117,8 +116,8 @@ export class Twin {
       const seen = this.visible(list, start).find((candidate) => candidate.id === id);
       if (seen === undefined) throw staleRead(sector, id, `${this.describe(sector)} at ${start}`);
       seen.visibleBy = Math.min(seen.visibleBy, now);
-      // What had ended before the read has taken effect by then or never will: also where nobody knows, as after a
-      // death or a failover.
+      // A write that ended before the read has taken effect by now or never will, even if a crash or failover left its
+      // outcome unknown.
       for (const other of list)
         if (other.id !== id && other.end < start) other.hiddenBy = Math.min(other.hiddenBy, now);
     }
@@ -131,7 +130,7 @@ export class Twin {
     for (const candidate of this.unflushed) {
       if (candidate.end < start) {
         candidate.durable = true;
-        // Whatever was forgotten before, the flush says that this is there.
+        // The flush guarantees this write, despite earlier page cache losses.
         candidate.visibleBy = Math.min(candidate.visibleBy, now);
       } else rest.push(candidate);
     }
@@ -140,8 +139,8 @@ export class Twin {
   }
 
   /**
-   * The page cache has dropped what the disk did not take: any of what was not flushed may be gone, and the next flush
-   * has to say so.
+   * Records that the page cache has dropped data whose write-back failed. Any unflushed write may be lost, and the next
+   * flush must report that.
    */
   forgetPages(): void {
     this.forgottenAt = this.now();
@@ -156,28 +155,25 @@ export class Twin {
     }
   }
 
-  /** A flush has failed for good: nobody relies on what came before it. */
+  /** Records a permanent flush failure. Earlier unflushed writes have no guarantee. */
   giveUp(): void {
     this.givenUpAt = this.now();
     this.unflushed = [];
     this.forgetPages();
   }
 
-  /** The volume has read its log again, without what the page cache has dropped. */
+  /** Records that the volume has reloaded its log, without the dropped data. */
   reopened(): void {
     this.forgottenAt = NEVER;
   }
 
-  /** Nothing of what is under way will happen later. */
+  /** Records a crash: no in-flight operation can take effect later. */
   processDied(): void {
     this.reading.clear();
     for (const change of [...this.pending]) this.endChange(change, false, false);
   }
 
-  /**
-   * Takes what a sector shows while nothing is under way, after the process (or the power) has died, for what it holds
-   * from here on.
-   */
+  /** Checks the content of idle sectors after a crash or power failure, and makes it their current value. */
   settle(first: number, words: Uint32Array, powerFailed: boolean): void {
     if (powerFailed) this.forgottenAt = NEVER;
     if (this.forgottenAt !== NEVER) return;
@@ -196,7 +192,7 @@ export class Twin {
         this.sectors.set(sector, [{ id, start: -1, end: now, visibleBy: now, durable: true, hiddenBy: NEVER }]);
         continue;
       }
-      // Of two writes of the same, either may be the one that is there.
+      // Of two writes with the same content, either may be the one that survived.
       for (const other of list) other.hiddenBy = other.id === id && possible.includes(other) ? NEVER : now;
       if (seen.visibleBy === NEVER && seen.start > this.givenUpAt) this.unflushed.push(seen);
       seen.visibleBy = Math.min(seen.visibleBy, now);
@@ -204,7 +200,7 @@ export class Twin {
     if (powerFailed) this.unflushed = [];
   }
 
-  /** What each sector may show now that nothing is under way. */
+  /** Returns the possible values of each sector. No I/O may be in flight. */
   possibleNow(sectors: Iterable<number>): Map<number, number[]> {
     const now = this.now();
     const possible = new Map<number, number[]>();
@@ -216,7 +212,7 @@ export class Twin {
     return possible;
   }
 
-  /** A disk that holds `values`, durably. */
+  /** Returns the model of a disk that durably holds `values`. */
   static of(values: ReadonlyMap<number, number>): Twin {
     const twin = new Twin();
     const time = twin.now();
@@ -247,7 +243,7 @@ export class Twin {
     return list;
   }
 
-  /** Drops what neither a read under way nor a power failure can show any more. */
+  /** Drops the writes that neither an in-flight read nor a power failure can expose any more. */
   private prune(sector: number): void {
     const list = this.sectors.get(sector);
     if (list === undefined || list.length < 4) return;
@@ -265,7 +261,8 @@ export class Twin {
   private describe(sector: number): string {
     const text = this.list(sector).map(
       ({ id, start, end, visibleBy, durable, hiddenBy }) =>
-        `${id}[${start}-${end} seen ${visibleBy}${durable ? ' durable' : ''}${hiddenBy === NEVER ? '' : ` hidden ${hiddenBy}`}]`,
+        `${id}[${start}-${end} seen ` +
+        `${visibleBy}${durable ? ' durable' : ''}${hiddenBy === NEVER ? '' : ` hidden ${hiddenBy}`}]`,
     );
     return `of ${text.join(', ')}`;
   }

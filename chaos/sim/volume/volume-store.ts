@@ -1,4 +1,4 @@
-/** What the owner of a volume writes: its log and header, pages, and through `SimObject` the objects. */
+/** The store of a volume's owner: the log and its header, the pages and, through `SimObject`, the block objects. */
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../src/base/index.ts';
 import { storeClosed, superseded } from '../../../src/blocker/errors.ts';
 import type {
@@ -25,8 +25,8 @@ export class SimVolumeStore implements VolumeStore {
   private readonly log: SimLog;
   private readonly logs: Map<number, SimLog>;
   /**
-   * Of objects, by name. Operations that find one use it from their submission on; others open by name when they are
-   * done.
+   * The open objects, by name. An operation uses the descriptor that exists at its submission, or else opens the object
+   * by name when it runs.
    */
   readonly descriptors = new Map<string, SimFile>();
   underWay = 0;
@@ -50,12 +50,12 @@ export class SimVolumeStore implements VolumeStore {
     return this.store.disk.isExact;
   }
 
-  /** Nothing of this owner can reach the disk any more. */
+  /** True if no write of this owner can reach the disk any more. */
   get isOver(): boolean {
     return this.store.dead || (this.closed && this.underWay === 0);
   }
 
-  /** A later owner has taken over: it finds nothing new of ours. */
+  /** True if a later owner has taken over, and so ignores further records of this one. */
   get isSuperseded(): boolean {
     for (const epoch of this.logs.keys()) if (epoch > this.epoch) return true;
     return false;
@@ -66,8 +66,8 @@ export class SimVolumeStore implements VolumeStore {
   }
 
   /**
-   * A data-path operation. `land` does it; `some` does a part of it. `takesRoom`, asked when it is done, is what a full
-   * disk refuses.
+   * Submits a data-path operation. `land` applies all of it, and `some` a part. A full disk rejects it if `takesRoom`
+   * returns true when it runs.
    */
   submit(
     waiter: StoreWaiter,
@@ -102,7 +102,7 @@ export class SimVolumeStore implements VolumeStore {
     return false;
   }
 
-  /** Starts what counts as under way until it has run. */
+  /** Queues an operation, which counts as in flight until it has run. */
   later(run: () => void, die: () => void, kind?: OperationKind): void {
     this.underWay++;
     const end = (): void => {
@@ -236,7 +236,7 @@ export class SimVolumeStore implements VolumeStore {
     for (const name of this.dirtyPages) files.push(...[disk.pages.get(name)].filter((file) => file !== undefined));
     files.push(...this.log.segments.values());
     return this.finishSync(files, () => {
-      // One that was claimed since, here or elsewhere, leads to another file.
+      // An object that any owner has fenced since then is a different file.
       for (const [name, file] of objects) if (disk.objects.get(name) === file) disk.replaced.delete(name);
       for (const [name] of this.dirtyObjects) {
         if (!disk.objects.get(name)?.isDirty && !disk.replaced.has(name)) this.dirtyObjects.delete(name);
@@ -281,7 +281,7 @@ export class SimVolumeStore implements VolumeStore {
     this.closed = true;
   }
 
-  /** What takes over was copied: durable from the first sync on, and the logs before are gone. */
+  /** Makes the copied log durable at its first sync, and deletes the older logs. */
   settle(): void {
     if (this.log.settled) return;
     settleLog(this.log);

@@ -1,7 +1,7 @@
 /**
- * Volumes over a simulated disk, without a network: random I/O, flushes, folds, snapshots, clones, handovers, faults,
- * deaths and power failures, while collectors remove what nothing refers to; each read compared with the twin. One seed
- * is one history.
+ * One run of volumes over a simulated disk, without a network: random I/O, flushes, checkpoints, snapshots, clones,
+ * handovers, faults, crashes, power failures and GC. Each read is compared with the reference model. The seed
+ * determines the history.
  */
 import { ArchipelagoError, type Epoch, Prng, silentLog } from '../../../src/base/index.ts';
 import type { Takeover } from '../../../src/blocker/store.ts';
@@ -50,7 +50,7 @@ export class World {
   extentsFound = 0;
   handovers = 0;
   acknowledgedWrites = 0;
-  /** Of a process or the power, by the operation that they cut short. */
+  /** Crashes and power failures, by the operation that they interrupted. */
   readonly crashes: Record<CutShort, number> = {
     write: 0,
     flush: 0,
@@ -75,14 +75,14 @@ export class World {
   private readonly closedLogs = new ClosedLogs();
   /** Objects and pages that collectors have removed. */
   collected = 0;
-  /** Cycles that ended because another one had gone by a newer header. */
+  /** GC cycles that ended because another one had used a newer header. */
   overtaken = 0;
   nextWrite = 1;
   life = 0;
   failure: unknown = null;
   private takeoversInVain = 0;
   private readonly everServed: ServedVolume[] = [];
-  /** Steps of merges that wait for their turn. */
+  /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
   private readonly mergePace: MergeRateLimiter = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
 
@@ -99,7 +99,8 @@ export class World {
   }
 
   /**
-   * With an `io-error`: simulated ones do, and so does a sync whose outcome died with the process that ran it for all.
+   * True if an `io-error` is allowed: an injected one, or that of a file system sync whose process died with the
+   * result.
    */
   get mayFail(): boolean {
     return this.options.faults || this.takeoversInVain > 0;
@@ -139,7 +140,7 @@ export class World {
     if (prng.chance(0.015)) this.guard(snapshot(this, volume));
     if (prng.chance(this.options.handOvers ?? 0.01)) this.guard(handOver(this, volume));
     if (prng.chance(0.01) && this.snapshots.length > 0) await this.checkSnapshot(this.pick(this.snapshots));
-    // Soon after it was taken as well, while a stale owner may have something under way.
+    // Also reads a snapshot soon after its creation, while a stale owner may have I/O in flight.
     const unread = this.snapshots.find(({ values }) => values === null);
     if (unread && prng.chance(0.1)) await this.checkSnapshot(unread);
     if (prng.chance(0.02)) cloneOne(this);
@@ -156,7 +157,7 @@ export class World {
     await nextTurn();
   }
 
-  /** Stale owners are slow, and end one day. */
+  /** Advances the stale owners slowly, and eventually kills them. */
   private stepStale(): void {
     const { prng, stale } = this;
     for (const process of [...stale]) {
@@ -201,7 +202,7 @@ export class World {
 
   // ---- maintenance ----
 
-  /** Notes that something is under way, until the result is called or the process dies. */
+  /** Counts an operation as in flight until the returned function is called or the process dies. */
   begin(what: CutShort): () => void {
     const { life, underWay } = this;
     underWay.set(what, (underWay.get(what) ?? 0) + 1);
@@ -211,7 +212,7 @@ export class World {
   private noteCrash(power: boolean): void {
     for (const [what, count] of this.underWay) if (count > 0) this.crashes[what]++;
     if (this.mergeWaits.length > 0) this.crashes.merge++;
-    // A clone begins at its snapshot, until its first header is there.
+    // A clone depends on its snapshot's root until it has written its first header.
     if (this.volumes.some(({ id, initialRoot }) => initialRoot !== null && !this.disk.hasHeader(id)))
       this.crashes.clone++;
     if (power && this.collectors.length > 0) this.crashes.collect++;
@@ -228,12 +229,12 @@ export class World {
     this.volumes.push(new Disk(id, root, twin));
   }
 
-  // ---- collection ----
+  // ---- garbage collection ----
 
   private stepCollectors(): void {
     const { prng } = this;
     if (this.collectors.length < 2 && prng.chance(this.options.collections ?? 0.02)) this.startCollector();
-    // Now and then one is paused for long.
+    // A collector occasionally pauses for a long time.
     for (const { store } of this.collectors)
       if (prng.chance(0.6)) for (let i = prng.below(12); i > 0; i--) store.step();
     if (this.collectors.length > 0 && prng.chance(0.004)) {
@@ -266,7 +267,7 @@ export class World {
     this.collectors = this.collectors.filter(({ outcome }) => outcome === null);
   }
 
-  /** After everybody has left, two cycles free all that is dead. */
+  /** Releases all volumes, and checks that two GC cycles free all unreferenced data. */
   private async collectAll(): Promise<void> {
     for (const volume of this.volumes) await this.untilNothingIsLost(volume, () => this.pump(release(this, volume)));
     for (let cycle = 0; cycle < 2; cycle++) {
@@ -290,7 +291,7 @@ export class World {
     const { id, initialRoot } = volume;
     const lostUnder = takeover.lost?.epoch ?? 0;
     if (lostUnder > volume.lossTold) volume.tellLoss(lostUnder);
-    // Who served it after the loss has read what there is.
+    // An owner that served the volume after the loss has already loaded the surviving state.
     const isReadAnew = lostUnder > 0 && lostUnder >= volume.servedUnder;
     const bootId = `boot ${this.disk.boot}`;
     const { store: blockStore, cache, life } = this;
@@ -317,7 +318,7 @@ export class World {
       mergePace: this.mergePace,
       fencing: { clock: this.process.clock, log: silentLog },
     });
-    // Nobody waits for a merge: in production a broken invariant in it ends the process, and here the world.
+    // Merges are not awaited. A broken invariant in one crashes the process in production, and fails the run here.
     const { merger } = served as unknown as { merger: { run(): Promise<void> } };
     const run = merger.run.bind(merger);
     merger.run = () => Promise.resolve(this.guard(run()));
@@ -329,9 +330,9 @@ export class World {
     this.everServed.push(served);
   }
 
-  // ---- death ----
+  // ---- crashes ----
 
-  /** The process dies, perhaps with the power. */
+  /** Kills the process, optionally with a power failure. */
   private async die(power: boolean): Promise<void> {
     this.noteCrash(power);
     this.store.die();
@@ -352,9 +353,7 @@ export class World {
     await nextTurn();
   }
 
-  /**
-   * The process is paused until its lease is over, and another one takes over, perhaps one that was an owner before.
-   */
+  /** Pauses the process beyond its lease. Another one takes over, possibly a previous owner. */
   private async failOver(): Promise<void> {
     const { prng, stale, process } = this;
     if (stale.length >= MAX_STALE) return;
@@ -365,9 +364,8 @@ export class World {
       stale.length > 0 && prng.chance(0.4) ? (stale.splice(prng.below(stale.length), 1)[0] as Process) : null;
     stale.push(process);
     this.replaceProcess(back ? new Process(back.store) : this.newProcess(), false);
-    // Some volumes are looked at before anything else happens to them, and some are not touched for long. One that has
-    // lost unflushed writes with the power a moment ago, and that nobody has opened since, is always looked at: its
-    // twin has to be told what is left.
+    // Some volumes are read back immediately, and others stay untouched for long. A volume that was not opened since a
+    // power failure is always read back, because its reference model needs the surviving data.
     this.died = new Set(this.volumes.filter((volume) => prng.chance(0.3) || this.powerFailed.has(volume)));
     await nextTurn();
   }
@@ -416,9 +414,7 @@ export class World {
     await this.serve(volume, epoch, await this.store.takeOver(volume.id, epoch, false), { generation });
   }
 
-  /**
-   * Opens a volume and does something with it; again, when it turns out that the disk did not take what was written.
-   */
+  /** Opens a volume and runs `work`. Repeats both if a write-back error surfaces. */
   private async untilNothingIsLost(volume: Disk, work: () => Promise<void>): Promise<void> {
     for (;;) {
       try {
@@ -434,7 +430,7 @@ export class World {
     }
   }
 
-  /** A process takes a volume's log over and dies, at any moment up to its first record. */
+  /** Lets a process take over a volume's log and die, at any point up to its first record. */
   private async takeOverInVain(volume: Disk): Promise<void> {
     const store = this.disk.open(this.prng.next32());
     this.takeoversInVain++;
@@ -449,7 +445,7 @@ export class World {
     this.registry.void(volume.id);
   }
 
-  /** After a death, before anything else is done. */
+  /** Reads a volume back after a crash, before any other I/O. */
   private async readAll(volume: Disk): Promise<void> {
     const power = this.powerFailed.has(volume);
     for (const block of USED_BLOCKS) {
@@ -491,7 +487,7 @@ export class World {
     Object.assign(this.store.faults, faults);
   }
 
-  /** Lets the store work until `work` is done. */
+  /** Steps the store until `work` is done. */
   async pump(work: Promise<void>, store = this.store): Promise<void> {
     let ended = false;
     const end = () => {
@@ -500,7 +496,7 @@ export class World {
     work.then(end, end);
     for (let idle = 0; !ended; ) {
       idle = store.step() ? 0 : idle + 1;
-      if (idle > 1000) throw new Stuck('work does not end, and the store has nothing to do');
+      if (idle > 1000) throw new Stuck('an operation is stalled although the store is idle');
       if (this.failure) throw this.failure;
       await nextTurn();
     }
@@ -508,7 +504,7 @@ export class World {
   }
 }
 
-/** Nothing is kept as it is stored: what collection has removed wrongly shows at the next look. */
+/** Returns a cache that retains no stored pages, so that the next access detects a page that GC has wrongly deleted. */
 function pagesOfProcess(): PageCache {
   return new PageCache(0);
 }

@@ -1,12 +1,12 @@
 /**
- * What a planted bug is. Bugs live here only: each wraps methods of an open map, a served volume or a collector of the
- * world.
+ * A planted bug of the volume scenario. Each wraps methods of an open map, a served volume or a collector; none is in
+ * production code.
  */
 import type { PlantedBug } from '../../scenario.ts';
 import type { Hooks } from '../setting.ts';
 
 export interface Bug extends PlantedBug {
-  /** The shortest history in which it shows. */
+  /** The shortest history that exposes the bug. */
   readonly history?: string;
   readonly hooks: Hooks;
 }

@@ -1,4 +1,4 @@
-/** Rules of collection, each left out. */
+/** Planted bugs that each omit a rule of garbage collection. */
 import type { Generation } from '../../../../src/base/index.ts';
 import type { Collection } from '../../../../src/mapper/collection/collector.ts';
 import type { BegunCycle, VolumeRecord } from '../../../../src/registry/index.ts';
@@ -20,7 +20,7 @@ const inside = (collection: Collection): Inside => collection as unknown as Insi
 export const COLLECTION_BUGS: readonly Bug[] = [
   {
     name: 'collect-open-generations',
-    mistake: 'objects of generations that are still written to are candidates',
+    mistake: 'GC sweeps generations that are still being written',
     seed: 2,
     caughtBy: 'no-live-object-freed',
     hooks: {
@@ -32,7 +32,7 @@ export const COLLECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'collect-unborn-generations',
-    mistake: 'generations that were given out after the cycle began are candidates too',
+    mistake: 'GC sweeps generations that were allocated after the cycle started',
     seed: 1,
     caughtBy: 'no-live-object-freed',
     hooks: {
@@ -44,11 +44,13 @@ export const COLLECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'collect-unfinished-folds',
-    mistake: 'all pages by the name that a volume uses now are taken for superseded, those of a fold under way too',
+    mistake:
+      "GC treats all pages of a volume's current generation as superseded, including those of a running checkpoint",
     seed: 2,
     caughtBy: 'no-live-object-freed',
     history:
-      'a fold writes its pages; a collector reads the log, which has the header before; the header is written; the pages are removed',
+      'a checkpoint writes its pages; GC reads the log with the old header; the header is written; ' +
+      'GC deletes the pages',
     hooks: {
       collection(collection) {
         const sweep = inside(collection).sweep.bind(collection);
@@ -64,7 +66,7 @@ export const COLLECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'collect-no-pages',
-    mistake: 'dead pages of maps are left behind',
+    mistake: 'GC does not delete unreferenced map pages',
     seed: 1,
     caughtBy: 'all-dead-objects-freed',
     hooks: {
@@ -78,7 +80,7 @@ export const COLLECTION_BUGS: readonly Bug[] = [
   },
   {
     name: 'removed-volume-leaves-its-log',
-    mistake: 'the log of a volume that was removed while its owner died stays',
+    mistake: 'GC does not delete the log of a volume that was removed while its owner crashed',
     seed: 4,
     caughtBy: 'all-dead-objects-freed',
     hooks: {

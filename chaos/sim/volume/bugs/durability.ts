@@ -1,4 +1,4 @@
-/** Bugs in what makes writes and their records durable. */
+/** Planted bugs in the durability of writes and their journal records. */
 import type { OpenMap, PartialEntry } from '../../../../src/mapper/index.ts';
 import type { Bug } from './bug.ts';
 
@@ -19,7 +19,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     hooks: {
       map(map) {
         const record = map.recordChange.bind(map);
-        // Who was told already hears of no error.
+        // The write is already acknowledged, so the error is lost.
         inside(map).recordChange = async (change) => void record(change).catch(() => undefined);
       },
     },
@@ -79,7 +79,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   },
   {
     name: 'flush-sets-no-mark',
-    mistake: 'a flush sets no mark',
+    mistake: 'a flush writes no sync marker',
     seed: 1,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
@@ -103,7 +103,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   },
   {
     name: 'handover-forgets-unsynced',
-    mistake: 'the next owner does not sync what the one before had written',
+    mistake: "the new owner does not sync the previous owner's writes",
     seed: 11,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {

@@ -1,4 +1,4 @@
-/** Rules of the fences, each left out: owners that were paused go on after they were taken over. */
+/** Planted bugs that each omit a fencing rule. They show when a paused owner resumes after a takeover. */
 import type { Generation } from '../../../../src/base/index.ts';
 import { type StoreWaiter, storeCall, type WritableBlockObject } from '../../../../src/blocker/index.ts';
 import type { OpenMap } from '../../../../src/mapper/index.ts';
@@ -20,7 +20,7 @@ interface MapInside {
 const insideServed = (served: ServedVolume) => served as unknown as ServedInside;
 const insideMap = (map: OpenMap) => map as unknown as MapInside;
 
-/** Replaces the claims of a map's objects. */
+/** Patches the fencing of a map's objects. */
 function claimBy(map: OpenMap, by: (object: WritableBlockObject, claim: WritableBlockObject['claim']) => void): void {
   const object = map.store.object.bind(map.store);
   map.store.object = (...name) => {
@@ -33,7 +33,7 @@ function claimBy(map: OpenMap, by: (object: WritableBlockObject, claim: Writable
 export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'nothing-claimed',
-    mistake: 'nothing is claimed',
+    mistake: 'no object is fenced',
     seed: 16,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B writes v2, acknowledged; v1 lands',
@@ -46,10 +46,10 @@ export const FENCE_BUGS: readonly Bug[] = [
   },
   {
     name: 'read-does-not-claim',
-    mistake: 'a read does not claim',
+    mistake: 'a read does not fence its object',
     seed: 14,
     caughtBy: 'reads-are-current',
-    history: 'A submits v1; takeover; B reads 0 unclaimed; v1 lands; B reads v1',
+    history: 'A submits v1; takeover; B reads 0 without fencing; v1 lands; B reads v1',
     hooks: {
       map: (map) =>
         claimBy(map, (object, claim) => {
@@ -73,7 +73,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   },
   {
     name: 'failover-goes-on-naming',
-    mistake: 'a failover goes on naming by the generation before',
+    mistake: 'a failover keeps the previous naming generation',
     seed: 8,
     caughtBy: 'snapshots-never-change',
     history: 'A submits v1 to a new name; takeover; B writes v2 to the same name, acknowledged; v1 lands',
@@ -87,19 +87,18 @@ export const FENCE_BUGS: readonly Bug[] = [
   },
   {
     name: 'claims-remembered-too-long',
-    mistake: 'a process remembers what it claimed when it is the owner again',
+    mistake: 'a process that regains a volume still treats objects as fenced',
     seed: 43,
     caughtBy: 'acknowledged-survives-death',
-    history: "A's remembered claims are from before B; B's write under way lands over what A writes",
+    history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),
   },
   {
     name: 'io-does-not-wait-for-claim',
-    mistake: 'I/O does not wait for the claim of its block',
+    mistake: 'I/O does not wait until its block is fenced',
     seed: 4,
     caughtBy: 'acknowledged-survives-death',
-    history:
-      "B's claim and B's write under way; the write is acknowledged; the claim puts a copy without it in its place",
+    history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {
       served: (served) => {
         const claim = insideServed(served).fence.bind(served);
@@ -112,11 +111,12 @@ export const FENCE_BUGS: readonly Bug[] = [
   },
   {
     name: 'claimed-recorded-too-early',
-    mistake: 'the list is emptied before everything is claimed',
+    mistake: 'the unclean generations are cleared before all objects are fenced',
     seed: 8,
     caughtBy: 'reads-are-current',
     history:
-      "A's v1 under way; takeover; B says that nothing is unclean; handover to C; C writes v2 unclaimed; v1 lands",
+      "A's v1 is in flight; takeover; B records that nothing is unclean; handover to C; " +
+      'C writes v2 without fencing; v1 lands',
     hooks: {
       served: (served) => {
         if (insideServed(served).fencer !== null) void served.map.recordFenced();

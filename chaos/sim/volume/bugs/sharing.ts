@@ -1,4 +1,4 @@
-/** Bugs in cuts, merges and what a volume tells of its data. */
+/** Planted bugs in snapshots, merges and extent reports. */
 import type { Generation } from '../../../../src/base/index.ts';
 import type { OpenMap, PartialEntry } from '../../../../src/mapper/index.ts';
 import type { Block } from '../../../../src/volume/serving/block.ts';
@@ -14,7 +14,7 @@ const inside = (map: OpenMap): MapInside => map as unknown as MapInside;
 export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'cut-does-not-wait',
-    mistake: 'a cut does not wait for what is under way',
+    mistake: 'a snapshot does not wait for in-flight I/O',
     seed: 1,
     caughtBy: 'snapshots-never-change',
     hooks: {
@@ -27,7 +27,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   },
   {
     name: 'live-set-not-closed-at-cut',
-    mistake: 'the live set is not closed at a cut',
+    mistake: 'generations stay writable after a snapshot point',
     seed: 1,
     caughtBy: 'snapshots-never-change',
     hooks: {
@@ -43,7 +43,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   },
   {
     name: 'merge-does-not-keep-guest-away',
-    mistake: 'a merge does not keep the guest from its block',
+    mistake: 'a merge does not block guest I/O to its block',
     seed: 36,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
@@ -57,7 +57,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   },
   {
     name: 'merge-overwrites-newer-write',
-    mistake: "a merge copies over what is not the base's any more",
+    mistake: 'a merge copies base data over sub-blocks written since it started',
     seed: 5,
     caughtBy: 'reads-are-current',
     hooks: {
@@ -65,7 +65,7 @@ export const SHARING_BUGS: readonly Bug[] = [
         const merger = (served as unknown as { merger: { copyStep(block: Block, merge: BlockMerge): Promise<void> } })
           .merger;
         const copyStep = merger.copyStep.bind(merger);
-        // Goes by the presence of when the merge began.
+        // Uses the presence bitmap from the start of the merge.
         const began = new WeakMap<BlockMerge, PartialEntry>();
         merger.copyStep = async (block, merge) => {
           const { partial } = block;
@@ -81,13 +81,13 @@ export const SHARING_BUGS: readonly Bug[] = [
   },
   {
     name: 'data-called-hole',
-    mistake: 'data is called a hole',
+    mistake: 'data is reported as a hole',
     seed: 1,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
         const extents = served.extents.bind(served);
-        // As one that takes the first byte of a sub-block for all of it.
+        // Imitates code that judges a sub-block by its first byte.
         served.extents = async (...asked) =>
           (await extents(...asked)).map((extent) => ({
             ...extent,
@@ -98,7 +98,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   },
   {
     name: 'zeros-called-data',
-    mistake: 'zeros are called data',
+    mistake: 'zeros are reported as data',
     seed: 6,
     caughtBy: 'extents-are-true',
     hooks: {
