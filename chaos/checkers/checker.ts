@@ -14,7 +14,7 @@ export interface Observed {
   readonly entries: readonly Entry[];
 }
 
-export interface Surroundings {
+export interface DiskObserver {
   /** Returns true if this entry, or a state that includes it, would survive a crash of the member. */
   durableAt(id: string, index: number, term: number): boolean;
 }
@@ -22,7 +22,7 @@ export interface Surroundings {
 export interface Checker {
   readonly name: string;
   /** Called after each event of a running member. */
-  afterEvent?(member: Observed, world: Surroundings): void;
+  afterEvent?(member: Observed, sim: DiskObserver): void;
   /** Called when a member sends a core message. */
   sent?(member: Observed, message: Message): void;
   /** Called when a client gets a definite rejection. */

@@ -4,7 +4,7 @@
  */
 import { quorumValue } from '../../src/raft/core/quorum.ts';
 import type { LogIndex } from '../../src/raft/core/types.ts';
-import { type Checker, type Observed, type Surroundings, Violation } from './checker.ts';
+import { type Checker, type DiskObserver, type Observed, Violation } from './checker.ts';
 
 export class CommittedSurvives implements Checker {
   readonly name = 'committed-survives';
@@ -19,13 +19,13 @@ export class CommittedSurvives implements Checker {
   private readonly seen = new Map<string, number>();
   private readonly checkedLeaders = new Set<number>();
 
-  afterEvent(member: Observed, world: Surroundings): void {
+  afterEvent(member: Observed, sim: DiskObserver): void {
     const { id, state } = member;
     const { log } = state;
     const before = this.seen.get(id) ?? 0;
     if (log.committed !== before) {
       for (let index = Math.max(Math.min(before, log.committed), log.baseIndex) + 1; index <= log.committed; index++) {
-        this.check(member, index, log.termAt(index as LogIndex) as number, world);
+        this.check(member, index, log.termAt(index as LogIndex) as number, sim);
       }
       this.seen.set(id, log.committed);
     }
@@ -35,7 +35,7 @@ export class CommittedSurvives implements Checker {
     }
   }
 
-  private check({ id, state }: Observed, index: number, term: number, world: Surroundings): void {
+  private check({ id, state }: Observed, index: number, term: number, sim: DiskObserver): void {
     const known = this.committed[index];
     if (known !== undefined) {
       if (known !== term)
@@ -47,7 +47,7 @@ export class CommittedSurvives implements Checker {
     }
     this.committed[index] = term;
     this.committedIn[index] = state.term;
-    const held = quorumValue(state.log.configuration, (voter) => (world.durableAt(voter, index, term) ? 1 : 0));
+    const held = quorumValue(state.log.configuration, (voter) => (sim.durableAt(voter, index, term) ? 1 : 0));
     if (held < 1)
       throw new Violation(this.name, `${id} commits entry ${index} of term ${term}, which is not durable on a quorum`);
   }

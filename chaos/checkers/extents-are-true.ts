@@ -5,12 +5,12 @@
 import { Violation } from './checker.ts';
 import { SECTOR_BYTES } from './never-torn-nor-foreign.ts';
 
-export interface ToldExtent {
+export interface ReportedExtent {
   readonly lengthBytes: number;
   readonly allocated: boolean;
 }
 
-export interface ToldVolume {
+export interface ExpectedVolume {
   readonly subBlockSectors: number;
   /** Throws if the range cannot be zeros. */
   expectZeros(first: number, count: number): void;
@@ -18,7 +18,12 @@ export interface ToldVolume {
   isZero(first: number, count: number): boolean;
 }
 
-export function checkExtents(volume: ToldVolume, extents: readonly ToldExtent[], first: number, still: boolean): void {
+export function checkExtents(
+  volume: ExpectedVolume,
+  extents: readonly ReportedExtent[],
+  first: number,
+  still: boolean,
+): void {
   const { subBlockSectors } = volume;
   let at = first;
   for (const { lengthBytes, allocated } of extents) {

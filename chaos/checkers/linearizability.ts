@@ -25,7 +25,7 @@ export interface Operation {
 /** The limit on visited states. A history that exceeds it is too large to check, which is a bug in the scenario. */
 const MAX_STATES = 2_000_000;
 /** The number of operations before a violation that its message lists. */
-const MAX_TOLD = 40;
+const MAX_SHOWN = 40;
 /**
  * The maximum distance between the first unplaced and the last placed operation for which a state fits in one number.
  */
@@ -253,9 +253,9 @@ function describe(operations: readonly Operation[]): string {
     if (isLinearizable(before(operations, moments[middle] as number))) explained = middle;
     else failed = middle;
   }
-  const told = before(operations, moments[failed] as number).sort((a, b) => a.call - b.call);
-  const left = Math.max(0, told.length - MAX_TOLD);
-  const lines = told
+  const shown = before(operations, moments[failed] as number).sort((a, b) => a.call - b.call);
+  const left = Math.max(0, shown.length - MAX_SHOWN);
+  const lines = shown
     .slice(left)
     .map(
       ({ id, kind, value, call, return: end, node }) =>

@@ -49,7 +49,7 @@ export class StaleWrites {
       if (write !== found && of < epoch && !excluded.has(write)) excluded.set(write, { at, epoch });
   }
 
-  beginAnew(): void {
+  reset(): void {
     this.places.clear();
   }
 

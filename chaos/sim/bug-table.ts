@@ -19,8 +19,8 @@ export interface BugRow {
   /** The CPU time until the search succeeded or gave up. */
   readonly medianSeconds: number;
   readonly maxSeconds: number;
-  readonly medianWorlds: number;
-  readonly maxWorlds: number;
+  readonly medianRuns: number;
+  readonly maxRuns: number;
   /** Whether it was found from enough base seeds. */
   readonly passes: boolean;
 }
@@ -28,14 +28,14 @@ export interface BugRow {
 interface Search {
   readonly found: boolean;
   readonly seconds: number;
-  readonly worlds: number;
+  readonly runs: number;
 }
 
 export async function measureBug(scenario: Scenario, bug: string, first: number, bases: number): Promise<BugRow> {
   const searches: Search[] = [];
   for (let base = 0; base < bases; base++) searches.push(await search(scenario, bug, first + base * BASE_STRIDE));
   const seconds = searches.map((each) => each.seconds).sort((a, b) => a - b);
-  const worlds = searches.map((each) => each.worlds).sort((a, b) => a - b);
+  const runs = searches.map((each) => each.runs).sort((a, b) => a - b);
   const found = searches.filter((each) => each.found).length;
   return {
     bug,
@@ -44,8 +44,8 @@ export async function measureBug(scenario: Scenario, bug: string, first: number,
     found,
     medianSeconds: middle(seconds),
     maxSeconds: seconds.at(-1) ?? 0,
-    medianWorlds: middle(worlds),
-    maxWorlds: worlds.at(-1) ?? 0,
+    medianRuns: middle(runs),
+    maxRuns: runs.at(-1) ?? 0,
     passes: found >= bases * NEEDED,
   };
 }
@@ -57,7 +57,7 @@ export function lineOf(row: BugRow): string {
   const found = `${row.found}/${row.bases}`.padStart(5);
   return (
     `${row.bug.padEnd(44)} ${found}  ${number(row.medianSeconds, 12, 1)} ${number(row.maxSeconds, 6, 1)}  ` +
-    `${number(row.medianWorlds, 13)} ${number(row.maxWorlds, 6)}${row.passes ? '' : '  MISSED'}`
+    `${number(row.medianRuns, 13)} ${number(row.maxRuns, 6)}${row.passes ? '' : '  MISSED'}`
   );
 }
 
@@ -65,11 +65,11 @@ export function lineOf(row: BugRow): string {
 async function search(scenario: Scenario, bug: string, first: number): Promise<Search> {
   const started = process.cpuUsage();
   let seconds = 0;
-  let worlds = 0;
+  let runs = 0;
   for (let next = first; seconds < BUDGET_SECONDS; next++) {
     next = seedWith(scenario, next, bug);
     const { failure, seed } = await runWorld(scenario, next, bug);
-    worlds++;
+    runs++;
     const { user, system } = process.cpuUsage(started);
     seconds = (user + system) / 1e6;
     // An exception that no detector raised can come from a broken hook.
@@ -80,9 +80,9 @@ async function search(scenario: Scenario, bug: string, first: number): Promise<S
         `the seed also fails without ${bug}: ${without.failure.text}\nreplay: ` +
           `${replayCommand(scenario.name, seed, null)}`,
       );
-    return { found: seconds <= BUDGET_SECONDS, seconds, worlds };
+    return { found: seconds <= BUDGET_SECONDS, seconds, runs };
   }
-  return { found: false, seconds, worlds };
+  return { found: false, seconds, runs };
 }
 
 function middle(sorted: readonly number[]): number {

@@ -88,7 +88,7 @@ async function run(): Promise<number> {
   }
   if (values.record) return await recordSeeds(scenarios, bug);
   return values.bases === undefined
-    ? await runWorlds(scenarios, bug)
+    ? await runSeeds(scenarios, bug)
     : await measureBugs(scenarios, bug, Number(values.bases));
 }
 
@@ -146,7 +146,7 @@ async function measureBugs(scenarios: readonly Scenario[], only: string | null, 
   return rows.every(({ passes }) => passes) ? 0 : 1;
 }
 
-async function runWorlds(scenarios: readonly Scenario[], bug: string | null): Promise<number> {
+async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Promise<number> {
   const minutes = values.minutes ?? (bug === null ? undefined : '1');
   const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : performance.now() + Number(minutes) * 60_000;
   const startedCpu = process.cpuUsage();
@@ -182,9 +182,9 @@ async function runWorlds(scenarios: readonly Scenario[], bug: string | null): Pr
   return exit;
 }
 
-function add(world: Report): void {
-  for (const [name, number] of Object.entries(world.totals)) totals[name as keyof typeof NO_TOTALS] += number;
-  for (const [name, number] of Object.entries(world.counts)) counts[name] = (counts[name] ?? 0) + number;
+function add(runReport: Report): void {
+  for (const [name, number] of Object.entries(runReport.totals)) totals[name as keyof typeof NO_TOTALS] += number;
+  for (const [name, number] of Object.entries(runReport.counts)) counts[name] = (counts[name] ?? 0) + number;
 }
 
 /** Prints a failure and its replay command. Returns the exit status. */

@@ -38,7 +38,7 @@ export async function runSeries(series: Series, tell: (outcome: Outcome) => void
     else failures.push(outcome);
   };
   if (threads > 1) await Promise.all(Array.from({ length: threads }, () => inThread(bug, draw, note)));
-  else for (let world = draw(); world !== null; world = draw()) note(await runWorld(world.scenario, world.seed, bug));
+  else for (let drawn = draw(); drawn !== null; drawn = draw()) note(await runWorld(drawn.scenario, drawn.seed, bug));
   const [lowest] = failures.sort((one, other) => one.seed - other.seed);
   if (lowest !== undefined) tell(lowest);
 }
@@ -47,8 +47,8 @@ function inThread(bug: string | null, draw: () => Draw | null, note: (outcome: O
   const worker = new Worker(new URL('worker.ts', import.meta.url), { workerData: { bug } });
   return new Promise((resolve, reject) => {
     const feed = () => {
-      const world = draw();
-      if (world !== null) worker.postMessage({ scenario: world.scenario.name, seed: world.seed });
+      const drawn = draw();
+      if (drawn !== null) worker.postMessage({ scenario: drawn.scenario.name, seed: drawn.seed });
       else worker.terminate().then(() => resolve(), reject);
     };
     worker.on('message', (outcome: Outcome) => {

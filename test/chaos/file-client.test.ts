@@ -11,16 +11,16 @@ const CHANGES = 150;
 
 async function startSoak() {
   const token = (await signedIn())['anna']!;
-  const world = newWorld();
+  const sim = newWorld();
   const server = await startObjectServer({
     host: '127.0.0.1',
     port: 0,
     tls: null,
-    handler: world.swift,
+    handler: sim.swift,
     log: silentLog,
   });
   onTestFinished(() => server.close());
-  await world.objects.changeContainer({ account: 'demo', container: CONTAINER, headers: {}, mayCreate: true });
+  await sim.objects.changeContainer({ account: 'demo', container: CONTAINER, headers: {}, mayCreate: true });
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   const storageUrls = [`http://127.0.0.1:${server.port}/v1/AUTH_demo`];
@@ -29,7 +29,7 @@ async function startSoak() {
   // The findings are checked below.
   running.catch(() => undefined);
   await expect.poll(() => client.acknowledged, { timeout: 60_000 }).toBeGreaterThan(CHANGES);
-  return { ...world, client, running, stop };
+  return { ...sim, client, running, stop };
 }
 
 it('reports no violation for a correct gateway', async () => {

@@ -1,13 +1,13 @@
 /** Each scripted ownership history passes with the production code, and fails when its rule is omitted. */
 import { describe, expect, it } from 'vitest';
-import { tellHistory } from '../../chaos/sim/ownership/histories/history.ts';
+import { runHistory } from '../../chaos/sim/ownership/histories/history.ts';
 import { HISTORIES } from '../../chaos/sim/ownership/histories/index.ts';
 import { OWNERSHIP } from '../../chaos/sim/ownership/scenario.ts';
 import { runWorld } from '../../chaos/sim/scenario.ts';
 
 describe.each(HISTORIES)('$rule', (history) => {
   it('passes with the production code', async () => {
-    const { cluster } = await tellHistory(history, null);
+    const { cluster } = await runHistory(history, null);
     expect(cluster.internalErrors).toEqual([]);
   });
 

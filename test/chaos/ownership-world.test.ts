@@ -1,18 +1,21 @@
 /** Randomized runs of the ownership scenario: a few seeds pass, and a run is reproducible. */
 import { describe, expect, it } from 'vitest';
 import { isLinearizable, type Operation } from '../../chaos/checkers/linearizability.ts';
-import { World } from '../../chaos/sim/ownership/world/world.ts';
+import { OwnershipSimulation } from '../../chaos/sim/ownership/world/world.ts';
 
 const CLEAN_SEEDS = [101, 102, 103, 104];
 
 describe('a randomized run', () => {
   it.each(CLEAN_SEEDS)('passes with seed %i', async (seed) => {
-    const report = await new World(seed, null).run();
+    const report = await new OwnershipSimulation(seed, null).run();
     expect(report.acknowledgedWrites).toBeGreaterThan(0);
   });
 
   it('is determined by its seed', async () => {
-    const [one, other] = [await new World(101, null).run(), await new World(101, null).run()];
+    const [one, other] = [
+      await new OwnershipSimulation(101, null).run(),
+      await new OwnershipSimulation(101, null).run(),
+    ];
     expect(one).toEqual(other);
   });
 });

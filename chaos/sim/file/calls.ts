@@ -27,7 +27,7 @@ interface Opened {
   /** True if writes through this descriptor are durable when they complete. */
   readonly isSynchronous: boolean;
   /** The number of write-back errors already reported to this descriptor. */
-  errorsTold: number;
+  errorsReported: number;
 }
 
 interface Call {
@@ -123,7 +123,7 @@ export class FileCalls implements FileSystem {
     }
   }
 
-  private takeRoom(path: string): void {
+  private allocateSpace(path: string): void {
     if (this.prng.chance(this.faults.noSpace)) throw failure('ENOSPC', path);
   }
 
@@ -136,7 +136,7 @@ export class FileCalls implements FileSystem {
     const found = directory.entries.get(name);
     if (found instanceof Directory && recursive) return undefined;
     if (found !== undefined) throw failure('EEXIST', path);
-    this.takeRoom(path);
+    this.allocateSpace(path);
     this.disk.rename({ directory, name, to: new Directory() });
     return path;
   }
@@ -189,7 +189,7 @@ export class FileCalls implements FileSystem {
     if (node !== undefined && (flags & O_EXCL) !== 0) throw failure('EEXIST', path);
     if (node === undefined) {
       if ((flags & O_CREAT) === 0) throw failure('ENOENT', path);
-      this.takeRoom(path);
+      this.allocateSpace(path);
       node = newFile();
       this.disk.rename({ directory, name, to: node });
     }
@@ -202,7 +202,7 @@ export class FileCalls implements FileSystem {
       node,
       path,
       isSynchronous: (flags & O_DSYNC) === O_DSYNC,
-      errorsTold: file?.errors.sample() ?? 0,
+      errorsReported: file?.errors.sample() ?? 0,
     });
     return fd;
   }
@@ -315,9 +315,9 @@ export class FileCalls implements FileSystem {
     const keep = this.captured(node);
     return () => {
       keep();
-      const since = opened.errorsTold;
-      opened.errorsTold = node.errors.tell(since);
-      if (opened.errorsTold !== since) throw failure('EIO', opened.path);
+      const since = opened.errorsReported;
+      opened.errorsReported = node.errors.tell(since);
+      if (opened.errorsReported !== since) throw failure('EIO', opened.path);
     };
   }
 
@@ -345,8 +345,8 @@ export class FileCalls implements FileSystem {
       if (error !== null) return done(error);
       try {
         keep();
-      } catch (told) {
-        return done(told as NodeJS.ErrnoException);
+      } catch (syncError) {
+        return done(syncError as NodeJS.ErrnoException);
       }
       done(null);
     });

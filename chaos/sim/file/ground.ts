@@ -5,7 +5,7 @@ import type { OwnerProcess } from '../../../src/blocker/file/owner-process.ts';
 import { onServer } from '../../../src/blocker/file/shared-files.ts';
 import { storeIn } from '../../../src/blocker/file/store.ts';
 import { ManualClock } from '../manual-clock.ts';
-import type { Ground, WorldStore } from '../volume/setting.ts';
+import type { StorageBackend, WorldStore } from '../volume/setting.ts';
 import { FileCalls } from './calls.ts';
 import { Directory, FileDisk } from './disk.ts';
 
@@ -20,7 +20,7 @@ const SLOW_MS = 5;
 /** A stalled rename waits for at most this many empty calls, one after the other. */
 const MOST_STALLED_CALLS = 40;
 
-export interface FileGroundOptions {
+export interface FileBackendOptions {
   readonly losesWrites?: boolean;
   /** The disk is on a file server, and each process runs on its own host. */
   readonly isShared?: boolean;
@@ -33,13 +33,13 @@ export interface FileGroundOptions {
   readonly plant?: ((calls: FileCalls) => void) | undefined;
 }
 
-export class FileGround implements Ground {
+export class FileGround implements StorageBackend {
   readonly disk = new FileDisk();
-  private readonly options: FileGroundOptions;
+  private readonly options: FileBackendOptions;
   private readonly living = new Set<number>();
   private lastPid = 0;
 
-  constructor(options: FileGroundOptions = {}) {
+  constructor(options: FileBackendOptions = {}) {
     this.options = options;
     const calls = new FileCalls(this.disk, 0);
     for (const name of ['blocks', 'pages', 'volumes', 'syncs'])

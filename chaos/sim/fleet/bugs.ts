@@ -1,8 +1,8 @@
 /** Planted bugs of a node that must take over hundreds of volumes at once. */
 import { wrap } from '../ownership/bugs/bug.ts';
-import type { WorldBug } from '../ownership/world/bugs/bug.ts';
+import type { RandomizedBug } from '../ownership/world/bugs/bug.ts';
 
-export const FLEET_BUGS: readonly WorldBug[] = [
+export const FLEET_BUGS: readonly RandomizedBug[] = [
   {
     name: 'takeovers-in-one-turn',
     mistake: 'a node takes over all volumes of a dead node at once, and is unresponsive meanwhile',

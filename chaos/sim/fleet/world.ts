@@ -5,12 +5,12 @@
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { BLOCK_BYTES } from '../ownership/cluster.ts';
-import type { DataPatient, WorldBug } from '../ownership/world/bugs/bug.ts';
+import type { DataBugTarget, RandomizedBug } from '../ownership/world/bugs/bug.ts';
 import type { ControlProcess } from '../ownership/world/control-process.ts';
 import type { DataProcess } from '../ownership/world/data-process.ts';
 import type { SimNode } from '../ownership/world/node.ts';
 import { drawSetting } from '../ownership/world/setting.ts';
-import { Surroundings } from '../ownership/world/surroundings.ts';
+import { SimCluster } from '../ownership/world/surroundings.ts';
 import { type Report, Stuck } from '../scenario.ts';
 import { Machine } from './machine.ts';
 
@@ -20,14 +20,14 @@ const TAKEOVER_MS = 30;
 const WITHIN_MS = 20_000;
 const STEP_MS = 100;
 
-export class Fleet extends Surroundings {
+export class Fleet extends SimCluster {
   private readonly machines: readonly Machine[];
-  private readonly bug: WorldBug | null;
+  private readonly bug: RandomizedBug | null;
   /** The liveness epochs that have expired. */
   private readonly expired = new Set<string>();
   private handovers = 0;
 
-  constructor(seed: number, bug: WorldBug | null) {
+  constructor(seed: number, bug: RandomizedBug | null) {
     const random = new Prng(seed);
     const setting = {
       ...drawSetting(random.fork()),
@@ -77,8 +77,8 @@ export class Fleet extends Surroundings {
     };
   }
 
-  plantData(patient: DataPatient): void {
-    this.bug?.data?.(patient);
+  plantData(bugTarget: DataBugTarget): void {
+    this.bug?.data?.(bugTarget);
   }
 
   plantControl(control: ControlProcess): void {

@@ -39,7 +39,7 @@ const planner = AdoptionPlanner.prototype;
 const node = Node.prototype;
 const objects = ObjectService.prototype;
 
-const COLLECTION_BUGS: readonly ModelBug[] = [
+const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-damaged-log',
     mistake: "garbage collection takes the journal records that parse, without an owner's checks",
@@ -225,4 +225,4 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   },
 ];
 
-export const BUGS: readonly ModelBug[] = [...COLLECTION_BUGS, ...RECOVERY_BUGS, ...RECEIPT_BUGS, ...REPAIR_BUGS];
+export const BUGS: readonly ModelBug[] = [...GC_BUGS, ...RECOVERY_BUGS, ...RECEIPT_BUGS, ...REPAIR_BUGS];

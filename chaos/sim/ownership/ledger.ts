@@ -9,7 +9,7 @@ import { checkLinearizable, type Operation } from '../../checkers/linearizabilit
 import { fillSector, SECTOR_BYTES, sectorId } from '../../checkers/never-torn-nor-foreign.ts';
 import { OneOwner } from '../../checkers/one-owner.ts';
 import { type EpochRead, StaleWrites } from '../../checkers/stale-writes.ts';
-import { type Patient, watchServed } from './bugs/bug.ts';
+import { type BugTarget, watchServed } from './bugs/bug.ts';
 
 /** Returns the id of the write that filled a sector, or 0. */
 export function writeIn(bytes: Uint8Array, sector: number): number {
@@ -92,9 +92,9 @@ export class Ledger {
    * Starts a new era after a revert or a power failure. In a power failure, unacknowledged and non-durable writes may
    * or may not survive.
    */
-  beginAnew(): void {
+  reset(): void {
     this.era++;
-    this.stale.beginAnew();
+    this.stale.reset();
   }
 
   /** Sets the initial value of a sector in the current era. */
@@ -130,7 +130,7 @@ export class Ledger {
   }
 
   /** Observes the I/O that this node serves as an owner. */
-  watch(node: Patient): void {
+  watch(node: BugTarget): void {
     watchServed(node, (served, volume) => {
       const { id } = volume.record;
       try {

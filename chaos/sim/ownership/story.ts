@@ -20,7 +20,7 @@ export const BLOCKS = 8;
 const REST_TURNS = 60;
 const PATIENCE_MS = 15_000;
 
-export interface StoryOptions {
+export interface HistoryScriptOptions {
   readonly bug: HistoryBug | null;
   readonly fence: Fence;
   readonly merges: boolean;
@@ -31,7 +31,7 @@ export interface Place {
   readonly sector?: number;
 }
 
-export class Story {
+export class HistoryScript {
   readonly cluster: Cluster;
   readonly ledger = new Ledger();
   private readonly devices = new Map<string, Device>();
@@ -39,7 +39,7 @@ export class Story {
   private readonly writesToHold = new Set<string>();
   private readonly walks: (() => void)[] = [];
 
-  constructor({ bug, fence, merges }: StoryOptions) {
+  constructor({ bug, fence, merges }: HistoryScriptOptions) {
     const pause = () => new Promise<void>((resolve) => this.walks.push(resolve));
     this.cluster = new Cluster(['a', 'b', 'c'], {
       fence,
@@ -125,7 +125,7 @@ export class Story {
   }
 
   /** Submits a read that may never complete. */
-  look(at: string, place: Place = {}): Promise<void> {
+  submitRead(at: string, place: Place = {}): Promise<void> {
     const sector = sectorNumber(place);
     const operation = this.ledger.begin('read', placeOf(this.volume.id, sector));
     const bytes = new Uint8Array(SECTOR_BYTES).fill(0xee);
@@ -137,7 +137,7 @@ export class Story {
   }
 
   async read(at: string, place: Place = {}): Promise<void> {
-    await this.settle(this.look(at, place));
+    await this.settle(this.submitRead(at, place));
   }
 
   async flush(at: string): Promise<void> {
@@ -212,7 +212,7 @@ export class Story {
       }),
     });
     await this.settle(revertVolume(access, `id:${id}`, name));
-    this.ledger.beginAnew();
+    this.ledger.reset();
     for (const [place, write] of content) this.ledger.holds(placeOf(this.volume.id, sectorNumber(place)), write);
   }
 

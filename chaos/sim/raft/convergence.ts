@@ -13,11 +13,11 @@ const LAST_OPERATIONS = 1_000_000;
 const LAST_REGISTER = 100;
 
 /** Throws `Stuck`, or any violation found in the meantime. */
-export async function converge(world: World): Promise<void> {
-  await agreement(world);
+export async function converge(sim: World): Promise<void> {
+  await agreement(sim);
   const answers: Promise<unknown>[] = [];
-  for (const id of leaderOf(world)?.status().voters ?? []) {
-    const { node } = world.member(id) as Member;
+  for (const id of leaderOf(sim)?.status().voters ?? []) {
+    const { node } = sim.member(id) as Member;
     const command = encodeWrite(LAST_OPERATIONS + answers.length, LAST_REGISTER);
     answers.push(node.propose(command, { timeoutMs: CONVERGENCE_MS }), node.readBarrier());
   }
@@ -27,30 +27,30 @@ export async function converge(world: World): Promise<void> {
       outcome = 'all';
     },
     (error: unknown) => {
-      outcome = new Stuck(`a proposal or read after healing fails: ${String(error)}; ${describe(world)}`);
+      outcome = new Stuck(`a proposal or read after healing fails: ${String(error)}; ${describe(sim)}`);
     },
   );
-  const lastMs = world.scheduler.nowMs + CONVERGENCE_MS;
-  while (outcome === 'pending' && world.scheduler.nowMs < lastMs) await world.pass(50);
+  const lastMs = sim.scheduler.nowMs + CONVERGENCE_MS;
+  while (outcome === 'pending' && sim.scheduler.nowMs < lastMs) await sim.pass(50);
   if (outcome !== 'all')
-    throw outcome === 'pending' ? new Stuck(`proposals after healing get no response: ${describe(world)}`) : outcome;
-  await agreement(world);
+    throw outcome === 'pending' ? new Stuck(`proposals after healing get no response: ${describe(sim)}`) : outcome;
+  await agreement(sim);
 }
 
-async function agreement(world: World): Promise<void> {
-  const endMs = world.scheduler.nowMs + CONVERGENCE_MS;
-  while (!hasConverged(world)) {
-    if (world.scheduler.nowMs >= endMs)
-      throw new Stuck(`no agreement ${CONVERGENCE_MS} ms after healing: ${describe(world)}`);
-    await world.pass(100);
+async function agreement(sim: World): Promise<void> {
+  const endMs = sim.scheduler.nowMs + CONVERGENCE_MS;
+  while (!hasConverged(sim)) {
+    if (sim.scheduler.nowMs >= endMs)
+      throw new Stuck(`no agreement ${CONVERGENCE_MS} ms after healing: ${describe(sim)}`);
+    await sim.pass(100);
   }
 }
 
-function leaderOf(world: World): RaftNode | null {
+function leaderOf(sim: World): RaftNode | null {
   let leader: RaftNode | null = null;
   let term = -1;
-  for (const id of world.ids) {
-    const node = world.member(id)?.node;
+  for (const id of sim.ids) {
+    const node = sim.member(id)?.node;
     const status = node?.status();
     if (node === undefined || status?.role !== 'leader' || status.term <= term) continue;
     leader = node;
@@ -59,22 +59,22 @@ function leaderOf(world: World): RaftNode | null {
   return leader;
 }
 
-function hasConverged(world: World): boolean {
-  const leader = leaderOf(world);
+function hasConverged(sim: World): boolean {
+  const leader = leaderOf(sim);
   if (leader === null) return false;
   const { term, leader: id, commitIndex, voters, learners } = leader.status();
   const { membershipSettled, lastIndex } = leader.coreStatus();
   if (!membershipSettled || lastIndex !== commitIndex) return false;
   return [...voters, ...learners].every((member) => {
-    const status = world.member(member)?.node.status();
+    const status = sim.member(member)?.node.status();
     return status?.term === term && status.leader === id && status.appliedIndex === commitIndex;
   });
 }
 
-function describe(world: World): string {
-  return world.ids
+function describe(sim: World): string {
+  return sim.ids
     .map((id) => {
-      const status = world.member(id)?.node.status();
+      const status = sim.member(id)?.node.status();
       return status === undefined
         ? `${id} down`
         : `${id} ${status.role} t${status.term} →${status.leader} c${status.commitIndex} a${status.appliedIndex}`;

@@ -35,7 +35,7 @@ export class LevelDisk extends Disk {
   private unsynced: Operation[][] = [];
   private readonly marks: SimulatedMarks;
   /** In-flight batches, oldest first: the storage's, and one of a snapshot that is being staged. */
-  private underWay: Operation[][] = [];
+  private inFlightOperations: Operation[][] = [];
   private metaRecord: Uint8Array | null = null;
   private meta: Meta | null = null;
   /** The entry terms of each record. */
@@ -84,21 +84,21 @@ export class LevelDisk extends Disk {
 
   override crash(): void {
     const { counts, random } = this;
-    const { underWay } = this;
-    this.underWay = [];
+    const { inFlightOperations } = this;
+    this.inFlightOperations = [];
     this.pending = [];
     const powerFails = random.chance(0.5);
     if (!powerFails) {
       counts.processDeaths++;
       for (const operations of this.unsynced) carryOut(this.synced, operations);
       // A process may die between the write of a batch and its sync, or before either; never within the write.
-      const kept = random.below(underWay.length + 1);
-      for (const operations of underWay.slice(0, kept)) carryOut(this.synced, operations);
+      const kept = random.below(inFlightOperations.length + 1);
+      for (const operations of inFlightOperations.slice(0, kept)) carryOut(this.synced, operations);
       counts.savedAtCrash += kept;
-      counts.lostAtCrash += underWay.length - kept;
+      counts.lostAtCrash += inFlightOperations.length - kept;
     } else {
       counts.powerFailures++;
-      this.loseUnsynced([...this.unsynced, ...underWay]);
+      this.loseUnsynced([...this.unsynced, ...inFlightOperations]);
       this.marks.losePower();
     }
     this.unsynced = [];
@@ -171,13 +171,13 @@ export class LevelDisk extends Disk {
       write: () => {
         const { kind } = this;
         this.kind = 'state';
-        this.underWay.push(operations);
+        this.inFlightOperations.push(operations);
         return this.write(kind, () => {
           for (const earlier of this.unsynced) carryOut(this.synced, earlier);
           this.unsynced = [];
           carryOut(this.synced, operations);
           carryOut(this.live, operations);
-          this.underWay = this.underWay.filter((other) => other !== operations);
+          this.inFlightOperations = this.inFlightOperations.filter((other) => other !== operations);
         });
       },
     };

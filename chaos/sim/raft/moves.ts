@@ -44,10 +44,10 @@ const WRITE_KINDS: readonly WriteKind[] = [
   'installation',
 ];
 
-const heal: Move = ({ world, isPlotting }) => {
-  if (isPlotting) return;
-  world.network.heal();
-  if (world.network.troubles.size > 1) world.network.troubles.clear();
+const heal: Move = ({ sim, isPatternRunning }) => {
+  if (isPatternRunning) return;
+  sim.network.heal();
+  if (sim.network.troubles.size > 1) sim.network.troubles.clear();
 };
 
 const crash: Move = (nemesis) => nemesis.crash(nemesis.pick(), nemesis.downMs());
@@ -59,13 +59,13 @@ const crashLeader: Move = (nemesis) => {
 
 /** Crashes several voters and restarts them quickly, so that they receive the same requests again. */
 const crashVoters: Move = (nemesis) => {
-  for (const id of nemesis.world.initialVoters)
+  for (const id of nemesis.sim.initialVoters)
     if (nemesis.random.chance(0.6)) nemesis.crash(id, nemesis.random.unit() * 200);
 };
 
 const crashAll: Move = (nemesis) => {
   nemesis.counts.restartsOfAll++;
-  for (const id of nemesis.world.ids) nemesis.crash(id, nemesis.downMs());
+  for (const id of nemesis.sim.ids) nemesis.crash(id, nemesis.downMs());
 };
 
 /** Crashes a member right after it sends a frame, when the state that the frame implies may not be durable. */
@@ -97,7 +97,7 @@ const crashAtWrite: Move = (nemesis) => {
 
 const partition: Move = (nemesis) => {
   nemesis.counts.partitions++;
-  nemesis.world.network.heal();
+  nemesis.sim.network.heal();
   const ids = nemesis.shuffled();
   const at = 1 + nemesis.random.below(Math.max(1, ids.length - 1));
   nemesis.cutBetween(ids.slice(0, at), ids.slice(at));
@@ -118,29 +118,29 @@ const isolateSomeone: Move = (nemesis) => {
 
 /** Cuts the leader's outbound links, while delayed responses still reach it. */
 const muteLeader: Move = (nemesis) => {
-  const { world, random } = nemesis;
+  const { sim, random } = nemesis;
   const leader = nemesis.leader();
   if (leader === null) return;
   nemesis.counts.oneWayPartitions++;
   const delayMs = random.unit() * 3_500;
   const untilMs = random.unit() * 500;
   for (const id of nemesis.others(leader)) {
-    world.network.slowLink(id, leader, delayMs);
+    sim.network.slowLink(id, leader, delayMs);
     // The requests whose responses will be late still get through.
-    nemesis.later(untilMs, () => world.network.cutLink(leader, id));
+    nemesis.later(untilMs, () => sim.network.cutLink(leader, id));
   }
 };
 
 const oneWay: Move = (nemesis) => {
   nemesis.counts.oneWayPartitions++;
   const [deaf = '', ...others] = nemesis.shuffled();
-  for (const other of others) if (nemesis.random.chance(0.7)) nemesis.world.network.cutLink(other, deaf);
+  for (const other of others) if (nemesis.random.chance(0.7)) nemesis.sim.network.cutLink(other, deaf);
 };
 
 /** Splits the group into two halves that only one member connects. */
 const bridge: Move = (nemesis) => {
   nemesis.counts.bridgePartitions++;
-  nemesis.world.network.heal();
+  nemesis.sim.network.heal();
   const [, ...others] = nemesis.shuffled();
   const at = others.length >> 1;
   nemesis.cutBetween(others.slice(0, at), others.slice(at));
@@ -148,7 +148,7 @@ const bridge: Move = (nemesis) => {
 
 /** Delays a member's inbound traffic, outbound traffic or both. */
 const lag: Move = (nemesis) => {
-  const { world, random } = nemesis;
+  const { sim, random } = nemesis;
   nemesis.counts.lags++;
   const id = nemesis.pick();
   const [inMs, outMs] = nemesis
@@ -159,84 +159,84 @@ const lag: Move = (nemesis) => {
     ] as const)
     .map((on) => on * random.unit() * 800) as [number, number];
   for (const other of nemesis.others(id)) {
-    world.network.slowLink(other, id, inMs);
-    world.network.slowLink(id, other, outMs);
+    sim.network.slowLink(other, id, inMs);
+    sim.network.slowLink(id, other, outMs);
   }
 };
 
 const pause: Move = (nemesis) => {
   nemesis.counts.pauses++;
   const id = nemesis.random.chance(0.5) ? nemesis.leader() : nemesis.pick();
-  if (id !== null) nemesis.world.host(id).pause(50 + nemesis.random.unit() * 3_000);
+  if (id !== null) nemesis.sim.host(id).pause(50 + nemesis.random.unit() * 3_000);
 };
 
 const slowDisk: Move = (nemesis) => {
   nemesis.counts.slowDisks++;
-  const { conditions } = nemesis.world.disk(nemesis.pick());
+  const { conditions } = nemesis.sim.disk(nemesis.pick());
   conditions.slowChance = conditions.slowChance > 0 ? 0 : 0.3;
 };
 
 /** Slows all disk writes of a member for a while, and may isolate it so that the others continue without it. */
 const stuckDisk: Move = (nemesis) => {
-  const { world, random } = nemesis;
+  const { sim, random } = nemesis;
   const id = random.chance(0.6) ? nemesis.leader() : nemesis.pick();
   if (id === null) return;
   nemesis.counts.stuckDisks++;
-  const { conditions } = world.disk(id);
+  const { conditions } = sim.disk(id);
   conditions.writeMs = 100 + random.unit() * 1_000;
   nemesis.later(300 + random.unit() * 2_000, () => {
-    conditions.writeMs = world.setting.diskMs;
+    conditions.writeMs = sim.setting.diskMs;
   });
   if (random.chance(0.4)) nemesis.cutBetween([id], nemesis.others(id));
 };
 
 const failingDisk: Move = (nemesis) => {
   nemesis.counts.failingDisks++;
-  const { conditions } = nemesis.world.disk(nemesis.pick());
+  const { conditions } = nemesis.sim.disk(nemesis.pick());
   conditions.errorChance = conditions.errorChance > 0 ? 0 : 0.02;
 };
 
 const badReads: Move = (nemesis) => {
   nemesis.counts.badReads++;
-  const { conditions } = nemesis.world.disk(nemesis.pick());
+  const { conditions } = nemesis.sim.disk(nemesis.pick());
   conditions.readErrorChance = conditions.readErrorChance > 0 ? 0 : 0.2;
 };
 
 const badNetwork: Move = (nemesis) => {
   nemesis.counts.badNetworks++;
-  const { random, world } = nemesis;
+  const { random, sim } = nemesis;
   const sometimes = (atMost: number) => (random.chance(0.5) ? random.unit() * atMost : 0);
-  world.network.conditions = {
+  sim.network.conditions = {
     loss: sometimes(0.2),
     duplication: sometimes(0.3),
     straggling: sometimes(0.3),
-    delayMs: random.chance(0.2) ? 40 : world.setting.networkMs,
+    delayMs: random.chance(0.2) ? 40 : sim.setting.networkMs,
   };
 };
 
 /** Delays, drops or replays the messages of one kind. */
 const troubleMessages: Move = (nemesis) => {
-  const { random, world } = nemesis;
+  const { random, sim } = nemesis;
   nemesis.counts.troubledMessages++;
   const kind = nemesis.oneOf(FRAME_KINDS);
   const does = nemesis.oneOf(['delay', 'delay', 'lose', 'echo', 'echo'] as const);
-  world.network.troubles.set(kind, {
+  sim.network.troubles.set(kind, {
     does,
     chance: 0.2 + 0.8 * random.unit(),
     delayMs: random.chance(0.5) ? 300 : 3_000,
   });
-  nemesis.later(500 + random.unit() * 3_000, () => world.network.troubles.delete(kind));
+  nemesis.later(500 + random.unit() * 3_000, () => sim.network.troubles.delete(kind));
 };
 
 /** Crashes or isolates each of the next few leaders right after its election. */
 const ambush: Move = (nemesis) => {
-  const { world, random } = nemesis;
+  const { sim, random } = nemesis;
   let rounds = 1 + random.below(5);
-  const reachMs = random.unit() * (4 * world.setting.networkMs + 4 * world.setting.diskMs);
+  const reachMs = random.unit() * (4 * sim.setting.networkMs + 4 * sim.setting.diskMs);
   const spring = (id: string) => {
     nemesis.later(random.unit() * reachMs, () => {
       nemesis.counts.ambushes++;
-      if (random.chance(0.7)) world.network.heal();
+      if (random.chance(0.7)) sim.network.heal();
       if (random.chance(0.3)) nemesis.crash(id, nemesis.downMs());
       else nemesis.cutBetween([id], nemesis.others(id));
     });
@@ -249,18 +249,18 @@ const transfer: Move = (nemesis) => {
   const leader = nemesis.leader();
   if (leader === null) return;
   nemesis.counts.transfers++;
-  nemesis.world.member(leader)?.node.transferLeadership(nemesis.pick());
+  nemesis.sim.member(leader)?.node.transferLeadership(nemesis.pick());
 };
 
 const changeMembers: Move = (nemesis) => {
-  const { world, random } = nemesis;
-  const { initialVoters } = world;
+  const { sim, random } = nemesis;
+  const { initialVoters } = sim;
   const ids = nemesis.shuffled();
   const voters = ids.slice(0, random.chance(0.7) ? initialVoters.length : 1 + random.below(ids.length));
   const learners = ids.filter((id) => !voters.includes(id) && random.chance(0.5));
   // Sends the change to every member in the leader role, including deposed leaders, as an operator might.
-  for (const id of world.ids) {
-    const node = world.member(id)?.node;
+  for (const id of sim.ids) {
+    const node = sim.member(id)?.node;
     if (node?.status().role !== 'leader') continue;
     try {
       node.changeMembers({ voters, learners });

@@ -54,18 +54,18 @@ const MAX_TRAPS = 8;
 
 export class Nemesis implements Watch {
   readonly counts: NemesisCounts = { ...NO_COUNTS };
-  readonly world: World;
+  readonly sim: World;
   readonly random: Prng;
   private readonly moves: readonly WeightedMove[];
   private readonly meanGapMs: number;
   private traps: Trap[] = [];
   /** Ends the running fault pattern. */
-  private plot: (() => void) | null = null;
+  private pattern: (() => void) | null = null;
   private writes = FIRST_WRITE;
   private stopped = false;
 
-  constructor(world: World, random: Prng) {
-    this.world = world;
+  constructor(sim: World, random: Prng) {
+    this.sim = sim;
     this.random = random;
     this.moves = drawMoves(random);
     // Log-uniform, from very frequent to rare faults.
@@ -73,31 +73,31 @@ export class Nemesis implements Watch {
   }
 
   start(): void {
-    const { world } = this;
-    world.watch = this;
-    for (const id of world.ids) world.disk(id).onWrite = (kind, through) => this.wrote(id, kind, through);
-    world.network.conditions = { ...CALM, delayMs: world.setting.networkMs };
-    if (world.setting.restores) restoreNow(this);
+    const { sim } = this;
+    sim.watch = this;
+    for (const id of sim.ids) sim.disk(id).onWrite = (kind, through) => this.wrote(id, kind, through);
+    sim.network.conditions = { ...CALM, delayMs: sim.setting.networkMs };
+    if (sim.setting.restores) restoreNow(this);
     this.next();
   }
 
   stop(): void {
     this.stopped = true;
-    const { world } = this;
-    world.watch = null;
-    world.network.heal();
-    world.network.conditions = CALM;
-    world.network.troubles.clear();
-    for (const id of world.ids) {
-      const disk = world.disk(id);
+    const { sim } = this;
+    sim.watch = null;
+    sim.network.heal();
+    sim.network.conditions = CALM;
+    sim.network.troubles.clear();
+    for (const id of sim.ids) {
+      const disk = sim.disk(id);
       disk.onWrite = null;
       Object.assign(disk.conditions, {
-        writeMs: world.setting.diskMs,
+        writeMs: sim.setting.diskMs,
         slowChance: 0,
         errorChance: 0,
         readErrorChance: 0,
       });
-      world.restart(id);
+      sim.restart(id);
     }
   }
 
@@ -113,7 +113,7 @@ export class Nemesis implements Watch {
 
   /** Runs an action after a delay, unless the nemesis has stopped by then. */
   later(delayMs: number, action: () => void): void {
-    this.world.scheduler.in(delayMs, () => {
+    this.sim.scheduler.in(delayMs, () => {
       if (!this.stopped) action();
     });
   }
@@ -128,40 +128,40 @@ export class Nemesis implements Watch {
   }
 
   /** True while a fault pattern runs that another pattern or a heal would disturb. */
-  get isPlotting(): boolean {
-    return this.plot !== null;
+  get isPatternRunning(): boolean {
+    return this.pattern !== null;
   }
 
   /**
    * Starts a fault pattern, or returns null if one is running. The returned function, or the timeout, ends it and heals
    * the network.
    */
-  beginPlot(forMs: number): (() => void) | null {
-    if (this.plot !== null) return null;
+  startPattern(forMs: number): (() => void) | null {
+    if (this.pattern !== null) return null;
     const end = () => {
-      if (this.plot !== end) return;
-      this.plot = null;
-      this.world.network.heal();
+      if (this.pattern !== end) return;
+      this.pattern = null;
+      this.sim.network.heal();
     };
-    this.plot = end;
+    this.pattern = end;
     this.later(forMs, end);
     return end;
   }
 
   /** Makes a member propose writes for a while, because all clients may be waiting for an isolated member. */
   keepBusy(id: string, forMs: number): void {
-    const endMs = this.world.scheduler.nowMs + forMs;
+    const endMs = this.sim.scheduler.nowMs + forMs;
     const propose = () => {
-      const answer = this.world.member(id)?.node.propose(encodeWrite(++this.writes, REGISTER), { timeoutMs: forMs });
+      const answer = this.sim.member(id)?.node.propose(encodeWrite(++this.writes, REGISTER), { timeoutMs: forMs });
       // The outcome is irrelevant. The checkers still verify that all members apply the same entries.
       answer?.catch(() => {});
-      if (this.world.scheduler.nowMs < endMs) this.later(WRITE_GAP_MS, propose);
+      if (this.sim.scheduler.nowMs < endMs) this.later(WRITE_GAP_MS, propose);
     };
     propose();
   }
 
   pick(): string {
-    const { ids } = this.world;
+    const { ids } = this.sim;
     return ids[this.random.below(ids.length)] as string;
   }
 
@@ -171,12 +171,12 @@ export class Nemesis implements Watch {
 
   /** Returns a random member in the leader role, which may be deposed. */
   leader(): string | null {
-    const leaders = this.world.ids.filter((id) => this.world.member(id)?.node.status().role === 'leader');
+    const leaders = this.sim.ids.filter((id) => this.sim.member(id)?.node.status().role === 'leader');
     return leaders.length === 0 ? null : this.oneOf(leaders);
   }
 
   shuffled(): string[] {
-    const ids = [...this.world.ids];
+    const ids = [...this.sim.ids];
     for (let at = ids.length - 1; at > 0; at--) {
       const other = this.random.below(at + 1);
       [ids[at], ids[other]] = [ids[other] as string, ids[at] as string];
@@ -185,14 +185,14 @@ export class Nemesis implements Watch {
   }
 
   others(than: string): string[] {
-    return this.world.ids.filter((id) => id !== than);
+    return this.sim.ids.filter((id) => id !== than);
   }
 
   crash(id: string, downMs: number): void {
-    if (!this.world.isUp(id)) return;
+    if (!this.sim.isUp(id)) return;
     this.counts.crashes++;
-    this.world.crash(id);
-    this.world.scheduler.in(downMs, () => this.world.restart(id));
+    this.sim.crash(id);
+    this.sim.scheduler.in(downMs, () => this.sim.restart(id));
   }
 
   downMs(): number {
@@ -202,14 +202,14 @@ export class Nemesis implements Watch {
   cutBetween(some: readonly string[], others: readonly string[]): void {
     for (const a of some) {
       for (const b of others) {
-        this.world.network.cutLink(a, b);
-        this.world.network.cutLink(b, a);
+        this.sim.network.cutLink(a, b);
+        this.sim.network.cutLink(b, a);
       }
     }
   }
 
   private next(): void {
-    this.world.scheduler.in(this.meanGapMs * this.random.unit() * 2, () => {
+    this.sim.scheduler.in(this.meanGapMs * this.random.unit() * 2, () => {
       if (this.stopped) return;
       this.draw()(this);
       this.next();

@@ -8,24 +8,24 @@ import type { Nemesis } from './nemesis.ts';
  * from the first during its election, and crash. A member that forgets its vote then votes twice.
  */
 export const rivals: Move = (nemesis) => {
-  const { world, random } = nemesis;
-  if (world.initialVoters.length === 1) return;
+  const { sim, random } = nemesis;
+  if (sim.initialVoters.length === 1) return;
   nemesis.counts.rivalries++;
-  world.network.heal();
-  for (const id of world.initialVoters) nemesis.crash(id, random.unit() * 10);
-  const [one = '', other = '', ...rest] = nemesis.shuffled().filter((id) => world.initialVoters.includes(id));
-  const readyMs = 30 + 2 * world.setting.diskMs;
+  sim.network.heal();
+  for (const id of sim.initialVoters) nemesis.crash(id, random.unit() * 10);
+  const [one = '', other = '', ...rest] = nemesis.shuffled().filter((id) => sim.initialVoters.includes(id));
+  const readyMs = 30 + 2 * sim.setting.diskMs;
   nemesis.later(readyMs, () => campaign(nemesis, [one, other]));
-  const lateMs = (world.setting.diskMs + world.setting.networkMs) * (2 + 4 * random.unit()) + random.unit() * 40;
+  const lateMs = (sim.setting.diskMs + sim.setting.networkMs) * (2 + 4 * random.unit()) + random.unit() * 40;
   const delayVotes = (id: string) => {
     if (id !== other) return false;
-    for (const third of rest) world.network.slowLink(other, third, lateMs);
+    for (const third of rest) sim.network.slowLink(other, third, lateMs);
     return true;
   };
   nemesis.trap({ on: 'sent', kind: 'vote', spring: delayVotes }, 2_000);
   const loseOne = (id: string) => {
     if (!rest.includes(id)) return false;
-    for (const third of [other, ...rest]) world.network.cutLink(one, third);
+    for (const third of [other, ...rest]) sim.network.cutLink(one, third);
     nemesis.later(0, () => nemesis.crash(id, random.unit() * 10));
     return true;
   };
@@ -37,8 +37,8 @@ export const rivals: Move = (nemesis) => {
  * votes of that second term.
  */
 export const lateVotes: Move = (nemesis) => {
-  const { world, random } = nemesis;
-  const { network, setting, initialVoters } = world;
+  const { sim, random } = nemesis;
+  const { network, setting, initialVoters } = sim;
   if (initialVoters.length < 3) return;
   nemesis.counts.lateVotes++;
   network.heal();
@@ -73,16 +73,16 @@ export const lateVotes: Move = (nemesis) => {
  * the snapshot to the receiver. The snapshot then arrives before any commit index does.
  */
 export const lateSnapshot: Move = (nemesis) => {
-  const { world, random } = nemesis;
-  const { network, setting } = world;
+  const { sim, random } = nemesis;
+  const { network, setting } = sim;
   // The member that retains the fewest entries sends a snapshot soonest. The one that retains the most can continue
   // from its end.
-  const voters = nemesis.shuffled().filter((id) => world.initialVoters.includes(id));
-  const [leader = '', ...others] = voters.sort((a, b) => world.keptEntries(a) - world.keptEntries(b));
+  const voters = nemesis.shuffled().filter((id) => sim.initialVoters.includes(id));
+  const [leader = '', ...others] = voters.sort((a, b) => sim.keptEntries(a) - sim.keptEntries(b));
   const heir = others.pop() ?? '';
   const behind = others.pop();
-  if (behind === undefined || world.keptEntries(leader) === world.keptEntries(heir)) return;
-  const end = nemesis.beginPlot(6_000);
+  if (behind === undefined || sim.keptEntries(leader) === sim.keptEntries(heir)) return;
+  const end = nemesis.startPattern(6_000);
   if (end === null) return;
   nemesis.counts.lateSnapshots++;
   const roles: Roles = { leader, behind, heir, others };
@@ -133,7 +133,7 @@ interface Roles {
  */
 function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end: () => void): void {
   const { random } = nemesis;
-  const { network } = nemesis.world;
+  const { network } = nemesis.sim;
   const spring = (id: string) => {
     if (id !== behind) return false;
     nemesis.later(random.chance(0.5) ? 0 : random.unit() * 200, () => network.releaseLink(leader, behind));
@@ -155,9 +155,9 @@ function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end
  * log.
  */
 export const olderTerm: Move = (nemesis) => {
-  const { world, random } = nemesis;
-  const { network, setting, initialVoters } = world;
-  const end = initialVoters.length < 3 ? null : nemesis.beginPlot(6_000);
+  const { sim, random } = nemesis;
+  const { network, setting, initialVoters } = sim;
+  const end = initialVoters.length < 3 ? null : nemesis.startPattern(6_000);
   if (end === null) return;
   nemesis.counts.olderTerms++;
   network.heal();
@@ -198,14 +198,14 @@ export const olderTerm: Move = (nemesis) => {
 
 /** Cuts the leader's link to each of the others after a few more appends. */
 function cutAfterAppends(nemesis: Nemesis, leader: string, others: readonly string[]): void {
-  const { world, random } = nemesis;
+  const { sim, random } = nemesis;
   const left = new Map(others.map((id) => [id, 1 + random.below(3)]));
   const spring = (id: string, to: string) => {
     const appends = left.get(to);
     if (id !== leader || appends === undefined) return false;
     left.set(to, appends - 1);
     if (appends > 1) return false;
-    world.network.cutLink(leader, to);
+    sim.network.cutLink(leader, to);
     left.delete(to);
     return left.size === 0;
   };
@@ -219,13 +219,13 @@ function handOver(nemesis: Nemesis, to: string, then: () => void): void {
     then();
     return;
   }
-  if (now !== null) nemesis.world.member(now)?.node.transferLeadership(to);
+  if (now !== null) nemesis.sim.member(now)?.node.transferLeadership(to);
   lead(nemesis, to, then);
 }
 
 /** Makes a member campaign repeatedly, and calls `then` as soon as it is elected. */
 function lead(nemesis: Nemesis, who: string, then: () => void): void {
-  const { world } = nemesis;
+  const { sim } = nemesis;
   let tries = 30;
   const spring = (id: string) => {
     if (id !== who) return false;
@@ -236,15 +236,15 @@ function lead(nemesis: Nemesis, who: string, then: () => void): void {
   nemesis.trap({ on: 'leads', kind: null, spring }, 2_000);
   const attempt = () => {
     if (--tries <= 0) return;
-    if (world.member(who)?.node.status().role === 'follower') campaign(nemesis, [who]);
-    nemesis.later(15 + world.setting.diskMs, attempt);
+    if (sim.member(who)?.node.status().role === 'follower') campaign(nemesis, [who]);
+    nemesis.later(15 + sim.setting.diskMs, attempt);
   };
   nemesis.later(0, attempt);
 }
 
-function campaign({ world }: Nemesis, ids: readonly string[]): void {
+function campaign({ sim }: Nemesis, ids: readonly string[]): void {
   for (const id of ids) {
-    const node = world.member(id)?.node;
+    const node = sim.member(id)?.node;
     if (node !== undefined) campaignNow(node);
   }
 }

@@ -11,7 +11,7 @@ import type { Nemesis } from './nemesis.ts';
 const STORE_MS = 5;
 
 /** The status records of all members, in a store that never fails or loses data. */
-export class MemberNotes {
+export class MemberStatusRecords {
   private readonly notes = new Map<string, Note>();
   private readonly starts = new WeakMap<Disk, RecordedStart>();
   private readonly random: Prng;
@@ -72,17 +72,17 @@ export class MemberNotes {
 
 /** Repeatedly copies a member's disk, restarts the member, and restores the copy. */
 export function restoreNow(nemesis: Nemesis): void {
-  const { world, random } = nemesis;
+  const { sim, random } = nemesis;
   const id = nemesis.pick();
-  const copy = world.copyDisk(id);
+  const copy = sim.copyDisk(id);
   const restartMs = 50 + random.unit() * 500;
   nemesis.later(restartMs, () => nemesis.crash(id, 0));
   nemesis.later(restartMs + 200 + random.unit() * 1_000, () => {
-    if (world.isUp(id) && copy !== null) {
+    if (sim.isUp(id) && copy !== null) {
       nemesis.counts.restores++;
-      world.crash(id);
-      world.putBack(id, copy);
-      world.restart(id);
+      sim.crash(id);
+      sim.putBack(id, copy);
+      sim.restart(id);
     }
     restoreNow(nemesis);
   });

@@ -15,8 +15,8 @@ export const RAFT: Scenario = {
   },
 
   async run(seed, bugName) {
-    const world = await new World(seed, BUGS.find(({ name }) => name === bugName) ?? null).run();
-    const { faults, disk, network, events, elections, acknowledgedWrites, snapshotsInstalled } = world;
+    const sim = await new World(seed, BUGS.find(({ name }) => name === bugName) ?? null).run();
+    const { faults, disk, network, events, elections, acknowledgedWrites, snapshotsInstalled } = sim;
     const partitions = faults.partitions + faults.oneWayPartitions + faults.bridgePartitions;
     return {
       totals: { events, elections, acknowledgedWrites, crashes: faults.crashes, partitions, pauses: faults.pauses },

@@ -10,7 +10,7 @@ import {
   type Role,
 } from '../../../src/raft/index.ts';
 import { AppliedOnce } from '../../checkers/applied-once.ts';
-import { type Checker, type Observed, type Surroundings, Violation } from '../../checkers/checker.ts';
+import { type Checker, type DiskObserver, type Observed, Violation } from '../../checkers/checker.ts';
 import { CommittedSurvives } from '../../checkers/committed-survives.ts';
 import { checkLinearizable } from '../../checkers/linearizability.ts';
 import { LogMatching } from '../../checkers/log-matching.ts';
@@ -32,10 +32,10 @@ import { entriesOf, inside, onTransmit } from './inside.ts';
 import { LevelDisk } from './level-disk.ts';
 import { Nemesis, type NemesisCounts } from './nemesis.ts';
 import { Registers, type RegistersObserver } from './registers.ts';
-import { MemberNotes } from './restores.ts';
+import { MemberStatusRecords } from './restores.ts';
 import { drawSetting, type Setting } from './setting.ts';
 
-export interface WorldReport {
+export interface SimulationReport {
   readonly seed: number;
   /** Delivered frames, finished disk operations and client operations. */
   readonly events: number;
@@ -98,7 +98,7 @@ interface Place {
   sending: string;
 }
 
-export class World implements Surroundings {
+export class World implements DiskObserver {
   readonly scheduler = new Scheduler();
   readonly setting: Setting;
   readonly network: Network;
@@ -115,7 +115,7 @@ export class World implements Surroundings {
   private readonly leaders = new OneLeaderATerm();
   private readonly clients: Clients;
   private readonly diskCounts: DiskCounts = { ...NO_DISK_COUNTS };
-  private readonly notes: MemberNotes | null;
+  private readonly notes: MemberStatusRecords | null;
   /** Members with events since the last check. */
   private readonly touched: Place[] = [];
   private snapshotsInstalled = 0;
@@ -153,11 +153,11 @@ export class World implements Surroundings {
     for (const id of this.ids) this.found(id);
     const noteRefused = (operation: number) => this.check('refused', (checker) => checker.refused?.(operation));
     this.clients = new Clients(this.scheduler, this.random.fork(), () => this.pickMember(), noteRefused, clients);
-    this.notes = this.setting.restores ? new MemberNotes(this.random.fork(), bug?.acceptsLoss ?? false) : null;
+    this.notes = this.setting.restores ? new MemberStatusRecords(this.random.fork(), bug?.acceptsLoss ?? false) : null;
   }
 
   /** Throws a `Violation`, `Stuck`, or an error of the code under test. */
-  async run(): Promise<WorldReport> {
+  async run(): Promise<SimulationReport> {
     for (const id of this.ids) this.restart(id);
     const nemesis = new Nemesis(this, this.random.fork());
     nemesis.start();

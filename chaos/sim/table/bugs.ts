@@ -11,12 +11,12 @@ import { Receipts } from '../../../src/objects/index/receipts.ts';
 import type { UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
 import { findDisk } from '../../../src/objects/stored-disks.ts';
 import type { PlantedBug } from '../scenario.ts';
-import type { WorldDisks } from './disks.ts';
+import type { SimClones } from './disks.ts';
 
 export interface Hooks {
   readonly owner?: (owner: TableOwner) => void;
   readonly collection?: (collection: Collection) => void;
-  readonly clone?: ConstructorParameters<typeof WorldDisks>[1];
+  readonly clone?: ConstructorParameters<typeof SimClones>[1];
 }
 
 export interface Bug extends PlantedBug {

@@ -21,7 +21,7 @@ interface Disk {
 
 const DISK_BYTES = 1 << 20;
 
-export class WorldDisks {
+export class SimClones {
   made = 0;
   /** Clones that the registry rejected because their map was too old. */
   tooLate = 0;

@@ -7,7 +7,7 @@ import type { Command, VolumeRecord } from '../../../src/registry/index.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ManualClock } from '../manual-clock.ts';
 import type { WorldRegistry } from '../volume/registry.ts';
-import type { Ground, WorldStore } from '../volume/setting.ts';
+import type { StorageBackend, WorldStore } from '../volume/setting.ts';
 
 /** Later than the end of any run. */
 const LEASE_END_MS = 1e12;
@@ -25,7 +25,7 @@ export class OwnerProcess {
   private readonly registry: WorldRegistry;
   private end: (error: ArchipelagoError) => void = () => undefined;
 
-  constructor(node: string, ground: Ground, registry: WorldRegistry, seed: number) {
+  constructor(node: string, ground: StorageBackend, registry: WorldRegistry, seed: number) {
     this.node = node;
     this.registry = registry;
     this.store = ground.open(seed);

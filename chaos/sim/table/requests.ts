@@ -14,7 +14,7 @@ const RETRIED = ['unavailable', 'stale-epoch', 'timeout', 'no-space', 'io-error'
  */
 export const UNKNOWN = Symbol('unknown');
 
-export interface WorldRequestsOptions {
+export interface SimRequestsOptions {
   readonly level: number;
   readonly prng: Prng;
   /** Delivers one attempt to the present owner. */
@@ -24,15 +24,15 @@ export interface WorldRequestsOptions {
   readonly guard: (work: Promise<void>) => void;
 }
 
-export class WorldRequests {
+export class SimRequests {
   readonly clock = new ManualClock();
   readonly counts = { lostResponses: 0, lateAttempts: 0, expiredRequests: 0 };
   /** Late attempts that are still in flight. */
   late = 0;
-  private readonly options: WorldRequestsOptions;
+  private readonly options: SimRequestsOptions;
   private readonly requests: IndexRequests;
 
-  constructor(options: WorldRequestsOptions) {
+  constructor(options: SimRequestsOptions) {
     this.options = options;
     this.requests = new IndexRequests(
       ((name, request) => this.send(name, request as never)) as AskFiles,

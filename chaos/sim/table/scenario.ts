@@ -2,7 +2,7 @@
 import { Prng } from '../../../src/base/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';
-import { TableWorld } from './world.ts';
+import { TableSimulation } from './world.ts';
 
 export const TABLE: Scenario = {
   name: 'table',
@@ -18,12 +18,12 @@ export const TABLE: Scenario = {
       deaths: pick([0.002, 0.01, 0.03]),
       faults: random.chance(0.3),
     };
-    const world = new TableWorld({ ...options, level: pick([3, 4]), ...(bug && { hooks: bug.hooks }) });
-    await world.run();
-    const { deaths, powerFailures, pauses, uploads, ...counts } = world.counts;
+    const sim = new TableSimulation({ ...options, level: pick([3, 4]), ...(bug && { hooks: bug.hooks }) });
+    await sim.run();
+    const { deaths, powerFailures, pauses, uploads, ...counts } = sim.counts;
     return {
-      totals: { events: world.events, crashes: deaths + powerFailures, pauses, acknowledgedWrites: uploads },
-      counts: { ...counts, ...world.requests.counts },
+      totals: { events: sim.events, crashes: deaths + powerFailures, pauses, acknowledgedWrites: uploads },
+      counts: { ...counts, ...sim.requests.counts },
     };
   },
 };

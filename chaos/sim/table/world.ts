@@ -17,15 +17,15 @@ import { checkFound } from '../../checkers/no-live-object-freed.ts';
 import { ManualClock } from '../manual-clock.ts';
 import { Stuck } from '../scenario.ts';
 import { nextTurn } from '../turns.ts';
-import { expectNothingDead, WorldCollector } from '../volume/collector.ts';
+import { expectNothingDead, SimCollector } from '../volume/collector.ts';
 import { WorldRegistry } from '../volume/registry.ts';
-import type { Ground, WorldStore } from '../volume/setting.ts';
-import { simulatedGround } from '../volume/store.ts';
+import type { StorageBackend, WorldStore } from '../volume/setting.ts';
+import { simulatedBackend } from '../volume/store.ts';
 import type { Hooks } from './bugs.ts';
-import { blocksOf, WorldDisks } from './disks.ts';
+import { blocksOf, SimClones } from './disks.ts';
 import { makeSnapshot } from './first-snapshot.ts';
 import { OwnerProcess } from './owner-process.ts';
-import { UNKNOWN, WorldRequests } from './requests.ts';
+import { SimRequests, UNKNOWN } from './requests.ts';
 
 const ACCOUNT = 'a';
 const CONTAINERS = ['c', 'd'];
@@ -40,7 +40,7 @@ const MOST_STEPS = 10_000;
 /** Longer than the retention of tombstones, and of the generations of unresponsive gateways. */
 const LONG_MS = 3 * 3_600_000;
 
-export interface TableWorldOptions {
+export interface TableSimulationOptions {
   readonly seed: number;
   /** The feature level. */
   readonly level: number;
@@ -67,7 +67,7 @@ interface Gateway {
   isPaused: boolean;
 }
 
-export class TableWorld {
+export class TableSimulation {
   readonly counts = {
     deaths: 0,
     powerFailures: 0,
@@ -84,21 +84,21 @@ export class TableWorld {
     snapshots: 0,
     races: 0,
   };
-  readonly requests: WorldRequests;
+  readonly requests: SimRequests;
   private readonly ask: AskFiles;
-  private readonly options: TableWorldOptions;
+  private readonly options: TableSimulationOptions;
   private readonly prng: Prng;
-  private readonly ground: Ground;
+  private readonly ground: StorageBackend;
   private readonly registry = new WorldRegistry();
   private processes: OwnerProcess[] = [];
   private stale: OwnerProcess[] = [];
   private gateways: Gateway[] = [];
-  private collectors: WorldCollector[] = [];
+  private collectors: SimCollector[] = [];
   private readonly closedLogs = new ClosedLogs();
   private readonly files: File[] = CONTAINERS.flatMap((container) =>
     NAMES.map((name) => ({ container, name, upload: null, isBusy: false })),
   );
-  private readonly disks: WorldDisks;
+  private readonly disks: SimClones;
   /** The initial snapshot, or null after its removal. */
   private snapshot: VolumeId | null = null;
   private readonly waiting: (() => void)[] = [];
@@ -107,7 +107,7 @@ export class TableWorld {
   private readonly readers = new Set<WorldStore>();
   private failure: unknown = null;
   private isCalm = false;
-  private isDigging = false;
+  private isPurging = false;
   /** True while an operation waits for a long jump in time. */
   private isHurried = false;
   /**
@@ -116,11 +116,11 @@ export class TableWorld {
    */
   private losing = 0;
 
-  constructor(options: TableWorldOptions) {
+  constructor(options: TableSimulationOptions) {
     this.options = options;
     this.prng = new Prng(options.seed);
     const guard = (work: Promise<void>) => this.guard(work);
-    this.requests = new WorldRequests({
+    this.requests = new SimRequests({
       level: options.level,
       prng: this.prng,
       deliver: this.deliver,
@@ -128,8 +128,8 @@ export class TableWorld {
       guard,
     });
     this.ask = this.requests.ask;
-    this.disks = new WorldDisks(this.registry, options.hooks?.clone);
-    this.ground = simulatedGround(this.prng.chance(0.5) ? 'guard' : 'copy');
+    this.disks = new SimClones(this.registry, options.hooks?.clone);
+    this.ground = simulatedBackend(this.prng.chance(0.5) ? 'guard' : 'copy');
     this.processes = NODES.map((node) => this.start(node));
     this.registry.apply({ type: 'raiseLevel', level: options.level });
     this.registry.apply({ type: 'createTable', createdAt: new Date(0).toISOString() });
@@ -157,7 +157,7 @@ export class TableWorld {
     this.isCalm = false;
     for (let step = 0; step < this.options.steps; step++) await this.step();
     this.isCalm = true;
-    this.changeWeather();
+    this.changeFaultRates();
     for (const gateway of this.gateways) gateway.isPaused = false;
     await this.until(this.whenIdle());
     for (const file of this.files) await this.until(this.read(file));
@@ -179,9 +179,9 @@ export class TableWorld {
       if (prng.chance(0.01)) this.pick(this.gateways).isPaused = true;
       if (prng.chance(0.05)) this.pick(this.gateways).isPaused = false;
       if (prng.chance(0.004)) this.gateways[prng.below(GATEWAYS)] = this.startGateway();
-      if (prng.chance(0.02)) this.changeWeather();
+      if (prng.chance(0.02)) this.changeFaultRates();
       if (this.collectors.length < 2 && prng.chance(0.05)) this.collect();
-      if (this.readers.size === 0 && !this.isDigging && prng.chance(0.01)) this.guard(this.giveUpGraves());
+      if (this.readers.size === 0 && !this.isPurging && prng.chance(0.01)) this.guard(this.giveUpGraves());
     }
     for (const { store } of this.processes) for (let i = prng.below(8); i > 0; i--) store.step();
     for (const store of this.readers) store.step();
@@ -191,10 +191,10 @@ export class TableWorld {
     for (const { store } of this.collectors) for (let i = prng.below(20); i > 0; i--) store.step();
     for (const process of this.processes) if (prng.chance(0.3)) process.hear();
     // Time occasionally jumps, but not during a download, which is guaranteed only for two hours.
-    const isLong = this.readers.size === 0 && !this.isDigging && (this.isHurried || prng.chance(0.01));
+    const isLong = this.readers.size === 0 && !this.isPurging && (this.isHurried || prng.chance(0.01));
     if (isLong) this.isHurried = false;
     // A purge for free space must happen before the generations of maps close by themselves.
-    this.advance(isLong ? LONG_MS : STEP_MS * prng.below(this.isDigging ? 2 : 20));
+    this.advance(isLong ? LONG_MS : STEP_MS * prng.below(this.isPurging ? 2 : 20));
     for (const wake of this.waiting.splice(0)) wake();
     this.endCollectors();
     await nextTurn();
@@ -275,7 +275,7 @@ export class TableWorld {
     this.gateways = this.gateways.map(() => this.startGateway());
   }
 
-  private changeWeather(): void {
+  private changeFaultRates(): void {
     for (const { store } of this.processes) {
       store.atOnce = this.pick([0, 0.3, 0.9]);
       const isFaulty = this.options.faults && !this.isCalm;
@@ -293,10 +293,10 @@ export class TableWorld {
   }) as AskFiles;
 
   private async act(): Promise<void> {
-    if (this.prng.chance(0.1)) return this.lookAtDisk();
+    if (this.prng.chance(0.1)) return this.readOrRemoveDisk();
     const file = this.pick(this.files);
     const draw = this.prng.below(12);
-    if (file.isBusy || (this.isDigging && draw < 3)) return;
+    if (file.isBusy || (this.isPurging && draw < 3)) return;
     file.isBusy = true;
     if (draw === 10) return this.makeDisk(file);
     if (draw < 3) return this.read(file);
@@ -467,7 +467,7 @@ export class TableWorld {
     const { object } = await this.ask('look', place);
     const isLaidOut = object !== null && (await this.layOut(object, { ...place, reading: 'raw' }));
     const map = isLaidOut ? await this.ask('mapDisk', { ...place, reading: 'raw' }) : null;
-    const isGone = this.prng.chance(0.4) && this.readers.size === 0 && !this.isDigging;
+    const isGone = this.prng.chance(0.4) && this.readers.size === 0 && !this.isPurging;
     if (isGone) {
       this.losing++;
       await this.loseFile(file);
@@ -481,16 +481,16 @@ export class TableWorld {
 
   /** Deletes an object and lets GC reclaim it, after its tombstone has expired or was purged for free space. */
   private async loseFile(file: File): Promise<void> {
-    this.isDigging = this.prng.chance(0.5);
+    this.isPurging = this.prng.chance(0.5);
     await this.remove(file);
-    await (this.isDigging ? this.giveUpGraves() : this.outliveGraves());
+    await (this.isPurging ? this.giveUpGraves() : this.outliveTombstones());
     if (this.collectors.length >= 2) return;
     const collector = this.collect();
     while (collector.outcome === null && this.collectors.includes(collector)) await this.turn();
   }
 
   /** Jumps in time twice: first the tombstone expires, then the journal that refers to it is checkpointed. */
-  private async outliveGraves(): Promise<void> {
+  private async outliveTombstones(): Promise<void> {
     for (let times = 2; times > 0; times--) {
       this.isHurried = true;
       while (this.isHurried) await this.turn();
@@ -518,7 +518,7 @@ export class TableWorld {
     return true;
   }
 
-  private async lookAtDisk(): Promise<void> {
+  private async readOrRemoveDisk(): Promise<void> {
     const disk = this.disks.take((limit) => this.prng.below(Math.max(1, limit)));
     if (disk === null) return;
     if (this.prng.chance(0.3)) return this.disks.remove(disk);
@@ -526,7 +526,7 @@ export class TableWorld {
     this.disks.giveBack(disk);
   }
 
-  private async readDisk(disk: NonNullable<ReturnType<WorldDisks['take']>>): Promise<void> {
+  private async readDisk(disk: NonNullable<ReturnType<SimClones['take']>>): Promise<void> {
     const store = this.ground.open(this.prng.next32());
     this.readers.add(store);
     await this.readBlocks({ etag: disk.upload, blocks: await blocksOf(disk, store) }, store);
@@ -576,7 +576,7 @@ export class TableWorld {
   }
 
   private async whenIdle(): Promise<void> {
-    while (this.files.some(({ isBusy }) => isBusy) || this.readers.size > 0 || this.isDigging || this.requests.late > 0)
+    while (this.files.some(({ isBusy }) => isBusy) || this.readers.size > 0 || this.isPurging || this.requests.late > 0)
       await this.turn();
   }
 
@@ -590,8 +590,8 @@ export class TableWorld {
 
   // ---- garbage collection ----
 
-  private collect(): WorldCollector {
-    const collector = new WorldCollector(
+  private collect(): SimCollector {
+    const collector = new SimCollector(
       this.ground,
       this.registry,
       this.prng.next32(),
@@ -614,9 +614,9 @@ export class TableWorld {
 
   /** Purges tombstones, as on a full disk. No download may run, because the purge would break it. */
   private async giveUpGraves(): Promise<void> {
-    this.isDigging = true;
+    this.isPurging = true;
     await this.ask('giveUpGraves', {});
-    this.isDigging = false;
+    this.isPurging = false;
     this.counts.digs++;
   }
 

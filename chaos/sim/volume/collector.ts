@@ -9,7 +9,7 @@ import { checkNoneDead } from '../../checkers/all-dead-objects-freed.ts';
 import { checkNoneMissing } from '../../checkers/no-live-object-freed.ts';
 import { nextTurn } from '../turns.ts';
 import type { WorldRegistry } from './registry.ts';
-import type { Ground, WorldStore } from './setting.ts';
+import type { StorageBackend, WorldStore } from './setting.ts';
 
 /** A stopped clock, so that a collector never times out. */
 const PATIENT_CLOCK: Clock = {
@@ -26,14 +26,14 @@ const PATIENT_CLOCK: Clock = {
   },
 };
 
-export class WorldCollector {
+export class SimCollector {
   readonly store: WorldStore;
   /** Null while it runs. */
   outcome: { readonly error: unknown } | null = null;
   private readonly collection: Collection;
 
   constructor(
-    disk: Ground,
+    disk: StorageBackend,
     registry: WorldRegistry,
     seed: number,
     closed: ClosedLogs,

@@ -9,21 +9,21 @@ export const SECTOR = 512;
  */
 export class WriteBackErrors {
   private count = 0;
-  private isTold = true;
+  private isReported = true;
 
   add(): void {
     this.count++;
-    this.isTold = false;
+    this.isReported = false;
   }
 
   /** Returns the cursor for a newly opened descriptor. */
   sample(): number {
-    return this.isTold ? this.count : -1;
+    return this.isReported ? this.count : -1;
   }
 
   /** Returns the next cursor, which equals `since` if there is no new error. */
   tell(since: number): number {
-    if (since !== this.count) this.isTold = true;
+    if (since !== this.count) this.isReported = true;
     return this.count;
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { type Fence, SimDisk } from './disk.ts';
-import type { Ground, WorldOptions } from './setting.ts';
+import type { SimulationOptions, StorageBackend } from './setting.ts';
 import { SimStore } from './store.ts';
 import { World } from './world.ts';
 
@@ -17,12 +17,12 @@ export interface FullStore {
 }
 
 export function worldOfFullStore(
-  options: WorldOptions,
+  options: SimulationOptions,
   { fence, isExact }: FullStore,
 ): { world: World; counts: { refusals: number; waits: number } } {
   const disk = new SimDisk(fence, isExact);
   const counts = { refusals: 0, waits: 0 };
-  const ground: Ground = {
+  const ground: StorageBackend = {
     get boot() {
       return disk.boot;
     },

@@ -1,135 +1,135 @@
 /** Operations on whole volumes, mirroring `src/volume/operations.ts`: snapshots, handovers, removals and releases. */
 import type { Generation } from '../../../src/base/index.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
-import { Twin } from './twin.ts';
+import { ReferenceDisk } from './twin.ts';
 import type { World } from './world.ts';
 
-export async function fold(world: World, volume: Disk): Promise<void> {
-  const { life } = world;
-  const end = world.begin('fold');
-  await volume.map?.fold().catch((error: unknown) => world.expected(error, life));
+export async function fold(sim: World, volume: Disk): Promise<void> {
+  const { life } = sim;
+  const end = sim.begin('fold');
+  await volume.map?.fold().catch((error: unknown) => sim.expected(error, life));
   end();
 }
 
 /** Mirrors `snapshotVolume`. */
-export async function snapshot(world: World, volume: Disk): Promise<void> {
+export async function snapshot(sim: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
-  const { life } = world;
+  const { life } = sim;
   if (!served || !map || volume.maintained) return;
-  await served.fenceAll().catch((error: unknown) => world.expected(error, life));
-  if (life !== world.life || volume.served !== served || volume.maintained || map.hasUnclean) return;
+  await served.fenceAll().catch((error: unknown) => sim.expected(error, life));
+  if (life !== sim.life || volume.served !== served || volume.maintained || map.hasUnclean) return;
   volume.maintained = true;
-  const end = world.begin('snapshot');
+  const end = sim.begin('snapshot');
   let reserved: Generation | null = null;
   try {
     await map.shortenJournal();
-    if (life !== world.life) return;
-    reserved = world.registry.reserve(volume.id);
+    if (life !== sim.life) return;
+    reserved = sim.registry.reserve(volume.id);
     const generation = reserved;
     await served.stopAdmitting();
-    const possible = volume.twin.possibleNow(usedSectors());
+    const possible = volume.reference.possibleNow(usedSectors());
     const point = await map.createSnapshotPoint(generation).finally(() => {
       served.forgetBlocks();
       served.resumeAdmitting();
     });
     await point.durable;
-    if (life !== world.life) return;
-    world.snapshotsTaken++;
-    const id = world.registry.snapshot(volume.id, generation, point.root);
-    world.snapshots.push({ id, root: point.root, values: null, possible });
-    if (world.snapshots.length > MAX_SNAPSHOTS) dropSnapshot(world, world.prng.below(MAX_SNAPSHOTS));
+    if (life !== sim.life) return;
+    sim.snapshotsTaken++;
+    const id = sim.registry.snapshot(volume.id, generation, point.root);
+    sim.snapshots.push({ id, root: point.root, values: null, possible });
+    if (sim.snapshots.length > MAX_SNAPSHOTS) dropSnapshot(sim, sim.prng.below(MAX_SNAPSHOTS));
   } catch (error) {
-    if (life === world.life && reserved !== null) world.registry.cancel(volume.id, reserved);
-    world.expected(error, life);
+    if (life === sim.life && reserved !== null) sim.registry.cancel(volume.id, reserved);
+    sim.expected(error, life);
   } finally {
     end();
-    if (life === world.life) volume.maintained = false;
+    if (life === sim.life) volume.maintained = false;
   }
 }
 
 /** Mirrors `handOverVolume`, with another process on the same host as the target. */
-export async function handOver(world: World, volume: Disk): Promise<void> {
+export async function handOver(sim: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
-  const { life } = world;
+  const { life } = sim;
   if (!served || !map || volume.maintained) return;
-  const end = world.begin('handOver');
+  const end = sim.begin('handOver');
   volume.maintained = true;
   let letGo: (() => void) | undefined;
   try {
     await map.fold();
     await served.stopAdmitting();
     await map.drain();
-    if (life !== world.life) return;
+    if (life !== sim.life) return;
     if (map.failed) throw map.failed;
     const unsynced = map.store.unsynced();
-    letGo = world.store.hold?.(unsynced);
+    letGo = sim.store.hold?.(unsynced);
     const naming = { nextPageSequence: map.pageSequence };
     served.forgetBlocks();
     volume.served = null;
     volume.map = null;
-    const epoch = world.registry.handOver(volume.id);
+    const epoch = sim.registry.handOver(volume.id);
     try {
-      const takeover = await world.store.takeOver(volume.id, epoch, true);
-      if (life !== world.life) return;
+      const takeover = await sim.store.takeOver(volume.id, epoch, true);
+      if (life !== sim.life) return;
       takeover.store.adoptUnsynced(unsynced, letGo);
-      await world.serve(volume, epoch, takeover, naming);
+      await sim.serve(volume, epoch, takeover, naming);
     } finally {
       // Guests switch to the new owner before the old map closes.
       await map.close();
     }
-    if (life === world.life) world.handovers++;
+    if (life === sim.life) sim.handovers++;
   } catch (error) {
     letGo?.();
-    world.expected(error, life);
-    if (life !== world.life) return;
+    sim.expected(error, life);
+    if (life !== sim.life) return;
     if (volume.served) volume.served.resumeAdmitting();
     // The new owner could not open the volume, so treat it as dead.
-    else world.registry.void(volume.id);
+    else sim.registry.void(volume.id);
   } finally {
     end();
-    if (life === world.life) volume.maintained = false;
+    if (life === sim.life) volume.maintained = false;
   }
 }
 
 /** Mirrors `removeVolume`. */
-export async function remove(world: World, volume: Disk): Promise<void> {
+export async function remove(sim: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
-  const { life } = world;
+  const { life } = sim;
   if (!served || !map || volume.maintained) return;
   // Keeps at least one volume, even with concurrent removals.
-  if (world.volumes.every((other) => other === volume || other.maintained)) return;
+  if (sim.volumes.every((other) => other === volume || other.maintained)) return;
   volume.maintained = true;
-  const end = world.begin('remove');
+  const end = sim.begin('remove');
   try {
     await served.stopAdmitting();
-    if (life !== world.life) return;
-    world.registry.remove(volume.id);
-    world.volumes.splice(world.volumes.indexOf(volume), 1);
+    if (life !== sim.life) return;
+    sim.registry.remove(volume.id);
+    sim.volumes.splice(sim.volumes.indexOf(volume), 1);
     served.forgetBlocks();
     await map.drain();
-    if (life === world.life) await world.store.removeLog(volume.id);
+    if (life === sim.life) await sim.store.removeLog(volume.id);
   } catch (error) {
-    world.expected(error, life);
+    sim.expected(error, life);
   } finally {
     end();
   }
 }
 
-export function cloneOne(world: World): void {
-  const known = world.snapshots.filter(({ values }) => values !== null);
-  if (known.length === 0 || world.volumes.length >= MAX_VOLUMES || world.volumes.some(({ maintained }) => maintained))
+export function cloneOne(sim: World): void {
+  const known = sim.snapshots.filter(({ values }) => values !== null);
+  if (known.length === 0 || sim.volumes.length >= MAX_VOLUMES || sim.volumes.some(({ maintained }) => maintained))
     return;
-  const { id, values } = world.pick(known);
-  world.addVolume(world.registry.clone(id), Twin.of(values as Map<number, number>));
+  const { id, values } = sim.pick(known);
+  sim.addVolume(sim.registry.clone(id), ReferenceDisk.of(values as Map<number, number>));
 }
 
-export function dropSnapshot(world: World, place: number): void {
-  const [gone] = world.snapshots.splice(place, 1);
-  if (gone) world.registry.remove(gone.id);
+export function dropSnapshot(sim: World, place: number): void {
+  const [gone] = sim.snapshots.splice(place, 1);
+  if (gone) sim.registry.remove(gone.id);
 }
 
 /** Mirrors `releaseVolume`. */
-export async function release(world: World, volume: Disk): Promise<void> {
+export async function release(sim: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   if (!served || !map) return;
   await served.stopAdmitting();
@@ -137,7 +137,7 @@ export async function release(world: World, volume: Disk): Promise<void> {
   await map.drain();
   served.forgetBlocks();
   await map.close();
-  world.registry.release(volume.id);
+  sim.registry.release(volume.id);
   volume.served = null;
   volume.map = null;
 }

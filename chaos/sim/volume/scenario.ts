@@ -3,14 +3,14 @@ import { Prng } from '../../../src/base/index.ts';
 import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
 import { worldOfFullStore } from './full.ts';
-import type { WorldOptions } from './setting.ts';
+import type { SimulationOptions } from './setting.ts';
 import { World } from './world.ts';
 
 /** Every Nth run uses a store that is intermittently full. */
 const FULL_EVERY = 4;
 
 /** Draws widely varying parameters: a bug that never shows with average ones may show immediately with extreme ones. */
-function drawOptions(seed: number): WorldOptions {
+function drawOptions(seed: number): SimulationOptions {
   const random = new Prng(seed).fork();
   const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
   return {
@@ -36,24 +36,24 @@ export const VOLUME: Scenario = {
 };
 
 /** Runs on an intermittently full store, alternating between the semantics of the two drivers. */
-async function runFull(seed: number, options: Pick<WorldOptions, 'hooks'>): Promise<Report> {
+async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks'>): Promise<Report> {
   const isExact = seed % (2 * FULL_EVERY) === 0;
   const { world, counts } = worldOfFullStore(
     { ...drawOptions(seed), ...options },
     { fence: isExact ? 'guard' : 'copy', isExact },
   );
-  const report = await runWorld(world);
+  const report = await runAndReport(world);
   return { ...report, counts: { ...report.counts, ...counts } };
 }
 
 export async function runVolumes(
   seed: number,
-  options: Pick<Partial<WorldOptions>, 'faults' | 'ground' | 'hooks' | 'flushes' | 'cutTakeovers'>,
+  options: Pick<Partial<SimulationOptions>, 'faults' | 'ground' | 'hooks' | 'flushes' | 'cutTakeovers'>,
 ): Promise<Report> {
-  return runWorld(new World({ ...drawOptions(seed), ...options }));
+  return runAndReport(new World({ ...drawOptions(seed), ...options }));
 }
 
-async function runWorld(world: World): Promise<Report> {
+async function runAndReport(world: World): Promise<Report> {
   await world.run();
   const {
     deaths,

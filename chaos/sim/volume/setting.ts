@@ -9,7 +9,7 @@ import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts'
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { ManualClock } from '../manual-clock.ts';
 import type { SimFaults } from './store.ts';
-import type { Twin } from './twin.ts';
+import type { ReferenceDisk } from './twin.ts';
 
 export const BLOCK_BYTES = 64 * 1024;
 export const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
@@ -40,7 +40,7 @@ export interface WorldStore extends BlockStore {
 }
 
 /** The storage that outlives every process, and the way to open it. */
-export interface Ground {
+export interface StorageBackend {
   /** Identifies the current boot. */
   readonly boot: number;
   /** The number of completed operations of all stores. */
@@ -62,13 +62,13 @@ export interface Hooks {
   readonly collection?: (collection: Collection) => void;
 }
 
-export interface WorldOptions {
+export interface SimulationOptions {
   readonly seed: number;
   readonly steps: number;
   readonly faults: boolean;
   readonly hooks?: Hooks;
   /** A simulated store over a simulated disk by default. */
-  readonly ground?: Ground;
+  readonly ground?: StorageBackend;
   /** The probability of a crash per step. */
   readonly deaths?: number;
   /** The probability per step that the owner pauses beyond its lease. Its in-flight I/O lands later. */
@@ -84,7 +84,7 @@ export interface WorldOptions {
 /** The operations that a crash can interrupt. */
 export type CutShort = 'write' | 'flush' | 'snapshot' | 'clone' | 'remove' | 'fold' | 'merge' | 'handOver' | 'collect';
 
-export class WorldIo extends VolumeIo {
+export class SimIo extends VolumeIo {
   readonly finished: (error: ArchipelagoError | null) => void;
 
   constructor(finished: (error: ArchipelagoError | null) => void) {
@@ -100,26 +100,26 @@ export class WorldIo extends VolumeIo {
 export class Disk {
   readonly id: VolumeId;
   readonly initialRoot: PageRef | null;
-  readonly twin: Twin;
+  readonly reference: ReferenceDisk;
   map: OpenMap | null = null;
   served: ServedVolume | null = null;
   inFlight = 0;
   maintained = false;
   /** The newest epoch for which a lost write was reported to the guest. */
-  lossTold = 0;
+  reportedLossEpoch = 0;
   /** The newest epoch under which it was served. */
   servedUnder = 0;
 
-  constructor(id: VolumeId, initialRoot: PageRef | null, twin: Twin) {
+  constructor(id: VolumeId, initialRoot: PageRef | null, reference: ReferenceDisk) {
     this.id = id;
     this.initialRoot = initialRoot;
-    this.twin = twin;
+    this.reference = reference;
   }
 
   /** Records a reported loss. Later writes have the usual guarantees. */
-  tellLoss(epoch: number): void {
-    this.twin.giveUp();
-    this.lossTold = epoch;
+  reportLoss(epoch: number): void {
+    this.reference.giveUp();
+    this.reportedLossEpoch = epoch;
   }
 }
 

@@ -17,7 +17,7 @@ import { type Fence, SimDisk, type SimLog, settleLog } from './disk.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { SimObject } from './object.ts';
 import { NOTHING, type Operation, type OperationKind } from './operation.ts';
-import type { Ground, WorldStore } from './setting.ts';
+import type { StorageBackend, WorldStore } from './setting.ts';
 import { SimVolumeStore } from './volume-store.ts';
 
 export interface SimFaults {
@@ -37,7 +37,7 @@ export class SimStore implements WorldStore {
   /** The probability that an operation completes synchronously. */
   atOnce = 0.3;
   dead = false;
-  private readonly underWay: Operation[] = [];
+  private readonly inFlightOperations: Operation[] = [];
 
   constructor(disk: SimDisk, seed: number) {
     this.disk = disk;
@@ -45,17 +45,17 @@ export class SimStore implements WorldStore {
   }
 
   get busy(): boolean {
-    return this.underWay.length > 0;
+    return this.inFlightOperations.length > 0;
   }
 
   /** Completes a random in-flight operation. */
   step(): boolean {
-    const { underWay } = this;
-    if (underWay.length === 0) return false;
-    const at = this.prng.below(underWay.length);
-    const operation = underWay[at] as Operation;
-    underWay[at] = underWay.at(-1) as Operation;
-    underWay.pop();
+    const { inFlightOperations } = this;
+    if (inFlightOperations.length === 0) return false;
+    const at = this.prng.below(inFlightOperations.length);
+    const operation = inFlightOperations[at] as Operation;
+    inFlightOperations[at] = inFlightOperations.at(-1) as Operation;
+    inFlightOperations.pop();
     operation.run();
     return true;
   }
@@ -63,12 +63,12 @@ export class SimStore implements WorldStore {
   /** Kills the process. No further operation completes. */
   die(): void {
     this.dead = true;
-    for (const { die } of this.underWay) die();
-    this.underWay.length = 0;
+    for (const { die } of this.inFlightOperations) die();
+    this.inFlightOperations.length = 0;
   }
 
   start(operation: Operation): void {
-    if (!this.dead) this.underWay.push(operation);
+    if (!this.dead) this.inFlightOperations.push(operation);
   }
 
   promise<Result>(operation: () => Result, die: () => void = NOTHING): Promise<Result> {
@@ -240,7 +240,7 @@ function nameOf(text: string): ObjectName {
   return { generation, index };
 }
 
-export function simulatedGround(fence: Fence): Ground {
+export function simulatedBackend(fence: Fence): StorageBackend {
   const disk = new SimDisk(fence);
   return {
     get boot() {

@@ -35,7 +35,7 @@ export interface PendingRead {
   readonly start: number;
 }
 
-export class Twin {
+export class ReferenceDisk {
   /** The number of changes started so far. */
   changes = 0;
   acknowledged = 0;
@@ -213,14 +213,14 @@ export class Twin {
   }
 
   /** Returns the model of a disk that durably holds `values`. */
-  static of(values: ReadonlyMap<number, number>): Twin {
-    const twin = new Twin();
-    const time = twin.now();
+  static of(values: ReadonlyMap<number, number>): ReferenceDisk {
+    const reference = new ReferenceDisk();
+    const time = reference.now();
     for (const [sector, id] of values) {
       if (id !== 0)
-        twin.sectors.set(sector, [{ id, start: -1, end: time, visibleBy: time, durable: true, hiddenBy: NEVER }]);
+        reference.sectors.set(sector, [{ id, start: -1, end: time, visibleBy: time, durable: true, hiddenBy: NEVER }]);
     }
-    return twin;
+    return reference;
   }
 
   private visible(list: readonly Candidate[], start: number): Candidate[] {

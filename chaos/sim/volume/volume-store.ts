@@ -29,7 +29,7 @@ export class SimVolumeStore implements VolumeStore {
    * by name when it runs.
    */
   readonly descriptors = new Map<string, SimFile>();
-  underWay = 0;
+  inFlightOperations = 0;
   private failure: ArchipelagoError | null = null;
   private appending = false;
   private closed = false;
@@ -52,7 +52,7 @@ export class SimVolumeStore implements VolumeStore {
 
   /** True if no write of this owner can reach the disk any more. */
   get isOver(): boolean {
-    return this.store.dead || (this.closed && this.underWay === 0);
+    return this.store.dead || (this.closed && this.inFlightOperations === 0);
   }
 
   /** True if a later owner has taken over, and so ignores further records of this one. */
@@ -74,13 +74,13 @@ export class SimVolumeStore implements VolumeStore {
     kind: OperationKind,
     land: () => ArchipelagoError | null,
     some: () => void,
-    takesRoom: () => boolean = () => false,
+    needsSpace: () => boolean = () => false,
   ): boolean {
     const { store } = this;
     const part = this.isExact ? NOTHING : some;
     const run = (): ArchipelagoError | null => {
       store.disk.operations++;
-      const isRefused = store.disk.isFull && takesRoom();
+      const isRefused = store.disk.isFull && needsSpace();
       const error =
         this.failure ?? (isRefused ? new ArchipelagoError('no-space', 'simulated: full') : store.fault(kind));
       if (error === null) return land();
@@ -104,9 +104,9 @@ export class SimVolumeStore implements VolumeStore {
 
   /** Queues an operation, which counts as in flight until it has run. */
   later(run: () => void, die: () => void, kind?: OperationKind): void {
-    this.underWay++;
+    this.inFlightOperations++;
     const end = (): void => {
-      this.underWay--;
+      this.inFlightOperations--;
       run();
     };
     this.store.start({ run: end, die, ...(kind && { kind }) });
@@ -289,9 +289,9 @@ export class SimVolumeStore implements VolumeStore {
   }
 
   private promise(operation: () => void, die: () => void = NOTHING): Promise<void> {
-    this.underWay++;
+    this.inFlightOperations++;
     return this.store.promise(() => {
-      this.underWay--;
+      this.inFlightOperations--;
       if (this.failure) throw this.failure;
       operation();
     }, die);

@@ -15,8 +15,8 @@ import { checkFound } from '../../checkers/no-live-object-freed.ts';
 import { checkSnapshotSector } from '../../checkers/snapshots-never-change.ts';
 import { Stuck } from '../scenario.ts';
 import { nextTurn } from '../turns.ts';
-import { expectNothingDead, WorldCollector } from './collector.ts';
-import { lookForData, randomIo, readBlock } from './guests.ts';
+import { expectNothingDead, SimCollector } from './collector.ts';
+import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
 import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
 import { WorldRegistry } from './registry.ts';
 import {
@@ -24,23 +24,23 @@ import {
   BLOCK_SECTORS,
   type CutShort,
   Disk,
-  type Ground,
   MAX_STALE,
   Process,
   SIZE_BYTES,
+  type SimulationOptions,
   type Snapshot,
   STEP_MS,
+  type StorageBackend,
   USED_BLOCKS,
-  type WorldOptions,
   type WorldStore,
 } from './setting.ts';
-import { simulatedGround } from './store.ts';
-import { Twin } from './twin.ts';
+import { simulatedBackend } from './store.ts';
+import { ReferenceDisk } from './twin.ts';
 
-const MOST_STEPS_IN_VAIN = 200;
+const MAX_ABORTED_TAKEOVER_STEPS = 200;
 
 export class World {
-  readonly disk: Ground;
+  readonly disk: StorageBackend;
   process: Process;
   ios = 0;
   deaths = 0;
@@ -62,16 +62,16 @@ export class World {
     handOver: 0,
     collect: 0,
   };
-  readonly underWay = new Map<CutShort, number>();
+  readonly inFlightOperations = new Map<CutShort, number>();
   readonly prng: Prng;
-  readonly options: WorldOptions;
+  readonly options: SimulationOptions;
   /** Owners that were paused while their volumes were taken over. */
   private stale: Process[] = [];
   private cache = pagesOfProcess();
   volumes: Disk[] = [];
   snapshots: Snapshot[] = [];
   readonly registry = new WorldRegistry();
-  private collectors: WorldCollector[] = [];
+  private collectors: SimCollector[] = [];
   private readonly closedLogs = new ClosedLogs();
   /** Objects and pages that collectors have removed. */
   collected = 0;
@@ -80,17 +80,17 @@ export class World {
   nextWrite = 1;
   life = 0;
   failure: unknown = null;
-  private takeoversInVain = 0;
+  private abortedTakeovers = 0;
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
   private readonly mergePace: MergeRateLimiter = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
 
-  constructor(options: WorldOptions) {
+  constructor(options: SimulationOptions) {
     this.options = options;
     this.prng = new Prng(options.seed);
     const fence = this.prng.chance(0.5) ? 'guard' : 'copy';
-    this.disk = options.ground ?? simulatedGround(fence);
+    this.disk = options.ground ?? simulatedBackend(fence);
     this.process = new Process(this.disk.open(this.prng.next32()));
   }
 
@@ -103,7 +103,7 @@ export class World {
    * result.
    */
   get mayFail(): boolean {
-    return this.options.faults || this.takeoversInVain > 0;
+    return this.options.faults || this.abortedTakeovers > 0;
   }
 
   get merges(): number {
@@ -111,7 +111,7 @@ export class World {
   }
 
   async run(): Promise<void> {
-    this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new Twin());
+    this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
       await this.oneStep();
       if (this.failure) throw this.failure;
@@ -130,7 +130,7 @@ export class World {
     const volume = this.pick(this.volumes);
     const count = prng.below(4);
     for (let i = 0; i < count; i++) randomIo(this, volume);
-    if (prng.chance(0.03)) this.guard(lookForData(this, volume));
+    if (prng.chance(0.03)) this.guard(checkRandomExtents(this, volume));
     for (let i = prng.below(6); i > 0; i--) this.store.step();
     this.stepStale();
     this.process.clock.advance(STEP_MS);
@@ -146,11 +146,12 @@ export class World {
     if (prng.chance(0.02)) cloneOne(this);
     if (prng.chance(0.005)) this.guard(remove(this, volume));
     this.stepCollectors();
-    if (prng.chance(0.03) && this.disk.writeBack(prng)) for (const { twin } of this.volumes) twin.forgetPages();
+    if (prng.chance(0.03) && this.disk.writeBack(prng))
+      for (const { reference } of this.volumes) reference.forgetPages();
     if (prng.chance(0.05)) this.cache.loaded.evict(0);
-    if (prng.chance(0.02)) this.changeWeather();
+    if (prng.chance(0.02)) this.changeFaultRates();
     // Removals are short and rare.
-    const deaths = (this.options.deaths ?? 0.004) + ((this.underWay.get('remove') ?? 0) > 0 ? 0.1 : 0);
+    const deaths = (this.options.deaths ?? 0.004) + ((this.inFlightOperations.get('remove') ?? 0) > 0 ? 0.1 : 0);
     if (prng.chance(deaths) || this.volumes.some(({ map }) => map?.failed && prng.chance(0.05)))
       await this.die(prng.chance(0.5));
     if (prng.chance(this.options.failovers ?? 0.004)) await this.failOver();
@@ -173,7 +174,7 @@ export class World {
     return new Promise((resolve) => this.mergeWaits.push(resolve));
   }
 
-  private changeWeather(): void {
+  private changeFaultRates(): void {
     const { prng, store } = this;
     this.calm();
     store.atOnce = this.pick([0, 0.1, 0.5, 0.95]);
@@ -204,19 +205,19 @@ export class World {
 
   /** Counts an operation as in flight until the returned function is called or the process dies. */
   begin(what: CutShort): () => void {
-    const { life, underWay } = this;
-    underWay.set(what, (underWay.get(what) ?? 0) + 1);
-    return () => void (life === this.life && underWay.set(what, (underWay.get(what) ?? 0) - 1));
+    const { life, inFlightOperations } = this;
+    inFlightOperations.set(what, (inFlightOperations.get(what) ?? 0) + 1);
+    return () => void (life === this.life && inFlightOperations.set(what, (inFlightOperations.get(what) ?? 0) - 1));
   }
 
   private noteCrash(power: boolean): void {
-    for (const [what, count] of this.underWay) if (count > 0) this.crashes[what]++;
+    for (const [what, count] of this.inFlightOperations) if (count > 0) this.crashes[what]++;
     if (this.mergeWaits.length > 0) this.crashes.merge++;
     // A clone depends on its snapshot's root until it has written its first header.
     if (this.volumes.some(({ id, initialRoot }) => initialRoot !== null && !this.disk.hasHeader(id)))
       this.crashes.clone++;
     if (power && this.collectors.length > 0) this.crashes.collect++;
-    this.underWay.clear();
+    this.inFlightOperations.clear();
   }
 
   expected(error: unknown, life = this.life): void {
@@ -225,8 +226,8 @@ export class World {
     if (life === this.life && !['no-space', 'io-error'].includes(code)) throw error;
   }
 
-  addVolume({ id, root }: VolumeRecord, twin: Twin): void {
-    this.volumes.push(new Disk(id, root, twin));
+  addVolume({ id, root }: VolumeRecord, reference: ReferenceDisk): void {
+    this.volumes.push(new Disk(id, root, reference));
   }
 
   // ---- garbage collection ----
@@ -244,8 +245,8 @@ export class World {
     this.endCollectors();
   }
 
-  private startCollector(): WorldCollector {
-    const collector = new WorldCollector(
+  private startCollector(): SimCollector {
+    const collector = new SimCollector(
       this.disk,
       this.registry,
       this.prng.next32(),
@@ -290,9 +291,9 @@ export class World {
   ): Promise<void> {
     const { id, initialRoot } = volume;
     const lostUnder = takeover.lost?.epoch ?? 0;
-    if (lostUnder > volume.lossTold) volume.tellLoss(lostUnder);
+    if (lostUnder > volume.reportedLossEpoch) volume.reportLoss(lostUnder);
     // An owner that served the volume after the loss has already loaded the surviving state.
-    const isReadAnew = lostUnder > 0 && lostUnder >= volume.servedUnder;
+    const isReloaded = lostUnder > 0 && lostUnder >= volume.servedUnder;
     const bootId = `boot ${this.disk.boot}`;
     const { store: blockStore, cache, life } = this;
     const map = await openTaken(OpenMap.open, {
@@ -326,7 +327,7 @@ export class World {
     volume.map = map;
     volume.served = served;
     volume.servedUnder = epoch;
-    if (isReadAnew) volume.twin.reopened();
+    if (isReloaded) volume.reference.reopened();
     this.everServed.push(served);
   }
 
@@ -359,7 +360,7 @@ export class World {
     if (stale.length >= MAX_STALE) return;
     this.failovers++;
     process.expire();
-    this.underWay.clear();
+    this.inFlightOperations.clear();
     const back =
       stale.length > 0 && prng.chance(0.4) ? (stale.splice(prng.below(stale.length), 1)[0] as Process) : null;
     stale.push(process);
@@ -381,7 +382,7 @@ export class World {
     this.process = process;
     this.cache = pagesOfProcess();
     for (const volume of this.volumes) {
-      volume.twin.processDied();
+      volume.reference.processDied();
       volume.served = null;
       volume.map = null;
       volume.inFlight = 0;
@@ -400,7 +401,7 @@ export class World {
     for (const volume of this.volumes) {
       if (volume.served !== null || volume.maintained) continue;
       if (this.options.cutTakeovers !== undefined && this.prng.chance(this.options.cutTakeovers))
-        await this.takeOverInVain(volume);
+        await this.abortTakeover(volume);
       await this.untilNothingIsLost(volume, async () => {
         if (this.died.has(volume)) await this.readAll(volume);
         this.died.delete(volume);
@@ -422,7 +423,7 @@ export class World {
         return await work();
       } catch (error) {
         if (!this.mayFail || (error as ArchipelagoError).code !== 'io-error') throw error;
-        volume.twin.giveUp();
+        volume.reference.giveUp();
         volume.served = null;
         volume.map = null;
         this.registry.void(volume.id);
@@ -431,13 +432,13 @@ export class World {
   }
 
   /** Lets a process take over a volume's log and die, at any point up to its first record. */
-  private async takeOverInVain(volume: Disk): Promise<void> {
+  private async abortTakeover(volume: Disk): Promise<void> {
     const store = this.disk.open(this.prng.next32());
-    this.takeoversInVain++;
+    this.abortedTakeovers++;
     const { epoch } = this.registry.acquire(volume.id);
     const taken = store.takeOver(volume.id, epoch, false).then(() => undefined);
     await this.pump(taken, store);
-    for (let steps = this.prng.below(MOST_STEPS_IN_VAIN); steps > 0; steps--) {
+    for (let steps = this.prng.below(MAX_ABORTED_TAKEOVER_STEPS); steps > 0; steps--) {
       store.step();
       await nextTurn();
     }
@@ -450,7 +451,7 @@ export class World {
     const power = this.powerFailed.has(volume);
     for (const block of USED_BLOCKS) {
       const words = await readBlock(this, volume.served as ServedVolume, block);
-      volume.twin.settle(block * BLOCK_SECTORS, words, power);
+      volume.reference.settle(block * BLOCK_SECTORS, words, power);
     }
     this.powerFailed.delete(volume);
   }

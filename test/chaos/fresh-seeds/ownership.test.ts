@@ -1,8 +1,8 @@
 /** The ownership scenario from a random base seed, and a search for each of its planted bugs. */
 import { OWNERSHIP } from '../../../chaos/sim/ownership/scenario.ts';
-import { WORLD_BUGS } from '../../../chaos/sim/ownership/world/bugs/index.ts';
+import { RANDOMIZED_BUGS } from '../../../chaos/sim/ownership/world/bugs/index.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(OWNERSHIP, 160);
 // The other bugs each have a fixed history, which needs no search.
-itFindsBugsBySearch({ ...OWNERSHIP, bugs: WORLD_BUGS }, 200);
+itFindsBugsBySearch({ ...OWNERSHIP, bugs: RANDOMIZED_BUGS }, 200);

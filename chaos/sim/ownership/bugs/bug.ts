@@ -10,7 +10,7 @@ import type { SimStore } from '../../volume/store.ts';
 import type { Node } from '../cluster.ts';
 
 /** One start of a node's data process. */
-export interface Patient {
+export interface BugTarget {
   readonly name: string;
   readonly store: SimStore;
   readonly volumes: Volumes;
@@ -21,7 +21,7 @@ export interface Patient {
 /** A bug of a scripted history. It records no seed: the history's position in `HISTORIES` determines it. */
 export interface Bug extends Omit<PlantedBug, 'seed'> {
   /** Called at each start of a node's processes. */
-  plant(node: Patient): void;
+  plant(node: BugTarget): void;
 }
 
 /** A bug that can be planted only in scripted histories. */
@@ -64,7 +64,7 @@ export function wrap<Target extends object, Name extends keyof Target>(
 }
 
 /** Calls `seen` once for each volume of a node. */
-export function watchVolumes(node: Pick<Patient, 'volumes'>, seen: (volume: Volume) => void): void {
+export function watchVolumes(node: Pick<BugTarget, 'volumes'>, seen: (volume: Volume) => void): void {
   const known = new WeakSet<Volume>();
   const inside = node.volumes as unknown as { volumeById(id: number): Volume | null };
   wrap(inside, 'volumeById', (volumeById) => (id) => {
@@ -79,7 +79,7 @@ export function watchVolumes(node: Pick<Patient, 'volumes'>, seen: (volume: Volu
 
 /** Calls `opened` for each served volume, before it admits I/O. */
 export function watchServed(
-  node: Pick<Patient, 'volumes'>,
+  node: Pick<BugTarget, 'volumes'>,
   opened: (served: ServedVolume, volume: Volume) => void,
 ): void {
   watchVolumes(node, (volume) => {

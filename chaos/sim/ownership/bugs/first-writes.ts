@@ -2,7 +2,7 @@
 import type { Epoch } from '../../../../src/base/index.ts';
 import type { Device } from '../../../../src/volume/device.ts';
 import type { Volume } from '../../../../src/volume/volume.ts';
-import { type Bug, type Patient, watchVolumes, wrap } from './bug.ts';
+import { type Bug, type BugTarget, watchVolumes, wrap } from './bug.ts';
 
 /** Private members of a client's device. */
 interface DeviceInside {
@@ -12,7 +12,7 @@ interface DeviceInside {
 }
 
 /** Calls `by` with a client's device before each of its I/Os. */
-function beforeIo(node: Patient, by: (device: DeviceInside) => void): void {
+function beforeIo(node: BugTarget, by: (device: DeviceInside) => void): void {
   wrap(node.volumes, 'attach', (attach) => async (name) => {
     const device: Device = await attach(name);
     // A snapshot has no owner.

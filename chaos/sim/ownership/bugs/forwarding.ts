@@ -1,6 +1,6 @@
 /** Bugs in which an owner treats a resent request as a new one. */
 import type { DedupWindow, DedupWindows } from '../../../../src/volume/forwarding/sequences.ts';
-import { type Bug, type Patient, watchServed, wrap } from './bug.ts';
+import { type Bug, type BugTarget, watchServed, wrap } from './bug.ts';
 
 /** Private members of the session server. */
 interface ServerInside {
@@ -9,7 +9,7 @@ interface ServerInside {
 }
 
 /** Calls `opened` with each ownership's record of completed forwarded writes. */
-function watchCompleted(node: Patient, opened: (completed: DedupWindows) => void): void {
+function watchCompleted(node: BugTarget, opened: (completed: DedupWindows) => void): void {
   watchServed(node, (_, { ownership }) => {
     if (ownership !== null) opened(ownership.completed);
   });

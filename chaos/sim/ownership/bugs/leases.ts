@@ -105,18 +105,18 @@ export const LEASE_BUGS = {
       watchVolumes(node, (volume) => {
         const inside = insideVolume(volume);
         wrap(inside, 'acquire', (acquire) => async () => {
-          const told = inside.handedOver;
+          const received = inside.handedOver;
           await acquire();
-          if (told === null) return;
+          if (received === null) return;
           inside.acquired = null;
-          inside.handedOver = { ...told, epoch: inside.record.epoch };
+          inside.handedOver = { ...received, epoch: inside.record.epoch };
         });
       }),
   },
 } satisfies Record<string, Bug>;
 
 /** Lease bugs that need the registry or the leases of a scripted history. */
-export const TOLD_LEASE_BUGS = {
+export const SCRIPTED_LEASE_BUGS = {
   leaseOutlivesExpiry: {
     name: 'lease-outlives-expiry',
     mistake: 'a lease for a new liveness epoch also covers volumes owned in the previous one',

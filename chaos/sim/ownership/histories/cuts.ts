@@ -24,112 +24,112 @@ const REVERTS_UNDER_OWNER: HistoryBug = {
   },
 };
 
-export const CUT_HISTORIES: readonly History[] = [
+export const HANDOVER_HISTORIES: readonly History[] = [
   {
     rule: 'a handover waits for in-flight I/O',
     bug: DRAIN_BUGS.doesNotDrain,
-    async tell(story) {
-      await story.submitHeld('a', 1);
-      const moved = story.handOver('a', 'b');
+    async run(script) {
+      await script.submitHeld('a', 1);
+      const moved = script.handOver('a', 'b');
       // Awaited at the end.
       moved.catch(() => undefined);
       // The entry commits, and A applies it late.
-      const a = story.node('a');
+      const a = script.node('a');
       a.behind = [];
-      await story.rest();
-      await story.land('a');
-      await story.rest();
-      await story.read('b');
-      story.resume('a');
-      await story.settle(moved);
+      await script.rest();
+      await script.land('a');
+      await script.rest();
+      await script.read('b');
+      script.resume('a');
+      await script.settle(moved);
     },
   },
   {
     rule: 'a snapshot waits for in-flight I/O',
     bug: { ...DRAIN_BUGS.doesNotDrain, name: 'snapshot-does-not-drain', caughtBy: 'fixed-snapshots' },
-    async tell(story) {
-      await story.write('a', 1);
-      await story.submitHeld('a', 2);
-      const taken = story.snapshot('a', 's');
-      await story.rest();
-      if (story.cluster.registry.byName('s') !== null) await story.readSnapshot('s');
-      await story.land('a');
-      await story.settle(taken);
-      await story.readSnapshot('s');
+    async run(script) {
+      await script.write('a', 1);
+      await script.submitHeld('a', 2);
+      const taken = script.snapshot('a', 's');
+      await script.rest();
+      if (script.cluster.registry.byName('s') !== null) await script.readSnapshot('s');
+      await script.land('a');
+      await script.settle(taken);
+      await script.readSnapshot('s');
     },
   },
   {
     rule: 'a volume gets a new log when it reverts to a snapshot',
     bug: REVERT_BUGS.revertsInOldLog,
-    async tell(story) {
-      await story.write('a', 1);
-      await story.settle(story.snapshot('a', 's'));
-      await story.write('a', 2);
-      await story.write('a', 3, { block: 1 });
-      for (const guest of ['a', 'b']) await story.leave(guest);
-      await story.revert('s', [[{}, 1]]);
-      await story.attach('b');
-      await story.read('b');
-      await story.write('b', 4, { block: 2 });
-      await story.takeover('b', 'c');
-      await story.attach('c');
-      for (const block of [0, 1, 2]) await story.read('c', { block });
+    async run(script) {
+      await script.write('a', 1);
+      await script.settle(script.snapshot('a', 's'));
+      await script.write('a', 2);
+      await script.write('a', 3, { block: 1 });
+      for (const guest of ['a', 'b']) await script.leave(guest);
+      await script.revert('s', [[{}, 1]]);
+      await script.attach('b');
+      await script.read('b');
+      await script.write('b', 4, { block: 2 });
+      await script.takeover('b', 'c');
+      await script.attach('c');
+      for (const block of [0, 1, 2]) await script.read('c', { block });
     },
   },
   {
     rule: 'a volume reverts only after its owner has released it',
     bug: REVERTS_UNDER_OWNER,
-    async tell(story) {
-      await story.write('a', 1);
-      await story.settle(story.snapshot('a', 's'));
-      await story.write('a', 2);
-      await story.leave('b');
+    async run(script) {
+      await script.write('a', 1);
+      await script.settle(script.snapshot('a', 's'));
+      await script.write('a', 2);
+      await script.leave('b');
       // A applies all registry changes late.
-      story.node('a').behind = [];
-      story.cluster.raiseLevel();
-      const { id, epoch } = story.volume;
-      const { id: snapshotId } = story.cluster.record('s');
-      const revert = async () => story.cluster.apply({ type: 'revert', id, epoch, snapshotId });
+      script.node('a').behind = [];
+      script.cluster.raiseLevel();
+      const { id, epoch } = script.volume;
+      const { id: snapshotId } = script.cluster.record('s');
+      const revert = async () => script.cluster.apply({ type: 'revert', id, epoch, snapshotId });
       // Must be rejected. With the bug, it succeeds.
-      story.attempt('b', revert());
-      await story.write('a', 3);
-      await story.attach('b');
-      await story.read('b');
+      script.attempt('b', revert());
+      await script.write('a', 3);
+      await script.attach('b');
+      await script.read('b');
     },
   },
   {
     rule: 'the epoch guard accepts an equal or higher epoch',
     bug: FENCE_BUGS.guardIsEqual,
-    async tell(story) {
-      await story.write('a', 1);
-      await story.settle(story.handOver('a', 'b'));
-      await story.write('b', 2);
+    async run(script) {
+      await script.write('a', 1);
+      await script.settle(script.handOver('a', 'b'));
+      await script.write('b', 2);
     },
   },
   {
     rule: 'a handover waits for in-flight merges',
     bug: DRAIN_BUGS.mergesWithoutDrain,
     merges: true,
-    async tell(story) {
-      for (let sub = 0; sub < 4; sub++) await story.write('a', 1 + sub, { sector: sub * SUB_BLOCK });
-      await story.settle(story.snapshot('a', 's'));
-      await story.write('a', 20);
-      story.holdWrites('a');
-      for (let walk = 0; walk < 3; walk++) await story.walkMerges();
-      const moved = story.handOver('a', 'b');
+    async run(script) {
+      for (let sub = 0; sub < 4; sub++) await script.write('a', 1 + sub, { sector: sub * SUB_BLOCK });
+      await script.settle(script.snapshot('a', 's'));
+      await script.write('a', 20);
+      script.holdWrites('a');
+      for (let walk = 0; walk < 3; walk++) await script.walkMerges();
+      const moved = script.handOver('a', 'b');
       // Awaited at the end.
       moved.catch(() => undefined);
       // A applies the entry late.
-      story.node('a').behind = [];
-      await story.rest();
-      if (story.volume.owner?.node === 'b') {
-        await story.write('b', 21, { sector: SUB_BLOCK });
-        await story.read('b', { sector: SUB_BLOCK });
+      script.node('a').behind = [];
+      await script.rest();
+      if (script.volume.owner?.node === 'b') {
+        await script.write('b', 21, { sector: SUB_BLOCK });
+        await script.read('b', { sector: SUB_BLOCK });
       }
-      await story.land('a');
-      story.resume('a');
-      await story.settle(moved);
-      await story.read('b', { sector: SUB_BLOCK });
+      await script.land('a');
+      script.resume('a');
+      await script.settle(moved);
+      await script.read('b', { sector: SUB_BLOCK });
     },
   },
 ];

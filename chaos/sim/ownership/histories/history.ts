@@ -3,7 +3,7 @@
  */
 import type { Fence } from '../../volume/disk.ts';
 import type { HistoryBug } from '../bugs/bug.ts';
-import { Story } from '../story.ts';
+import { HistoryScript } from '../story.ts';
 
 export interface History {
   /** The rule that prevents the failure. */
@@ -12,17 +12,17 @@ export interface History {
   readonly fence?: Fence;
   /** Enables merges of partial blocks. The script decides when they run. */
   readonly merges?: boolean;
-  tell(story: Story): Promise<void>;
+  run(script: HistoryScript): Promise<void>;
 }
 
 /** Runs a history, with or without a planted bug. Throws the first violation that a checker finds. */
-export async function tellHistory(
-  { fence = 'guard', merges = false, tell }: History,
+export async function runHistory(
+  { fence = 'guard', merges = false, run }: History,
   bug: HistoryBug | null,
-): Promise<Story> {
-  const story = new Story({ bug, fence, merges });
-  await story.begin();
-  await tell(story);
-  await story.end();
-  return story;
+): Promise<HistoryScript> {
+  const script = new HistoryScript({ bug, fence, merges });
+  await script.begin();
+  await run(script);
+  await script.end();
+  return script;
 }

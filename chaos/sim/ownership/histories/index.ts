@@ -1,4 +1,4 @@
-import { CUT_HISTORIES } from './cuts.ts';
+import { HANDOVER_HISTORIES } from './cuts.ts';
 import { FIRST_WRITE_HISTORIES } from './first-writes.ts';
 import { FORWARDING_HISTORIES } from './forwarding.ts';
 import type { History } from './history.ts';
@@ -8,7 +8,7 @@ import { TAKEOVER_HISTORIES } from './takeovers.ts';
 export const HISTORIES: readonly History[] = [
   ...LEASE_HISTORIES,
   ...TAKEOVER_HISTORIES,
-  ...CUT_HISTORIES,
+  ...HANDOVER_HISTORIES,
   ...FORWARDING_HISTORIES,
   ...FIRST_WRITE_HISTORIES,
 ];

@@ -3,7 +3,7 @@
  * sector. A power failure starts a new era, in which each sector starts with the value that survived.
  */
 import { sectorId } from '../../../checkers/never-torn-nor-foreign.ts';
-import { type PendingChange, type PendingRead, Twin } from '../../volume/twin.ts';
+import { type PendingChange, type PendingRead, ReferenceDisk } from '../../volume/twin.ts';
 import { Ledger, placeOf } from '../ledger.ts';
 
 type Operation = ReturnType<Ledger['begin']>;
@@ -17,7 +17,7 @@ export interface Change {
   readonly repeated: { readonly operations: readonly Operation[]; readonly change: PendingChange }[];
 }
 
-export interface Look {
+export interface GuestRead {
   readonly first: number;
   readonly read: PendingRead;
   readonly operations: readonly Operation[];
@@ -25,7 +25,7 @@ export interface Look {
 
 export class Account {
   readonly ledger = new Ledger();
-  twin = new Twin();
+  reference = new ReferenceDisk();
   private writes = 0;
   /** Unacknowledged writes, including those that will never be acknowledged. */
   private readonly open = new Set<Change>();
@@ -41,7 +41,7 @@ export class Account {
 
   beginChange(first: number, count: number, write: number): Change {
     const operations = this.operations('write', first, count, write);
-    const begun = { first, write, operations, change: this.twin.beginChange(first, count, write), repeated: [] };
+    const begun = { first, write, operations, change: this.reference.beginChange(first, count, write), repeated: [] };
     this.open.add(begun);
     return begun;
   }
@@ -50,10 +50,10 @@ export class Account {
     this.open.delete(ended);
     for (const { operations, change } of ended.repeated) {
       for (const operation of operations) this.ledger.endAgain(operation);
-      this.twin.endChange(change, false, false);
+      this.reference.endChange(change, false, false);
     }
     for (const operation of ended.operations) this.ledger.end(operation);
-    this.twin.endChange(ended.change, true, durable);
+    this.reference.endChange(ended.change, true, durable);
   }
 
   /** Marks a write whose sender is gone. It is not resent, but may have taken effect or still do so. */
@@ -65,49 +65,49 @@ export class Account {
   takenOver(): void {
     for (const { first, write, operations, repeated } of this.open) {
       const again = operations.map((operation) => this.ledger.again(operation));
-      repeated.push({ operations: again, change: this.twin.beginChange(first, again.length, write) });
+      repeated.push({ operations: again, change: this.reference.beginChange(first, again.length, write) });
     }
   }
 
-  beginRead(first: number, count: number): Look {
-    return { first, read: this.twin.beginRead(), operations: this.operations('read', first, count) };
+  beginRead(first: number, count: number): GuestRead {
+    return { first, read: this.reference.beginRead(), operations: this.operations('read', first, count) };
   }
 
-  endRead({ first, read, operations }: Look, bytes: Uint8Array): void {
+  endRead({ first, read, operations }: GuestRead, bytes: Uint8Array): void {
     const words = new Uint32Array(bytes.buffer);
     operations.forEach((operation, at) => void this.ledger.end(operation, sectorId(words, at, first + at)));
     // Reports obvious violations immediately instead of at the end.
-    this.twin.checkRead(first, words, read.start);
-    this.twin.endRead(read);
+    this.reference.checkRead(first, words, read.start);
+    this.reference.endRead(read);
   }
 
   /** Ends a read that failed or whose guest is gone. */
-  abandonRead({ read }: Look): void {
-    this.twin.endRead(read);
+  abandonRead({ read }: GuestRead): void {
+    this.reference.endRead(read);
   }
 
   /** Ends a read retroactively: the value found later was current by the time `returned`. */
-  endReadAt({ operations }: Look, write: number, returned: number): void {
+  endReadAt({ operations }: GuestRead, write: number, returned: number): void {
     for (const operation of operations) this.ledger.endReadAt(operation, write, returned);
   }
 
   powerFailed(): void {
     this.open.clear();
-    this.ledger.beginAnew();
-    this.twin.processDied();
+    this.ledger.reset();
+    this.reference.processDied();
   }
 
   /** Records a revert, after which the sectors hold these writes. */
   reverted(writes: ReadonlyMap<number, number>): void {
     this.open.clear();
-    this.ledger.beginAnew();
-    this.twin = Twin.of(writes);
+    this.ledger.reset();
+    this.reference = ReferenceDisk.of(writes);
     for (const [sector, write] of writes) this.ledger.holds(placeOf(this.volume, sector), write);
   }
 
   /** Records a sector's value after a power failure, before any guest uses it again. */
   settle(sector: number, words: Uint32Array, write: number): void {
-    this.twin.settle(sector, words, true);
+    this.reference.settle(sector, words, true);
     this.ledger.holds(placeOf(this.volume, sector), write);
   }
 

@@ -74,7 +74,7 @@ export interface ControlProcessOptions {
 }
 
 /** The components that a planted bug can patch. */
-export interface ControlPatient {
+export interface ControlBugTarget {
   readonly name: string;
   readonly raft: RaftNode;
   readonly leases: NodeLeases;
@@ -82,7 +82,7 @@ export interface ControlPatient {
   readonly host: Host;
 }
 
-export class ControlProcess implements ControlPatient {
+export class ControlProcess implements ControlBugTarget {
   readonly name: string;
   readonly registry = new Registry();
   readonly host: Host;

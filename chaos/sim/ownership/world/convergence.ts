@@ -8,16 +8,16 @@ import { Stuck } from '../../scenario.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { submit } from '../io.ts';
 import { sectorOf } from '../ledger.ts';
-import type { World } from './world.ts';
+import type { OwnershipSimulation } from './world.ts';
 
 const CONVERGENCE_MS = 30_000;
 const RETRY_MS = 100;
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 
 /** Throws `Stuck`, or any violation found in the meantime. */
-export async function converge(world: World): Promise<void> {
-  world.guestsStopped = true;
-  const done = finish(world).then(
+export async function converge(sim: OwnershipSimulation): Promise<void> {
+  sim.guestsStopped = true;
+  const done = finish(sim).then(
     () => null,
     (error: unknown) => ({ error }),
   );
@@ -25,42 +25,42 @@ export async function converge(world: World): Promise<void> {
   void done.then((ended) => {
     outcome = ended;
   });
-  const endMs = world.scheduler.nowMs + CONVERGENCE_MS;
+  const endMs = sim.scheduler.nowMs + CONVERGENCE_MS;
   while (outcome === undefined) {
-    if (world.scheduler.nowMs >= endMs)
-      throw new Stuck(`I/O is still stalled ${CONVERGENCE_MS} ms after the last fault: ${describe(world)}`);
-    await world.pass(50);
+    if (sim.scheduler.nowMs >= endMs)
+      throw new Stuck(`I/O is still stalled ${CONVERGENCE_MS} ms after the last fault: ${describe(sim)}`);
+    await sim.pass(50);
   }
   if (outcome !== null) throw outcome.error;
 }
 
-async function finish(world: World): Promise<void> {
+async function finish(sim: OwnershipSimulation): Promise<void> {
   // Only the lock holder can take over a locked volume, so other nodes would wait until it is unlocked.
-  await openAgain(world);
-  while (world.isSettling || world.guests.some(({ inFlight }) => inFlight > 0)) await after(world, RETRY_MS);
-  const { account } = world;
-  for (const { name } of world.nodes) {
+  await openAgain(sim);
+  while (sim.isSettling || sim.guests.some(({ inFlight }) => inFlight > 0)) await after(sim, RETRY_MS);
+  const { account } = sim;
+  for (const { name } of sim.nodes) {
     const sector = 0;
     const write = account.nextWrite();
     const change = account.beginChange(sector, 1, write);
-    await atNode(world, name, IO_WRITE, sector, sectorOf(write, sector));
+    await atNode(sim, name, IO_WRITE, sector, sectorOf(write, sector));
     account.endChange(change, false);
-    await atNode(world, name, IO_FLUSH, 0, new Uint8Array(0));
-    for (const each of usedSectors(world)) {
-      const look = account.beginRead(each, 1);
-      const bytes = await atNode(world, name, IO_READ, each, new Uint8Array(SECTOR_BYTES));
-      world.judge(() => account.endRead(look, bytes));
+    await atNode(sim, name, IO_FLUSH, 0, new Uint8Array(0));
+    for (const each of usedSectors(sim)) {
+      const guestRead = account.beginRead(each, 1);
+      const bytes = await atNode(sim, name, IO_READ, each, new Uint8Array(SECTOR_BYTES));
+      sim.judge(() => account.endRead(guestRead, bytes));
     }
   }
-  await world.snapshots.readAll();
+  await sim.snapshots.readAll();
 }
 
 /** Releases all locks and exclusive opens, and reopens the volume on every node. */
-async function openAgain(world: World): Promise<void> {
-  if (!world.holdsUsed) return;
-  for (const { name } of world.nodes) {
+async function openAgain(sim: OwnershipSimulation): Promise<void> {
+  if (!sim.holdsUsed) return;
+  for (const { name } of sim.nodes) {
     for (;;) {
-      const control = world.node(name).control;
+      const control = sim.node(name).control;
       const opened = await control
         ?.find()
         .then(async ({ hold }) => {
@@ -71,45 +71,38 @@ async function openAgain(world: World): Promise<void> {
         })
         .catch(() => false);
       if (opened === true) break;
-      await after(world, RETRY_MS);
+      await after(sim, RETRY_MS);
     }
   }
 }
 
 /** Reads each sector before the guests return. Stops early if the power fails again. */
-export async function settle(world: World, powerFailed: boolean): Promise<void> {
-  const { account, disk } = world;
+export async function settle(sim: OwnershipSimulation, powerFailed: boolean): Promise<void> {
+  const { account, disk } = sim;
   const { boot } = disk;
   const found = new Map<number, Uint32Array>();
-  for (const sector of usedSectors(world)) {
-    const node = world.pickNode();
-    const bytes = await atNode(
-      world,
-      node.name,
-      IO_READ,
-      sector,
-      new Uint8Array(SECTOR_BYTES),
-      () => disk.boot === boot,
-    );
+  for (const sector of usedSectors(sim)) {
+    const node = sim.pickNode();
+    const bytes = await atNode(sim, node.name, IO_READ, sector, new Uint8Array(SECTOR_BYTES), () => disk.boot === boot);
     if (disk.boot !== boot) return;
     found.set(sector, new Uint32Array(bytes.buffer));
   }
   const writes = new Map(Array.from(found, ([sector, words]) => [sector, sectorId(words, 0, sector)]));
   // The reads went through the current owner, so no earlier request can change these sectors any more.
-  if (!world.reverts.noticed(writes) && powerFailed) {
+  if (!sim.reverts.noticed(writes) && powerFailed) {
     for (const [sector, words] of found) account.settle(sector, words, writes.get(sector) as number);
   }
-  world.isSettling = false;
+  sim.isSettling = false;
 }
 
-export function usedSectors({ setting }: World): number[] {
+export function usedSectors({ setting }: OwnershipSimulation): number[] {
   const { blocks, sectors } = setting.guests;
   return Array.from({ length: blocks * sectors }, (_, at) => Math.floor(at / sectors) * BLOCK_SECTORS + (at % sectors));
 }
 
 /** Retries an I/O on a node until it completes, across process restarts. */
 async function atNode(
-  world: World,
+  sim: OwnershipSimulation,
   name: string,
   kind: IoKind,
   sector: number,
@@ -117,7 +110,7 @@ async function atNode(
   wanted = () => true,
 ): Promise<Uint8Array> {
   while (wanted()) {
-    const process = world.node(name).data;
+    const process = sim.node(name).data;
     if (process?.serving) {
       const asked = process.volumes.attach('v').then(async (device: Device) => {
         await submit(device, kind, sector * SECTOR_BYTES, data);
@@ -126,22 +119,22 @@ async function atNode(
       });
       // A dead process never responds.
       const died = (async () => {
-        while (world.node(name).data === process) await after(world, RETRY_MS);
+        while (sim.node(name).data === process) await after(sim, RETRY_MS);
         return false;
       })();
       if (await Promise.race([asked.catch(() => false), died])) return data;
     }
-    await after(world, RETRY_MS);
+    await after(sim, RETRY_MS);
   }
   return data;
 }
 
-function after({ scheduler }: World, ms: number): Promise<void> {
+function after({ scheduler }: OwnershipSimulation, ms: number): Promise<void> {
   return new Promise((resolve) => scheduler.in(ms, resolve));
 }
 
-function describe(world: World): string {
-  const nodes = world.nodes.map(({ name, control, data }) => {
+function describe(sim: OwnershipSimulation): string {
+  const nodes = sim.nodes.map(({ name, control, data }) => {
     if (control?.raft === undefined) return `${name} down`;
     const { role, term, leader, appliedIndex } = control.raft.status();
     const record = control.registry.node(name);
@@ -150,12 +143,12 @@ function describe(world: World): string {
       `${record?.livenessEpoch}${record?.alive ? '' : ' expired'}${data?.serving ? '' : ' not serving'}`
     );
   });
-  const record = world.nodes.find(({ control }) => control !== null)?.control?.registry.byName('v');
-  const guests = world.guests.map(
+  const record = sim.nodes.find(({ control }) => control !== null)?.control?.registry.byName('v');
+  const guests = sim.guests.map(
     ({ name, inFlight, isAttached }) => `${name} ${isAttached ? '' : 'not attached '}${inFlight}`,
   );
   return (
     `${nodes.join('; ')}; volume ${JSON.stringify(record)}; ` +
-    `${guests.join(', ')}${world.isSettling ? '; settling' : ''}`
+    `${guests.join(', ')}${sim.isSettling ? '; settling' : ''}`
   );
 }

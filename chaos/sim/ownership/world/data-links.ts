@@ -11,7 +11,7 @@ import { SimLink } from '../link.ts';
 const NOTICE_MS = 2_000;
 const REDIAL_MS = 100;
 
-export class WorldLink extends SimLink {
+export class DataLink extends SimLink {
   /** The connection number, which is the same at both ends. */
   connection = 0;
   readonly host: Host;
@@ -33,7 +33,7 @@ export class WorldLink extends SimLink {
   protected override carry(frame: () => void): void {
     const { connection } = this;
     if (!this.connected || !this.isAlive) return;
-    this.pair.send(this, () => (this.peer as WorldLink).arrive(connection, frame));
+    this.pair.send(this, () => (this.peer as DataLink).arrive(connection, frame));
   }
 
   private arrive(connection: number, frame: () => void): void {
@@ -58,7 +58,7 @@ interface Direction {
 export class LinkPair {
   broken = 0;
   private readonly names: readonly [string, string];
-  private ends: [WorldLink | null, WorldLink | null] = [null, null];
+  private ends: [DataLink | null, DataLink | null] = [null, null];
   private readonly directions: readonly [Direction, Direction] = [newDirection(), newDirection()];
   private connections = 0;
   private readonly scheduler: Scheduler;
@@ -74,9 +74,9 @@ export class LinkPair {
   }
 
   /** Returns the link end for a newly started data process. It is valid until the process dies. */
-  begin(name: string, host: Host): WorldLink {
+  begin(name: string, host: Host): DataLink {
     const at = this.sideOf(name);
-    const link = new WorldLink(this.names[1 - at] as string, host, this);
+    const link = new DataLink(this.names[1 - at] as string, host, this);
     this.ends[at] = link;
     return link;
   }
@@ -121,7 +121,7 @@ export class LinkPair {
         this.noticeAt(end, end.connection, this.random.chance(0.5) ? 0 : this.random.unit() * NOTICE_MS);
   }
 
-  send(link: WorldLink, frame: () => void): void {
+  send(link: DataLink, frame: () => void): void {
     const at = this.ends.indexOf(link);
     if (at >= 0) this.push(at, frame);
   }
@@ -144,13 +144,13 @@ export class LinkPair {
     this.scheduler.in(direction.lastMs - this.scheduler.nowMs, frame);
   }
 
-  private noticeIfStillCut(end: WorldLink, connection: number): void {
+  private noticeIfStillCut(end: DataLink, connection: number): void {
     this.scheduler.in(200 + this.random.unit() * NOTICE_MS, () => {
       if (this.isCut) this.noticeAt(end, connection, 0);
     });
   }
 
-  private noticeAt(end: WorldLink, connection: number, delayMs: number): void {
+  private noticeAt(end: DataLink, connection: number, delayMs: number): void {
     if (!end.isAlive) return;
     end.host.in(delayMs, () => {
       if (end.connection === connection) end.disconnect();

@@ -11,8 +11,8 @@ import { NodeLease } from '../../../../src/volume/lease.ts';
 import type { MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';
 import type { Host } from '../../host.ts';
-import type { DataPatient } from './bugs/bug.ts';
-import type { WorldLink } from './data-links.ts';
+import type { DataBugTarget } from './bugs/bug.ts';
+import type { DataLink } from './data-links.ts';
 import type { TimedStore } from './store.ts';
 
 /** Longer than any run, so guests never get an error because the volume has no owner. */
@@ -45,13 +45,13 @@ export interface DataProcessOptions {
   readonly host: Host;
   readonly port: MessagePort;
   readonly store: TimedStore;
-  readonly links: ReadonlyMap<string, WorldLink>;
+  readonly links: ReadonlyMap<string, DataLink>;
   readonly bootId: string;
   readonly merges: boolean;
   /** Called when the process logs an internal error or corruption. */
   readonly onInternalError: (message: string) => void;
   /** Called before the process receives any registry state. */
-  readonly started: (patient: DataPatient) => void;
+  readonly started: (bugTarget: DataBugTarget) => void;
 }
 
 export class DataProcess {

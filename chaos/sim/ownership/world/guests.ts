@@ -15,10 +15,10 @@ import {
 import { fillSector, SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { writeIn } from '../ledger.ts';
-import type { Change, Look } from './account.ts';
+import type { Change, GuestRead } from './account.ts';
 import type { DataProcess } from './data-process.ts';
 import type { SimNode } from './node.ts';
-import type { World } from './world.ts';
+import type { OwnershipSimulation } from './world.ts';
 
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 const RETRY_MS = 100;
@@ -41,7 +41,7 @@ class GuestIo extends VolumeIo {
 export class Guest {
   inFlight = 0;
   readonly name: string;
-  private readonly world: World;
+  private readonly sim: OwnershipSimulation;
   private readonly random: Prng;
   private node: SimNode;
   private device: Device | null = null;
@@ -49,12 +49,12 @@ export class Guest {
   private attaching = false;
   private moving = false;
   private readonly changes = new Set<Change>();
-  private readonly looks = new Set<Look>();
+  private readonly reads = new Set<GuestRead>();
   /** Incremented whenever an attachment ends, so that its pending callbacks are ignored. */
   private life = 0;
 
-  constructor(world: World, name: string, node: SimNode, random: Prng) {
-    this.world = world;
+  constructor(sim: OwnershipSimulation, name: string, node: SimNode, random: Prng) {
+    this.sim = sim;
     this.name = name;
     this.node = node;
     this.random = random;
@@ -91,35 +91,35 @@ export class Guest {
     this.attaching = false;
     this.moving = false;
     this.inFlight = 0;
-    for (const change of this.changes) this.world.account.abandon(change);
+    for (const change of this.changes) this.sim.account.abandon(change);
     this.changes.clear();
-    for (const look of this.looks) this.world.account.abandonRead(look);
-    this.looks.clear();
+    for (const guestRead of this.reads) this.sim.account.abandonRead(guestRead);
+    this.reads.clear();
     this.life++;
-    if (this.random.chance(0.3)) this.node = this.world.pickNode();
+    if (this.random.chance(0.3)) this.node = this.sim.pickNode();
   }
 
   private next(): void {
-    const { thinkMs } = this.world.setting.guests;
-    this.world.scheduler.in(thinkMs * this.random.unit() * 2, () => {
-      if (this.world.guestsStopped) return;
+    const { thinkMs } = this.sim.setting.guests;
+    this.sim.scheduler.in(thinkMs * this.random.unit() * 2, () => {
+      if (this.sim.guestsStopped) return;
       this.turn();
       this.next();
     });
   }
 
   private turn(): void {
-    if (this.world.isSettling) return;
-    if (this.world.reverts.guestsLeave) this.detach();
+    if (this.sim.isSettling) return;
+    if (this.sim.reverts.guestsLeave) this.detach();
     else if (this.device === null) this.attach();
     else if (this.moving) this.detach();
-    else if (this.inFlight < this.world.setting.guests.depth) this.request();
+    else if (this.inFlight < this.sim.setting.guests.depth) this.request();
   }
 
   private attach(): void {
     const { data } = this.node;
     if (this.attaching || data === null || !data.serving) {
-      if (!this.attaching && this.random.chance(0.1)) this.node = this.world.pickNode();
+      if (!this.attaching && this.random.chance(0.1)) this.node = this.sim.pickNode();
       return;
     }
     this.attaching = true;
@@ -135,7 +135,7 @@ export class Guest {
         () => {
           // The volume had no owner in time, or this node has not applied its creation yet.
           if (life !== this.life) return;
-          this.world.scheduler.in(RETRY_MS, () => {
+          this.sim.scheduler.in(RETRY_MS, () => {
             if (life === this.life) this.attaching = false;
           });
         },
@@ -154,9 +154,9 @@ export class Guest {
   }
 
   private request(): void {
-    const { random, world } = this;
-    const { writes } = world.setting.guests;
-    const { guestsOnly } = world;
+    const { random, sim } = this;
+    const { writes } = sim.setting.guests;
+    const { guestsOnly } = sim;
     if (guestsOnly === 'flush') this.flush();
     else if (guestsOnly === 'read') this.read();
     else if (random.chance(0.08)) this.flush();
@@ -165,9 +165,9 @@ export class Guest {
   }
 
   private change(): void {
-    const { account } = this.world;
+    const { account } = this.sim;
     const [first, count] = this.range();
-    const whole = this.random.chance(this.world.setting.guests.empties);
+    const whole = this.random.chance(this.sim.setting.guests.empties);
     const start = whole ? first - (first % BLOCK_SECTORS) : first;
     const sectors = whole ? BLOCK_SECTORS : count;
     const isZero = whole || this.random.chance(0.05);
@@ -176,7 +176,7 @@ export class Guest {
     const words = new Uint32Array((sectors * SECTOR_BYTES) / 4);
     for (let at = 0; at < sectors; at++) fillSector(words, at, write, start + at);
     // For a whole block, only the sectors that guests read are recorded.
-    const noted = whole ? this.world.setting.guests.sectors : count;
+    const noted = whole ? this.sim.setting.guests.sectors : count;
     const change = account.beginChange(start, noted, write);
     this.changes.add(change);
     this.submit(isZero ? IO_ZERO : IO_WRITE, start, new Uint8Array(words.buffer), fua, () => {
@@ -186,43 +186,43 @@ export class Guest {
   }
 
   private read(): void {
-    const { account } = this.world;
+    const { account } = this.sim;
     const [first, count] = this.range();
     const bytes = new Uint8Array(count * SECTOR_BYTES).fill(0xee);
-    const look = account.beginRead(first, count);
-    this.looks.add(look);
+    const guestRead = account.beginRead(first, count);
+    this.reads.add(guestRead);
     this.submit(IO_READ, first, bytes, false, () => {
-      this.looks.delete(look);
-      account.endRead(look, bytes);
+      this.reads.delete(guestRead);
+      account.endRead(guestRead, bytes);
     });
   }
 
   private flush(): void {
-    const { twin } = this.world.account;
-    const start = twin.now();
+    const { reference } = this.sim.account;
+    const start = reference.now();
     this.submit(IO_FLUSH, 0, new Uint8Array(0), false, () => {
-      this.world.flushes++;
-      twin.endFlush(start);
+      this.sim.flushes++;
+      reference.endFlush(start);
     });
   }
 
   private range(): [number, number] {
-    const { blocks, sectors } = this.world.setting.guests;
+    const { blocks, sectors } = this.sim.setting.guests;
     const block = this.random.below(blocks);
     const first = this.random.below(sectors);
     return [block * BLOCK_SECTORS + first, 1 + this.random.below(sectors - first)];
   }
 
   private submit(kind: IoKind, first: number, data: Uint8Array, fua: boolean, succeeded: () => void): void {
-    const { device, life, world } = this;
+    const { device, life, sim } = this;
     if (device === null) return;
     const io = new GuestIo((error) => {
-      world.scheduler.in(SOCKET_MS, () => {
+      sim.scheduler.in(SOCKET_MS, () => {
         if (life !== this.life) return;
         this.inFlight--;
-        world.judge(() => {
+        sim.judge(() => {
           if (error === null) succeeded();
-          else world.guestError(this.name, kind, error);
+          else sim.guestError(this.name, kind, error);
         });
       });
     });

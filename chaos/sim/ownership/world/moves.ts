@@ -26,13 +26,13 @@ const FRAME_KINDS = [
 
 const heal: Move = (nemesis) => {
   nemesis.heal();
-  nemesis.world.network.troubles.clear();
+  nemesis.sim.network.troubles.clear();
 };
 
 const crash: Move = (nemesis) => nemesis.crash(nemesis.target());
 
 const crashLeader: Move = (nemesis) => {
-  const { leader } = nemesis.world;
+  const { leader } = nemesis.sim;
   if (leader !== null) nemesis.crash(leader);
 };
 
@@ -45,7 +45,7 @@ const killData: Move = (nemesis) => {
 const losePower: Move = (nemesis) => {
   nemesis.counts.powerFailures++;
   const downMs = nemesis.random.unit() * 1_000;
-  nemesis.world.losePower(() => downMs * nemesis.random.unit());
+  nemesis.sim.losePower(() => downMs * nemesis.random.unit());
 };
 
 function pause(node: SimNode, ms: number): void {
@@ -104,7 +104,7 @@ const bridge: Move = (nemesis) => {
 
 /** Delays a node's inbound or outbound traffic. */
 const lag: Move = (nemesis) => {
-  const { random, world } = nemesis;
+  const { random, sim } = nemesis;
   nemesis.counts.lags++;
   const node = nemesis.target();
   const layers = nemesis.layers();
@@ -117,41 +117,41 @@ const lag: Move = (nemesis) => {
       [node, other, isLateOut],
     ] as const) {
       if (!isLate) continue;
-      if (layers.control) world.network.slowLink(from.name, to.name, delayMs);
-      if (layers.data) world.pair(from.name, to.name).slow(from.name, delayMs);
+      if (layers.control) sim.network.slowLink(from.name, to.name, delayMs);
+      if (layers.data) sim.pair(from.name, to.name).slow(from.name, delayMs);
     }
   }
 };
 
 const breakConnections: Move = (nemesis) => {
   nemesis.counts.brokenConnections++;
-  for (const pair of nemesis.world.everyPair) if (nemesis.random.chance(0.7)) pair.break();
+  for (const pair of nemesis.sim.everyPair) if (nemesis.random.chance(0.7)) pair.break();
 };
 
 const badNetwork: Move = (nemesis) => {
   nemesis.counts.badNetworks++;
-  const { random, world } = nemesis;
+  const { random, sim } = nemesis;
   const sometimes = (atMost: number) => (random.chance(0.5) ? random.unit() * atMost : 0);
-  world.network.conditions = {
+  sim.network.conditions = {
     loss: sometimes(0.2),
     duplication: sometimes(0.3),
     straggling: sometimes(0.1),
-    delayMs: random.chance(0.2) ? 40 : world.setting.networkMs,
+    delayMs: random.chance(0.2) ? 40 : sim.setting.networkMs,
   };
 };
 
 /** Delays, drops or replays the messages of one kind. */
 const troubleMessages: Move = (nemesis) => {
-  const { random, world } = nemesis;
+  const { random, sim } = nemesis;
   nemesis.counts.troubledMessages++;
   const kind = nemesis.oneOf(FRAME_KINDS);
   const does = nemesis.oneOf(['delay', 'delay', 'lose', 'echo'] as const);
-  world.network.troubles.set(kind, {
+  sim.network.troubles.set(kind, {
     does,
     chance: 0.2 + 0.8 * random.unit(),
     delayMs: random.chance(0.5) ? 400 : 2_000,
   });
-  nemesis.later(500 + random.unit() * 3_000, () => world.network.troubles.delete(kind));
+  nemesis.later(500 + random.unit() * 3_000, () => sim.network.troubles.delete(kind));
 };
 
 const slowStore: Move = (nemesis) => {
@@ -166,18 +166,18 @@ const slowStore: Move = (nemesis) => {
 };
 
 const storeErrors: Move = (nemesis) => {
-  const { random, world } = nemesis;
+  const { random, sim } = nemesis;
   nemesis.counts.storeErrors++;
-  world.storeFailed = true;
-  Object.assign(world.storeFaults, {
+  sim.storeFailed = true;
+  Object.assign(sim.storeFaults, {
     noSpace: nemesis.oneOf([0, 0.02, 0.2]),
     ioError: nemesis.oneOf([0, 0, 0.01]),
     syncError: nemesis.oneOf([0, 0, 0.1]),
   });
-  for (const node of world.nodes) node.applyStoreFaults();
+  for (const node of sim.nodes) node.applyStoreFaults();
   nemesis.later(200 + random.unit() * 1_500, () => {
-    Object.assign(world.storeFaults, { noSpace: 0, ioError: 0, syncError: 0 });
-    for (const node of world.nodes) node.applyStoreFaults();
+    Object.assign(sim.storeFaults, { noSpace: 0, ioError: 0, syncError: 0 });
+    for (const node of sim.nodes) node.applyStoreFaults();
   });
 };
 
@@ -187,12 +187,12 @@ const slowLog: Move = (nemesis) => {
   const { disk } = nemesis.target();
   disk.conditions.writeMs = 50 + nemesis.random.unit() * 500;
   nemesis.later(300 + nemesis.random.unit() * 2_000, () => {
-    disk.conditions.writeMs = nemesis.world.setting.logDiskMs;
+    disk.conditions.writeMs = nemesis.sim.setting.logDiskMs;
   });
 };
 
 const changeLeader: Move = (nemesis) => {
-  const { leader } = nemesis.world;
+  const { leader } = nemesis.sim;
   if (leader === null) return;
   nemesis.counts.leaderChanges++;
   leader.control?.raft.transferLeadership(nemesis.pick().name);
@@ -205,7 +205,7 @@ const migrate: Move = (nemesis) => {
     nemesis.pick(),
     (control) => control.migrate(to),
     () => {
-      nemesis.world.handovers++;
+      nemesis.sim.handovers++;
     },
   );
 };
@@ -218,7 +218,7 @@ const drain: Move = (nemesis) => {
 };
 
 const snapshot: Move = (nemesis) => {
-  const { snapshots } = nemesis.world;
+  const { snapshots } = nemesis.sim;
   nemesis.counts.snapshots++;
   nemesis.ask(nemesis.pick(), (control) => snapshots.take(control));
   // Reads the snapshot soon, while a stale write may still be in flight.
@@ -232,20 +232,20 @@ const snapshot: Move = (nemesis) => {
 
 const revert: Move = (nemesis) => {
   nemesis.counts.reverts++;
-  nemesis.ask(nemesis.pick(), (control) => nemesis.world.reverts.revert(control));
+  nemesis.ask(nemesis.pick(), (control) => nemesis.sim.reverts.revert(control));
 };
 
 const openOrClose: Move = (nemesis) => {
   nemesis.counts.opens++;
-  const { random, world } = nemesis;
-  world.holdsUsed = true;
+  const { random, sim } = nemesis;
+  sim.holdsUsed = true;
   const lot = random.below(4);
   nemesis.ask(nemesis.target(), (control) => (lot < 2 ? control.close() : control.open(lot === 2)));
 };
 
 const lock: Move = (nemesis) => {
   nemesis.counts.locks++;
-  nemesis.world.holdsUsed = true;
+  nemesis.sim.holdsUsed = true;
   const node = nemesis.target();
   nemesis.ask(node, (control) => control.lock());
   // Later, an administrator breaks the lock from any node, or the holder unlocks.
@@ -258,7 +258,7 @@ const lock: Move = (nemesis) => {
 
 const moveGuest: Move = (nemesis) => {
   nemesis.counts.guestMoves++;
-  nemesis.oneOf(nemesis.world.guests).move(nemesis.pick());
+  nemesis.oneOf(nemesis.sim.guests).move(nemesis.pick());
 };
 
 /** The faults of a mixed run. Each is enabled at random. */

@@ -4,8 +4,8 @@ import { CALM } from '../../network.ts';
 import type { ControlProcess } from './control-process.ts';
 import { drawMoves, type WeightedMove } from './moves.ts';
 import type { SimNode } from './node.ts';
-import { castOf, type Plot } from './plots.ts';
-import type { World } from './world.ts';
+import { assignRoles, type FaultPattern } from './plots.ts';
+import type { OwnershipSimulation } from './world.ts';
 
 /** The delay before the next attempt to assign the roles of a fault pattern. */
 const RECAST_MS = 300;
@@ -43,71 +43,69 @@ export type NemesisCounts = Record<keyof typeof NO_COUNTS, number>;
 
 export class Nemesis {
   readonly counts: NemesisCounts = { ...NO_COUNTS };
-  readonly world: World;
+  readonly sim: OwnershipSimulation;
   readonly random: Prng;
   private readonly moves: readonly WeightedMove[];
   private readonly meanGapMs: number;
   private stopped = false;
 
-  constructor(world: World, random: Prng) {
-    this.world = world;
+  constructor(sim: OwnershipSimulation, random: Prng) {
+    this.sim = sim;
     this.random = random;
-    this.moves = drawMoves(random, world.setting);
+    this.moves = drawMoves(random, sim.setting);
     this.meanGapMs = 60 * 12 ** random.unit();
   }
 
   start(): void {
-    if (this.world.plot === null) this.next();
-    else this.playOn(this.world.plot);
+    if (this.sim.pattern === null) this.next();
+    else this.playOn(this.sim.pattern);
   }
 
   stop(): void {
     this.stopped = true;
-    const { world } = this;
-    this.mend();
-    world.network.conditions = { ...CALM, delayMs: world.setting.networkMs };
-    Object.assign(world.storeFaults, { noSpace: 0, ioError: 0, syncError: 0 });
-    for (const node of world.nodes) {
+    const { sim } = this;
+    this.healAll();
+    sim.network.conditions = { ...CALM, delayMs: sim.setting.networkMs };
+    Object.assign(sim.storeFaults, { noSpace: 0, ioError: 0, syncError: 0 });
+    for (const node of sim.nodes) {
       node.applyStoreFaults();
       node.start();
     }
   }
 
   /** Ends all faults that do not end by themselves. */
-  private mend(): void {
-    const { world } = this;
+  private healAll(): void {
+    const { sim } = this;
     this.heal();
-    world.network.troubles.clear();
-    world.guestsOnly = null;
-    for (const node of world.nodes) {
+    sim.network.troubles.clear();
+    sim.guestsOnly = null;
+    for (const node of sim.nodes) {
       Object.assign(node.storeConditions, { slowChance: 0, slowKind: null });
       node.applyStoreFaults();
-      node.disk.conditions.writeMs = world.setting.logDiskMs;
+      node.disk.conditions.writeMs = sim.setting.logDiskMs;
     }
   }
 
   heal(): void {
-    const { world } = this;
-    world.network.heal();
-    for (const pair of world.everyPair) pair.heal();
+    const { sim } = this;
+    sim.network.heal();
+    for (const pair of sim.everyPair) pair.heal();
   }
 
   /** Runs an action after a delay, unless the nemesis has stopped by then. */
   later(delayMs: number, action: () => void): void {
-    this.world.scheduler.in(delayMs, () => {
+    this.sim.scheduler.in(delayMs, () => {
       if (!this.stopped) action();
     });
   }
 
   pick(): SimNode {
-    return this.oneOf(this.world.nodes);
+    return this.oneOf(this.sim.nodes);
   }
 
   /** Picks a node, usually the owner. */
   target(): SimNode {
-    return (
-      (this.random.chance(0.6) ? this.world.owner : this.random.chance(0.3) ? this.world.leader : null) ?? this.pick()
-    );
+    return (this.random.chance(0.6) ? this.sim.owner : this.random.chance(0.3) ? this.sim.leader : null) ?? this.pick();
   }
 
   oneOf<Value>(values: readonly Value[]): Value {
@@ -115,7 +113,7 @@ export class Nemesis {
   }
 
   shuffled(): SimNode[] {
-    const nodes = [...this.world.nodes];
+    const nodes = [...this.sim.nodes];
     for (let at = nodes.length - 1; at > 0; at--) {
       const other = this.random.below(at + 1);
       [nodes[at], nodes[other]] = [nodes[other] as SimNode, nodes[at] as SimNode];
@@ -124,14 +122,14 @@ export class Nemesis {
   }
 
   others(than: SimNode): SimNode[] {
-    return this.world.nodes.filter((node) => node !== than);
+    return this.sim.nodes.filter((node) => node !== than);
   }
 
   crash(node: SimNode): void {
     if (!node.isUp) return;
     this.counts.crashes++;
     node.crash();
-    this.world.scheduler.in(this.downMs(), () => node.start());
+    this.sim.scheduler.in(this.downMs(), () => node.start());
   }
 
   downMs(): number {
@@ -150,8 +148,8 @@ export class Nemesis {
   }
 
   cut(from: SimNode, to: SimNode, { control, data }: { readonly control: boolean; readonly data: boolean }): void {
-    if (control) this.world.network.cutLink(from.name, to.name);
-    if (data) this.world.pair(from.name, to.name).cut(from.name);
+    if (control) this.sim.network.cutLink(from.name, to.name);
+    if (data) this.sim.pair(from.name, to.name).cut(from.name);
   }
 
   cutBetween(some: readonly SimNode[], others: readonly SimNode[]): void {
@@ -173,21 +171,21 @@ export class Nemesis {
   }
 
   /** Repeats a fault pattern with one guest per node, and leaves time to recover in between. */
-  private playOn(plot: Plot): void {
-    const { world } = this;
-    for (const [at, guest] of world.guests.entries()) guest.sit(world.nodes[at % world.nodes.length] as SimNode);
+  private playOn(pattern: FaultPattern): void {
+    const { sim } = this;
+    for (const [at, guest] of sim.guests.entries()) guest.sit(sim.nodes[at % sim.nodes.length] as SimNode);
     this.later(200 + 400 * this.random.unit(), () => {
-      const cast = castOf(this, plot);
-      if (cast !== null) plot.play(this, cast);
-      this.later(cast === null ? RECAST_MS : plot.lastsMs, () => {
-        this.mend();
-        this.later(400 * this.random.unit(), () => this.playOn(plot));
+      const roles = assignRoles(this, pattern);
+      if (roles !== null) pattern.play(this, roles);
+      this.later(roles === null ? RECAST_MS : pattern.lastsMs, () => {
+        this.healAll();
+        this.later(400 * this.random.unit(), () => this.playOn(pattern));
       });
     });
   }
 
   private next(): void {
-    this.world.scheduler.in(this.meanGapMs * this.random.unit() * 2, () => {
+    this.sim.scheduler.in(this.meanGapMs * this.random.unit() * 2, () => {
       if (this.stopped) return;
       this.draw().move(this);
       this.next();

@@ -6,11 +6,11 @@ import { configurationOf } from '../../../../src/raft/index.ts';
 import { Host } from '../../host.ts';
 import { Disk, type DiskCounts, SimulatedDiskError } from '../../raft/disk.ts';
 import { ControlProcess } from './control-process.ts';
-import type { WorldLink } from './data-links.ts';
+import type { DataLink } from './data-links.ts';
 import { DataProcess } from './data-process.ts';
 import { makePipe, type Pipe } from './pipe.ts';
 import { type StoreConditions, TimedStore } from './store.ts';
-import type { Surroundings } from './surroundings.ts';
+import type { SimCluster } from './surroundings.ts';
 
 const DATA_RESTART_MS = 50;
 const DATA_RETRY_MS = 200;
@@ -24,14 +24,14 @@ export class SimNode {
   control: ControlProcess | null = null;
   data: DataProcess | null = null;
   private pipe: Pipe | null = null;
-  private readonly world: Surroundings;
+  private readonly sim: SimCluster;
   private readonly random: Prng;
 
-  constructor(world: Surroundings, name: string, random: Prng, diskCounts: DiskCounts) {
-    this.world = world;
+  constructor(sim: SimCluster, name: string, random: Prng, diskCounts: DiskCounts) {
+    this.sim = sim;
     this.name = name;
     this.random = random;
-    const { setting, scheduler } = world;
+    const { setting, scheduler } = sim;
     const { driftPart, clocksAtEnds } = setting;
     // Favours the extremes of the allowed clock drift.
     const rate =
@@ -59,11 +59,11 @@ export class SimNode {
     const control = new ControlProcess({
       name: this.name,
       host: this.controlHost,
-      setting: this.world.setting,
+      setting: this.sim.setting,
       random: this.random.fork(),
       openStorage: () => this.disk.open(),
       send: (to, frame, kind) => {
-        if (alive()) this.world.network.send(this.name, to, frame, kind);
+        if (alive()) this.sim.network.send(this.name, to, frame, kind);
       },
       startData: () => this.launchData(),
       endData: () => this.killData(),
@@ -72,14 +72,14 @@ export class SimNode {
         if (alive()) this.fatal(error);
       },
       applied: (each) => {
-        if (alive()) this.world.applied(each);
+        if (alive()) this.sim.applied(each);
       },
     });
     this.control = control;
     control.start().then(
       () => {
         if (!alive()) return;
-        this.world.plantControl(control);
+        this.sim.plantControl(control);
         this.bringData(control);
       },
       (error: unknown) => {
@@ -95,13 +95,13 @@ export class SimNode {
   }
 
   private launchData(): Pipe['control'] {
-    const { world, name, dataHost } = this;
+    const { sim, name, dataHost } = this;
     const pipe = makePipe(this.controlHost, dataHost, this.random.fork());
     this.pipe = pipe;
-    const links = new Map<string, WorldLink>();
-    for (const other of world.setting.names)
-      if (other !== name) links.set(other, world.pair(name, other).begin(name, dataHost));
-    const store = new TimedStore(world.disk, this.random.next32(), dataHost, this.storeConditions);
+    const links = new Map<string, DataLink>();
+    for (const other of sim.setting.names)
+      if (other !== name) links.set(other, sim.pair(name, other).begin(name, dataHost));
+    const store = new TimedStore(sim.disk, this.random.next32(), dataHost, this.storeConditions);
     store.atOnce = this.random.below(3) * 0.2;
     this.data = new DataProcess({
       name,
@@ -109,10 +109,10 @@ export class SimNode {
       port: pipe.data,
       store,
       links,
-      bootId: `boot ${world.disk.boot}`,
-      merges: world.setting.merges,
-      onInternalError: (message) => world.fail(new Error(`${name}: ${message}`)),
-      started: (patient) => world.plantData(patient),
+      bootId: `boot ${sim.disk.boot}`,
+      merges: sim.setting.merges,
+      onInternalError: (message) => sim.fail(new Error(`${name}: ${message}`)),
+      started: (bugTarget) => sim.plantData(bugTarget),
     });
     this.applyStoreFaults();
     return pipe.control;
@@ -145,23 +145,23 @@ export class SimNode {
     this.data = null;
     this.dataHost.crash();
     data.store.die();
-    for (const other of this.world.setting.names)
-      if (other !== this.name) this.world.pair(this.name, other).died(this.name);
-    this.world.dataDied(data);
+    for (const other of this.sim.setting.names)
+      if (other !== this.name) this.sim.pair(this.name, other).died(this.name);
+    this.sim.dataDied(data);
   }
 
   applyStoreFaults(): void {
-    if (this.data !== null) Object.assign(this.data.store.faults, this.world.storeFaults);
+    if (this.data !== null) Object.assign(this.data.store.faults, this.sim.storeFaults);
   }
 
   /** An injected Raft disk error crashes the process, as designed. Any other error fails the run. */
   private fatal(error: unknown): void {
     if (!isInjected(error)) {
-      this.world.fail(error);
+      this.sim.fail(error);
       return;
     }
     this.crash();
-    this.world.scheduler.in(100, () => this.start());
+    this.sim.scheduler.in(100, () => this.start());
   }
 }
 

@@ -5,7 +5,7 @@
 import { placeOf } from '../ledger.ts';
 import type { ControlProcess } from './control-process.ts';
 import { settle } from './convergence.ts';
-import type { World } from './world.ts';
+import type { OwnershipSimulation } from './world.ts';
 
 const STEP_MS = 50;
 /** The time limit for guests to detach. Their I/O may be stalled. */
@@ -18,35 +18,35 @@ export class Reverts {
   guestsLeave = false;
   /** The epoch of the last revert recorded in the I/O history. */
   private known = 0;
-  private readonly world: World;
+  private readonly sim: OwnershipSimulation;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(sim: OwnershipSimulation) {
+    this.sim = sim;
   }
 
   async revert(control: ControlProcess): Promise<void> {
-    const { world } = this;
-    const snapshot = world.snapshots.pick();
-    if (snapshot === null || this.guestsLeave || world.isSettling) return;
+    const { sim } = this;
+    const snapshot = sim.snapshots.pick();
+    if (snapshot === null || this.guestsLeave || sim.isSettling) return;
     this.guestsLeave = true;
-    const endMs = world.scheduler.nowMs + LEAVING_MS;
-    while (!world.isSettling && world.guests.some(({ isGone }) => !isGone) && world.scheduler.nowMs < endMs)
+    const endMs = sim.scheduler.nowMs + LEAVING_MS;
+    while (!sim.isSettling && sim.guests.some(({ isGone }) => !isGone) && sim.scheduler.nowMs < endMs)
       await this.step();
     this.guestsLeave = false;
     // The power has failed, or a guest is still attached.
-    if (world.isSettling || world.guests.some(({ isGone }) => !isGone)) return;
-    world.isSettling = true;
+    if (sim.isSettling || sim.guests.some(({ isGone }) => !isGone)) return;
+    sim.isSettling = true;
     this.asked++;
     // Writes that later writes had overwritten may become visible again.
-    world.account.ledger.stale.beginAnew();
-    const { boot } = world.disk;
+    sim.account.ledger.stale.reset();
+    const { boot } = sim.disk;
     let ended = false;
     const end = () => {
       ended = true;
     };
     control.revert(snapshot).then(end, end);
-    while (!ended && world.node(control.name).control === control) await this.step();
-    if (world.disk.boot === boot) await settle(world, false);
+    while (!ended && sim.node(control.name).control === control) await this.step();
+    if (sim.disk.boot === boot) await settle(sim, false);
   }
 
   /**
@@ -54,19 +54,19 @@ export class Reverts {
    * sectors.
    */
   noticed(found: ReadonlyMap<number, number>): boolean {
-    const { world } = this;
-    const records = world.nodes.flatMap(({ control }) => control?.registry.byName('v') ?? []);
+    const { sim } = this;
+    const records = sim.nodes.flatMap(({ control }) => control?.registry.byName('v') ?? []);
     const { reverted } = records.reduce((newest, record) => (record.epoch > newest.epoch ? record : newest));
     if (reverted === undefined || reverted.epoch === this.known) return false;
     this.known = reverted.epoch;
-    world.account.reverted(found);
-    const name = world.nodes.flatMap(({ control }) => control?.registry.byId(reverted.snapshotId)?.name ?? [])[0];
+    sim.account.reverted(found);
+    const name = sim.nodes.flatMap(({ control }) => control?.registry.byId(reverted.snapshotId)?.name ?? [])[0];
     for (const [sector, write] of found)
-      world.judge(() => world.account.ledger.snapshots.read(`${name} ${placeOf(1, sector)}`, write));
+      sim.judge(() => sim.account.ledger.snapshots.read(`${name} ${placeOf(1, sector)}`, write));
     return true;
   }
 
   private step(): Promise<void> {
-    return new Promise((resolve) => this.world.scheduler.in(STEP_MS, resolve));
+    return new Promise((resolve) => this.sim.scheduler.in(STEP_MS, resolve));
   }
 }

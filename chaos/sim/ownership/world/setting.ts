@@ -51,7 +51,7 @@ export interface Setting {
 }
 
 /** Returns small settings, so that a fault pattern repeats often: one guest per node, and maximum clock drift. */
-export function forPlot(setting: Setting, wanted: Partial<GuestSetting> = {}): Setting {
+export function forPattern(setting: Setting, wanted: Partial<GuestSetting> = {}): Setting {
   const { guests, networkMs, logDiskMs } = setting;
   return {
     ...setting,

@@ -6,19 +6,19 @@ import { IO_READ } from '../../../../src/volume/device.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { submit } from '../io.ts';
 import { placeOf } from '../ledger.ts';
-import type { Look } from './account.ts';
+import type { GuestRead } from './account.ts';
 import type { ControlProcess } from './control-process.ts';
 import { usedSectors } from './convergence.ts';
 import { found } from './guests.ts';
 import type { SimNode } from './node.ts';
-import type { World } from './world.ts';
+import type { OwnershipSimulation } from './world.ts';
 
 const MAX = 6;
 
 interface Taken {
   readonly name: string;
   /** One read per sector that spans the request. The snapshot's content is its result. */
-  readonly looks: ReadonlyMap<number, Look>;
+  readonly reads: ReadonlyMap<number, GuestRead>;
   /** The logical time at which the request completed. */
   readonly returned: number;
 }
@@ -26,10 +26,10 @@ interface Taken {
 export class Snapshots {
   private asked = 0;
   private readonly all: Taken[] = [];
-  private readonly world: World;
+  private readonly sim: OwnershipSimulation;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(sim: OwnershipSimulation) {
+    this.sim = sim;
   }
 
   get taken(): number {
@@ -37,42 +37,42 @@ export class Snapshots {
   }
 
   async take(control: ControlProcess): Promise<void> {
-    if (this.asked >= MAX || this.world.isSettling) return;
-    const { account, disk, reverts } = this.world;
+    if (this.asked >= MAX || this.sim.isSettling) return;
+    const { account, disk, reverts } = this.sim;
     const { boot } = disk;
     const { asked } = reverts;
     const name = `s${++this.asked}`;
-    const looks = new Map(usedSectors(this.world).map((sector) => [sector, account.beginRead(sector, 1)]));
+    const reads = new Map(usedSectors(this.sim).map((sector) => [sector, account.beginRead(sector, 1)]));
     // Only the ledger checks these reads.
-    for (const look of looks.values()) account.abandonRead(look);
+    for (const look of reads.values()) account.abandonRead(look);
     await control.snapshot(name);
     if (boot === disk.boot && asked === reverts.asked)
-      this.all.push({ name, looks, returned: account.ledger.moment() });
+      this.all.push({ name, reads, returned: account.ledger.moment() });
   }
 
   /** Returns the name of a random snapshot, or null if there is none. */
   pick(): string | null {
-    return this.all[this.world.random.below(Math.max(1, this.all.length))]?.name ?? null;
+    return this.all[this.sim.random.below(Math.max(1, this.all.length))]?.name ?? null;
   }
 
   /** Reads a random snapshot on one node, which may crash meanwhile. */
   async look({ data }: SimNode): Promise<void> {
-    const snapshot = this.all[this.world.random.below(Math.max(1, this.all.length))];
+    const snapshot = this.all[this.sim.random.below(Math.max(1, this.all.length))];
     if (snapshot !== undefined && data?.serving) await this.read(snapshot, data);
   }
 
   async readAll(): Promise<void> {
     for (const snapshot of this.all)
-      for (const { data } of this.world.nodes) if (data !== null) await this.read(snapshot, data);
+      for (const { data } of this.sim.nodes) if (data !== null) await this.read(snapshot, data);
   }
 
-  private async read({ name, looks, returned }: Taken, data: NonNullable<SimNode['data']>): Promise<void> {
-    const { account } = this.world;
+  private async read({ name, reads, returned }: Taken, data: NonNullable<SimNode['data']>): Promise<void> {
+    const { account } = this.sim;
     const device = await data.volumes.attach(name);
-    for (const [sector, look] of looks) {
+    for (const [sector, look] of reads) {
       const bytes = new Uint8Array(SECTOR_BYTES);
       await submit(device, IO_READ, sector * SECTOR_BYTES, bytes);
-      this.world.judge(() => {
+      this.sim.judge(() => {
         const [write = 0] = found(bytes, sector);
         account.ledger.snapshots.read(`${name} ${placeOf(1, sector)}`, write);
         account.endReadAt(look, write, returned);

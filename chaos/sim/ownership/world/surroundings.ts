@@ -10,14 +10,14 @@ import { Scheduler } from '../../scheduler.ts';
 import { eachTurn } from '../../turns.ts';
 import { SimDisk } from '../../volume/disk.ts';
 import type { SimFaults } from '../../volume/store.ts';
-import type { DataPatient } from './bugs/bug.ts';
+import type { DataBugTarget } from './bugs/bug.ts';
 import type { ControlProcess } from './control-process.ts';
 import { LinkPair } from './data-links.ts';
 import type { DataProcess } from './data-process.ts';
 import { SimNode } from './node.ts';
 import type { Setting } from './setting.ts';
 
-export abstract class Surroundings {
+export abstract class SimCluster {
   readonly scheduler = new Scheduler();
   readonly setting: Setting;
   readonly random: Prng;
@@ -48,7 +48,7 @@ export abstract class Surroundings {
   }
 
   /** Called when a data process starts, before it receives any registry state. */
-  abstract plantData(patient: DataPatient): void;
+  abstract plantData(bugTarget: DataBugTarget): void;
   abstract plantControl(control: ControlProcess): void;
   /** Called when a node has applied more log entries. */
   abstract applied(control: ControlProcess): void;

@@ -8,25 +8,25 @@ import type { DiskCounts } from '../../raft/disk.ts';
 import { insideMap, watchServed } from '../bugs/bug.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { Account } from './account.ts';
-import type { DataPatient, WorldHooks } from './bugs/bug.ts';
+import type { BugHooks, DataBugTarget } from './bugs/bug.ts';
 import type { ControlProcess } from './control-process.ts';
 import { converge, settle } from './convergence.ts';
 import type { DataProcess } from './data-process.ts';
 import { Guest } from './guests.ts';
 import { Nemesis, type NemesisCounts } from './nemesis.ts';
 import type { SimNode } from './node.ts';
-import { PLOTS, type Plot } from './plots.ts';
+import { FAULT_PATTERNS, type FaultPattern } from './plots.ts';
 import { Reverts } from './reverts.ts';
-import { drawSetting, forPlot } from './setting.ts';
+import { drawSetting, forPattern } from './setting.ts';
 import { Snapshots } from './snapshots.ts';
-import { Surroundings } from './surroundings.ts';
+import { SimCluster } from './surroundings.ts';
 
 const VOLUME_BLOCKS = 8;
 /** The id of the only volume. */
 const VOLUME_ID = 1;
 const FOUNDING_MS = 20_000;
 
-export interface WorldReport {
+export interface SimulationReport {
   readonly events: number;
   readonly faults: NemesisCounts;
   readonly disk: DiskCounts;
@@ -42,9 +42,9 @@ export interface WorldReport {
   readonly guestErrors: number;
 }
 
-export class World extends Surroundings {
+export class OwnershipSimulation extends SimCluster {
   /** The fault pattern, or null for random faults. */
-  readonly plot: Plot | null;
+  readonly pattern: FaultPattern | null;
   readonly account: Account;
   readonly snapshots: Snapshots;
   readonly reverts: Reverts;
@@ -61,17 +61,17 @@ export class World extends Surroundings {
   guestErrors = 0;
   handovers = 0;
   readonly guests: readonly Guest[];
-  private readonly bug: WorldHooks | null;
+  private readonly bug: BugHooks | null;
   private readonly leases = new LeasesEndFirst();
   private terms = 0;
 
-  constructor(seed: number, bug: WorldHooks | null) {
+  constructor(seed: number, bug: BugHooks | null) {
     const random = new Prng(seed);
-    const plot = PLOTS[seed % PLOTS.length] ?? null;
+    const pattern = FAULT_PATTERNS[seed % FAULT_PATTERNS.length] ?? null;
     const setting = drawSetting(random.fork());
-    super(plot === null ? setting : forPlot(setting, plot.guests), random);
+    super(pattern === null ? setting : forPattern(setting, pattern.guests), random);
     this.bug = bug;
-    this.plot = plot;
+    this.pattern = pattern;
     this.account = new Account(VOLUME_ID);
     const { guests } = this.setting;
     this.guests = Array.from(
@@ -82,7 +82,7 @@ export class World extends Surroundings {
     this.reverts = new Reverts(this);
   }
 
-  async run(): Promise<WorldReport> {
+  async run(): Promise<SimulationReport> {
     for (const node of this.nodes) node.start();
     await this.found();
     const nemesis = new Nemesis(this, this.random.fork());
@@ -126,14 +126,14 @@ export class World extends Surroundings {
     return newest.owner === null ? null : this.node(newest.owner);
   }
 
-  plantData(patient: DataPatient): void {
+  plantData(bugTarget: DataBugTarget): void {
     const { ledger } = this.account;
-    ledger.watch(patient);
-    watchServed(patient, ({ epoch, map }) => {
+    ledger.watch(bugTarget);
+    watchServed(bugTarget, ({ epoch, map }) => {
       this.leases.serves(epoch);
       if ('generation' in insideMap(map).options.naming) this.account.takenOver();
     });
-    this.bug?.data?.(patient);
+    this.bug?.data?.(bugTarget);
   }
 
   plantControl(control: ControlProcess): void {

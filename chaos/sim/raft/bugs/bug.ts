@@ -8,7 +8,7 @@ import type { Disk } from '../disk.ts';
 import type { Inside } from '../inside.ts';
 
 /** One start of a member, as a planted bug sees it. */
-export interface Patient {
+export interface BugTarget {
   readonly id: string;
   readonly node: RaftNode;
   readonly disk: Disk;
@@ -16,7 +16,7 @@ export interface Patient {
 }
 
 export interface Bug extends PlantedBug {
-  plant(patient: Patient): void;
+  plant(bugTarget: BugTarget): void;
   /** Members rejoin even if their disk was restored from an older copy. */
   readonly acceptsLoss?: boolean;
 }
@@ -32,12 +32,12 @@ export function wrap<Target extends object, Name extends keyof Target>(
 }
 
 /** Changes messages before the core sees them. */
-export function onStep({ inside: { core } }: Patient, change: (message: Message) => Message): void {
+export function onStep({ inside: { core } }: BugTarget, change: (message: Message) => Message): void {
   wrap(core, 'step', (step) => (message) => step(change(message)));
 }
 
 /** Runs something after each event of the core. */
-export function afterEvents({ inside: { core } }: Patient, run: () => void): void {
+export function afterEvents({ inside: { core } }: BugTarget, run: () => void): void {
   wrap(core, 'step', (step) => (message) => {
     step(message);
     run();

@@ -51,9 +51,9 @@ export const ELECTION_BUGS: readonly Bug[] = [
     mistake: 'a member forgets its vote within a term',
     seed: 9,
     caughtBy: 'one-leader-a-term',
-    plant(patient) {
-      onStep(patient, (message) => {
-        const { state } = patient.inside;
+    plant(bugTarget) {
+      onStep(bugTarget, (message) => {
+        const { state } = bugTarget.inside;
         if (message.type === 'vote' && state.role === 'follower') state.votedFor = null;
         return message;
       });
@@ -64,10 +64,10 @@ export const ELECTION_BUGS: readonly Bug[] = [
     mistake: 'a candidate counts votes that were given in an earlier term',
     seed: 37,
     caughtBy: 'one-leader-a-term',
-    plant(patient) {
-      onStep(patient, (message) =>
+    plant(bugTarget) {
+      onStep(bugTarget, (message) =>
         message.type === 'voteReply'
-          ? { ...message, term: Math.max(message.term, patient.inside.state.term) as Term }
+          ? { ...message, term: Math.max(message.term, bugTarget.inside.state.term) as Term }
           : message,
       );
     },
@@ -77,9 +77,9 @@ export const ELECTION_BUGS: readonly Bug[] = [
     mistake: 'a follower accepts entries from a leader of an older term',
     seed: 14,
     caughtBy: 'assertion: a and b both lead term N',
-    plant(patient) {
-      onStep(patient, (message) => {
-        const { state } = patient.inside;
+    plant(bugTarget) {
+      onStep(bugTarget, (message) => {
+        const { state } = bugTarget.inside;
         const old =
           message.type === 'append' && message.term < state.term && state.role === 'follower' && state.leader === null;
         return old ? { ...message, term: state.term } : message;

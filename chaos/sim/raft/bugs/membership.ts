@@ -1,10 +1,10 @@
 import { configurationOf, encodeConfiguration, isVoter, membersOf } from '../../../../src/raft/core/configuration.ts';
 import { Progress } from '../../../../src/raft/core/progress.ts';
 import type { Configuration, Entry, LogIndex, Members } from '../../../../src/raft/index.ts';
-import { type Bug, type Patient, wrap } from './bug.ts';
+import { type Bug, type BugTarget, wrap } from './bug.ts';
 
 /** Appends a configuration entry as a leader does, without the safety checks. */
-function append({ inside: { state } }: Patient, configuration: Configuration): LogIndex {
+function append({ inside: { state } }: BugTarget, configuration: Configuration): LogIndex {
   const { log, leadership } = state;
   if (leadership === null) return log.lastIndex;
   const data = encodeConfiguration(configuration);
@@ -36,15 +36,15 @@ export const MEMBERSHIP_BUGS: readonly Bug[] = [
     mistake: 'several voters are exchanged in one step',
     seed: 14,
     caughtBy: 'membership-safety',
-    plant(patient) {
-      const { core, state } = patient.inside;
+    plant(bugTarget) {
+      const { core, state } = bugTarget.inside;
       wrap(core, 'proposeConfiguration', (propose) => (wanted) => {
         const { log } = state;
         const quiet =
           log.configurationIndex <= log.committed &&
           log.termAt(log.committed) === state.term &&
           log.configuration.outgoing.length === 0;
-        return quiet && isVoter(direct(wanted), state.id) ? append(patient, direct(wanted)) : propose(wanted);
+        return quiet && isVoter(direct(wanted), state.id) ? append(bugTarget, direct(wanted)) : propose(wanted);
       });
     },
   },
@@ -53,15 +53,15 @@ export const MEMBERSHIP_BUGS: readonly Bug[] = [
     mistake: 'a new leader changes the membership before it has committed anything in its term',
     seed: 3,
     caughtBy: 'membership-safety',
-    plant(patient) {
-      const { core, state } = patient.inside;
+    plant(bugTarget) {
+      const { core, state } = bugTarget.inside;
       wrap(core, 'proposeConfiguration', (propose) => (wanted) => {
         if (state.leadership === null || state.log.configurationIndex > state.log.committed) return propose(wanted);
         if (state.log.termAt(state.log.committed) === state.term) return propose(wanted);
         const { voters, learners } = state.log.configuration;
         const other = wanted.voters.find((id) => !voters.includes(id));
         return append(
-          patient,
+          bugTarget,
           configurationOf(
             other === undefined ? voters : [...voters, other],
             learners.filter((id) => id !== other),
@@ -75,15 +75,15 @@ export const MEMBERSHIP_BUGS: readonly Bug[] = [
     mistake: 'a membership change begins while another is not committed',
     seed: 19,
     caughtBy: 'membership-safety',
-    plant(patient) {
-      const { core, state } = patient.inside;
+    plant(bugTarget) {
+      const { core, state } = bugTarget.inside;
       wrap(core, 'proposeConfiguration', (propose) => (wanted) => {
         const index = propose(wanted);
         const { configuration } = state.log;
         if (configuration.outgoing.length > 0) return index;
         const other = wanted.voters.find((id) => id !== state.id);
         return append(
-          patient,
+          bugTarget,
           configurationOf(
             configuration.voters.filter((id) => id !== other),
             configuration.learners,

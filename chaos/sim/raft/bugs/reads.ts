@@ -39,9 +39,9 @@ export const READ_BUGS: readonly Bug[] = [
     mistake: 'any heartbeat response confirms all pending reads, however old the heartbeat is',
     seed: 1397,
     caughtBy: 'linearizability',
-    plant(patient) {
-      const { state } = patient.inside;
-      onStep(patient, (message) =>
+    plant(bugTarget) {
+      const { state } = bugTarget.inside;
+      onStep(bugTarget, (message) =>
         message.type === 'heartbeatReply' ? { ...message, round: state.leadership?.round ?? message.round } : message,
       );
     },

@@ -1,15 +1,15 @@
 import { quorumValue } from '../../../../src/raft/core/quorum.ts';
 import type { Entry, LogIndex, Message } from '../../../../src/raft/index.ts';
 import type { PendingBatch } from '../../../../src/raft/pending-writes.ts';
-import { afterEvents, type Bug, onStep, type Patient, wrap } from './bug.ts';
+import { afterEvents, type Bug, type BugTarget, onStep, wrap } from './bug.ts';
 
 /** Returns the leader's match index for a voter. */
-function matchOf({ inside: { state } }: Patient, id: string): number {
+function matchOf({ inside: { state } }: BugTarget, id: string): number {
   return id === state.id ? state.log.persisted : (state.leadership?.progress.get(id)?.match ?? 0);
 }
 
 /** Advances a leader's commit index, bypassing the commit rule. */
-function commit({ inside: { state } }: Patient, index: number): void {
+function commit({ inside: { state } }: BugTarget, index: number): void {
   const { log, leadership } = state;
   if (leadership === null || index <= log.committed) return;
   for (const entry of log.slice(log.committed, index as LogIndex, Number.POSITIVE_INFINITY))
@@ -24,12 +24,12 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     mistake: 'one voter less than a majority is enough to commit',
     seed: 1,
     caughtBy: 'committed-survives',
-    plant(patient) {
-      const { state } = patient.inside;
-      afterEvents(patient, () => {
-        const matches = state.log.configuration.voters.map((id) => matchOf(patient, id)).sort((a, b) => b - a);
+    plant(bugTarget) {
+      const { state } = bugTarget.inside;
+      afterEvents(bugTarget, () => {
+        const matches = state.log.configuration.voters.map((id) => matchOf(bugTarget, id)).sort((a, b) => b - a);
         const index = matches[Math.max(0, Math.floor(matches.length / 2) - 1)] ?? 0;
-        if (state.log.termAt(index as LogIndex) === state.term) commit(patient, index);
+        if (state.log.termAt(index as LogIndex) === state.term) commit(bugTarget, index);
       });
     },
   },
@@ -38,12 +38,12 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     mistake: 'a leader commits an entry of an older term as soon as a majority has it',
     seed: 97,
     caughtBy: 'committed-survives',
-    plant(patient) {
-      const { state } = patient.inside;
-      afterEvents(patient, () =>
+    plant(bugTarget) {
+      const { state } = bugTarget.inside;
+      afterEvents(bugTarget, () =>
         commit(
-          patient,
-          quorumValue(state.log.configuration, (id) => matchOf(patient, id)),
+          bugTarget,
+          quorumValue(state.log.configuration, (id) => matchOf(bugTarget, id)),
         ),
       );
     },
@@ -104,15 +104,15 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     mistake: "heartbeats carry the leader's commit index, even beyond the follower's match index",
     seed: 2,
     caughtBy: 'states-agree',
-    plant(patient) {
-      const { state } = patient.inside;
+    plant(bugTarget) {
+      const { state } = bugTarget.inside;
       wrap(
         state,
         'send',
         (send) => (to, body, term) =>
           send(to, body.type === 'heartbeat' ? { ...body, commit: state.log.committed } : body, term),
       );
-      onStep(patient, (message) =>
+      onStep(bugTarget, (message) =>
         message.type === 'heartbeat'
           ? { ...message, commit: Math.min(message.commit, state.log.lastIndex) as LogIndex }
           : message,
@@ -124,9 +124,9 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     mistake: 'a follower applies entries before they are committed',
     seed: 1,
     caughtBy: 'committed-survives',
-    plant(patient) {
-      const { state } = patient.inside;
-      onStep(patient, (message) =>
+    plant(bugTarget) {
+      const { state } = bugTarget.inside;
+      onStep(bugTarget, (message) =>
         message.type === 'append' && message.term >= state.term
           ? { ...message, commit: (message.previousIndex + message.entries.length) as LogIndex }
           : message,
@@ -138,9 +138,9 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     mistake: 'a follower accepts entries without checking that the previous entry matches',
     seed: 16,
     caughtBy: 'log-matching',
-    plant(patient) {
-      const { state } = patient.inside;
-      onStep(patient, (message) => {
+    plant(bugTarget) {
+      const { state } = bugTarget.inside;
+      onStep(bugTarget, (message) => {
         if (
           message.type !== 'append' ||
           message.previousIndex > state.log.lastIndex ||

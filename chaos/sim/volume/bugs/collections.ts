@@ -17,7 +17,7 @@ interface Inside {
 
 const inside = (collection: Collection): Inside => collection as unknown as Inside;
 
-export const COLLECTION_BUGS: readonly Bug[] = [
+export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-open-generations',
     mistake: 'GC sweeps generations that are still being written',

@@ -2,18 +2,18 @@
 import type { Turns } from '../../../../../src/base/index.ts';
 import type { NodeLease } from '../../../../../src/volume/lease.ts';
 import type { PlantedBug } from '../../../scenario.ts';
-import type { Patient } from '../../bugs/bug.ts';
-import type { ControlPatient } from '../control-process.ts';
+import type { BugTarget } from '../../bugs/bug.ts';
+import type { ControlBugTarget } from '../control-process.ts';
 
-export interface DataPatient extends Patient {
+export interface DataBugTarget extends BugTarget {
   readonly lease: NodeLease;
   readonly takeovers: Turns;
 }
 
-export interface WorldHooks {
+export interface BugHooks {
   readonly name: string;
-  readonly data?: (patient: DataPatient) => void;
-  readonly control?: (patient: ControlPatient) => void;
+  readonly data?: (bugTarget: DataBugTarget) => void;
+  readonly control?: (bugTarget: ControlBugTarget) => void;
 }
 
-export interface WorldBug extends PlantedBug, WorldHooks {}
+export interface RandomizedBug extends PlantedBug, BugHooks {}

@@ -1,7 +1,7 @@
 /** Bugs in I/O forwarding and in the handover state. */
 import { changes, IO_FLUSH, type VolumeIo } from '../../../../../src/volume/device.ts';
 import { watchServed, watchVolumes, wrap } from '../../bugs/bug.ts';
-import type { WorldBug } from './bug.ts';
+import type { RandomizedBug } from './bug.ts';
 
 interface VolumeInside {
   readonly admission: { readonly target: object | null; pass(io: VolumeIo): void };
@@ -13,14 +13,14 @@ interface ServerInside {
   answered(io: VolumeIo, error: null): void;
 }
 
-export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
+export const RANDOMIZED_FORWARDING_BUGS: readonly RandomizedBug[] = [
   {
     name: 'flush-is-not-forwarded',
     mistake: 'a non-owner acknowledges flushes locally instead of forwarding them',
     seed: 9,
     caughtBy: 'flushed-survives-power-loss',
-    data: (patient) =>
-      watchVolumes(patient, (volume) => {
+    data: (bugTarget) =>
+      watchVolumes(bugTarget, (volume) => {
         const inside = volume as unknown as VolumeInside;
         const { admission } = inside;
         wrap(admission, 'pass', (pass) => (io) => {
@@ -35,8 +35,8 @@ export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
     mistake: 'a handover omits the unsynced objects, so no flush on the new owner covers them',
     seed: 17,
     caughtBy: 'flushed-survives-power-loss',
-    data(patient) {
-      watchServed(patient, ({ map }) => {
+    data(bugTarget) {
+      watchServed(bugTarget, ({ map }) => {
         map.store.unsynced = () => [];
       });
     },
@@ -46,8 +46,8 @@ export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
     mistake: 'a write that was in flight when the ownership ended is acknowledged as complete',
     seed: 27,
     caughtBy: 'reads-are-current',
-    data(patient) {
-      const server = patient.volumes.sessions as unknown as ServerInside;
+    data(bugTarget) {
+      const server = bugTarget.volumes.sessions as unknown as ServerInside;
       wrap(server, 'movedAway', (movedAway) => (io) => {
         if (changes(io.kind)) server.answered(io, null);
         else movedAway(io);

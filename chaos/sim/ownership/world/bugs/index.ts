@@ -3,16 +3,20 @@ import { FENCE_BUGS } from '../../bugs/fences.ts';
 import { FORWARDING_BUGS } from '../../bugs/forwarding.ts';
 import { LEASE_BUGS } from '../../bugs/leases.ts';
 import { REVERT_BUGS } from '../../bugs/reverts.ts';
-import type { WorldBug, WorldHooks } from './bug.ts';
-import { FORWARDING_WORLD_BUGS } from './forwarding.ts';
-import { LEASE_WORLD_BUGS } from './leases.ts';
-import { OWNER_WORLD_BUGS } from './owners.ts';
+import type { BugHooks, RandomizedBug } from './bug.ts';
+import { RANDOMIZED_FORWARDING_BUGS } from './forwarding.ts';
+import { RANDOMIZED_LEASE_BUGS } from './leases.ts';
+import { RANDOMIZED_OWNER_BUGS } from './owners.ts';
 
 /** Bugs that are planted only in randomized runs. */
-export const WORLD_BUGS: readonly WorldBug[] = [...LEASE_WORLD_BUGS, ...OWNER_WORLD_BUGS, ...FORWARDING_WORLD_BUGS];
+export const RANDOMIZED_BUGS: readonly RandomizedBug[] = [
+  ...RANDOMIZED_LEASE_BUGS,
+  ...RANDOMIZED_OWNER_BUGS,
+  ...RANDOMIZED_FORWARDING_BUGS,
+];
 
 /** Bugs of scripted histories that can also be planted in randomized runs. */
-export const TOLD_IN_WORLDS: readonly WorldHooks[] = [
+export const SCRIPTED_BUGS_IN_RANDOMIZED_RUNS: readonly BugHooks[] = [
   LEASE_BUGS,
   FENCE_BUGS,
   DRAIN_BUGS,

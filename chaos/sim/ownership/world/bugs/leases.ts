@@ -2,8 +2,8 @@
 import type { LivenessEpoch } from '../../../../../src/base/index.ts';
 import type { HeartbeatAnswer } from '../../../../../src/registry/index.ts';
 import { wrap } from '../../bugs/bug.ts';
-import type { ControlPatient } from '../control-process.ts';
-import type { WorldBug } from './bug.ts';
+import type { ControlBugTarget } from '../control-process.ts';
+import type { RandomizedBug } from './bug.ts';
 
 interface Held {
   livenessEpoch: LivenessEpoch;
@@ -28,12 +28,12 @@ interface LeasesInside {
   currentTable(): TableInside | null;
 }
 
-const insideLeases = ({ leases }: ControlPatient) => leases as unknown as LeasesInside;
+const insideLeases = ({ leases }: ControlBugTarget) => leases as unknown as LeasesInside;
 
 /** Calls back once for each lease table that a leader creates. */
-function onTables(patient: ControlPatient, made: (table: TableInside) => void): void {
+function onTables(bugTarget: ControlBugTarget, made: (table: TableInside) => void): void {
   const known = new WeakSet<object>();
-  wrap(insideLeases(patient), 'currentTable', (currentTable) => () => {
+  wrap(insideLeases(bugTarget), 'currentTable', (currentTable) => () => {
     const table = currentTable();
     if (table !== null && !known.has(table)) {
       known.add(table);
@@ -43,16 +43,16 @@ function onTables(patient: ControlPatient, made: (table: TableInside) => void): 
   });
 }
 
-export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
+export const RANDOMIZED_LEASE_BUGS: readonly RandomizedBug[] = [
   {
     name: 'lease-from-answer',
     mistake: 'a node measures its lease from the heartbeat response instead of the request',
     seed: 13,
     caughtBy: 'leases-end-first',
-    control(patient) {
-      const { clock } = patient.host;
+    control(bugTarget) {
+      const { clock } = bugTarget.host;
       wrap(
-        insideLeases(patient).holder,
+        insideLeases(bugTarget).holder,
         'answered',
         (answered) => (answer, _sentMs, index) => answered(answer, clock.nowMs(), index),
       );
@@ -63,8 +63,8 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     mistake: 'a new leader expires nodes without first waiting one lease period',
     seed: 3,
     caughtBy: 'leases-end-first',
-    control: (patient) =>
-      onTables(patient, (table) => {
+    control: (bugTarget) =>
+      onTables(bugTarget, (table) => {
         wrap(table, 'leaseOf', (leaseOf) => (node) => {
           const lease = leaseOf(node);
           if (lease.lastMs >= 0 && !('heard' in lease))
@@ -78,8 +78,8 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     mistake: 'the leader waits one lease period, with no allowance for clock drift',
     seed: 5,
     caughtBy: 'leases-end-first',
-    control: (patient) =>
-      onTables(patient, (table) => {
+    control: (bugTarget) =>
+      onTables(bugTarget, (table) => {
         table.hasExpired = (sinceMs) => table.timeMs - sinceMs > table.timing.leaseMs;
       }),
   },
@@ -88,8 +88,8 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     mistake: 'the leader renews a lease after it has proposed its expiry',
     seed: 103,
     caughtBy: 'leases-end-first',
-    control: (patient) =>
-      onTables(patient, (table) => {
+    control: (bugTarget) =>
+      onTables(bugTarget, (table) => {
         wrap(table, 'leaseOf', (leaseOf) => (node) => {
           const lease = leaseOf(node);
           Object.defineProperty(lease, 'ended', { get: () => false, set: () => undefined, configurable: true });
@@ -115,9 +115,9 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     mistake: 'a node uses a lease before it has applied the entries committed before the grant',
     seed: 11,
     caughtBy: 'guest-errors',
-    control: (patient) =>
+    control: (bugTarget) =>
       wrap(
-        insideLeases(patient).holder,
+        insideLeases(bugTarget).holder,
         'answered',
         (answered) => (answer, sentMs) => answered(answer, sentMs, Number.MAX_SAFE_INTEGER),
       ),
