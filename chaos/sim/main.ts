@@ -9,7 +9,7 @@ import { type BugRow, lineOf, measureBug, TABLE_HEAD } from './bug-table.ts';
 import { checkRecord, searchSeed } from './recorded-seeds.ts';
 import { NO_TOTALS, type Outcome, type Report, replayCommand, runWorld, type Scenario } from './scenario.ts';
 import { SCENARIOS, scenarioOf } from './scenarios.ts';
-import { runSeries } from './worlds.ts';
+import { runSeries } from './series.ts';
 
 const RECORD_SEEDS = 2_000;
 

@@ -6,7 +6,7 @@ import { AsyncLocalStorage, createHook } from 'node:async_hooks';
 import { describe, expect, it } from 'vitest';
 import { type Outcome, runWorld, type Scenario } from '../../chaos/sim/scenario.ts';
 import { scenarioOf } from '../../chaos/sim/scenarios.ts';
-import { runSeries } from '../../chaos/sim/worlds.ts';
+import { runSeries } from '../../chaos/sim/series.ts';
 import { runClean } from './seeds.ts';
 
 const OWNERSHIP = scenarioOf('ownership');

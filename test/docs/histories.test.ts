@@ -1,18 +1,18 @@
 /** Keeps docs/design/histories.md in sync with the simulator's histories and planted bugs. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { HANDOVER_HISTORIES } from '../../chaos/sim/ownership/histories/cuts.ts';
 import { FIRST_WRITE_HISTORIES } from '../../chaos/sim/ownership/histories/first-writes.ts';
 import { FORWARDING_HISTORIES } from '../../chaos/sim/ownership/histories/forwarding.ts';
+import { HANDOVER_HISTORIES } from '../../chaos/sim/ownership/histories/handovers.ts';
 import { HISTORIES } from '../../chaos/sim/ownership/histories/index.ts';
 import { LEASE_HISTORIES } from '../../chaos/sim/ownership/histories/leases.ts';
 import { TAKEOVER_HISTORIES } from '../../chaos/sim/ownership/histories/takeovers.ts';
-import { RANDOMIZED_BUGS, SCRIPTED_BUGS_IN_RANDOMIZED_RUNS } from '../../chaos/sim/ownership/world/bugs/index.ts';
+import { RANDOMIZED_BUGS, SCRIPTED_BUGS_IN_RANDOMIZED_RUNS } from '../../chaos/sim/ownership/randomized/bugs/index.ts';
 
 const FILES = {
   'leases.ts': LEASE_HISTORIES,
   'takeovers.ts': TAKEOVER_HISTORIES,
-  'cuts.ts': HANDOVER_HISTORIES,
+  'handovers.ts': HANDOVER_HISTORIES,
   'forwarding.ts': FORWARDING_HISTORIES,
   'first-writes.ts': FIRST_WRITE_HISTORIES,
 };

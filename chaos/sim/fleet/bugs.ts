@@ -1,6 +1,6 @@
 /** Planted bugs of a node that must take over hundreds of volumes at once. */
 import { wrap } from '../ownership/bugs/bug.ts';
-import type { RandomizedBug } from '../ownership/world/bugs/bug.ts';
+import type { RandomizedBug } from '../ownership/randomized/bugs/bug.ts';
 
 export const FLEET_BUGS: readonly RandomizedBug[] = [
   {

@@ -1,8 +1,8 @@
 /** A VM that writes periodically to its own volume, and restarts on another node when its node dies. */
 import type { Device } from '../../../src/volume/device.ts';
 import { write } from '../ownership/io.ts';
-import type { DataProcess } from '../ownership/world/data-process.ts';
-import type { SimNode } from '../ownership/world/node.ts';
+import type { DataProcess } from '../ownership/randomized/data-process.ts';
+import type { SimNode } from '../ownership/randomized/node.ts';
 
 const PERIOD_MS = 2_000;
 const RETRY_MS = 200;

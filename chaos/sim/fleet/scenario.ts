@@ -1,7 +1,7 @@
 /** Nodes with many volumes. The per-volume work must not make a node miss its heartbeats. */
 import type { Scenario } from '../scenario.ts';
 import { FLEET_BUGS } from './bugs.ts';
-import { Fleet } from './world.ts';
+import { Fleet } from './simulation.ts';
 
 export const FLEET: Scenario = {
   name: 'fleet',

@@ -3,9 +3,9 @@ import type { Report, Scenario } from '../scenario.ts';
 import type { HistoryBug } from './bugs/bug.ts';
 import { runHistory } from './histories/history.ts';
 import { HISTORIES } from './histories/index.ts';
-import type { BugHooks } from './world/bugs/bug.ts';
-import { RANDOMIZED_BUGS, SCRIPTED_BUGS_IN_RANDOMIZED_RUNS } from './world/bugs/index.ts';
-import { OwnershipSimulation } from './world/world.ts';
+import type { BugHooks } from './randomized/bugs/bug.ts';
+import { RANDOMIZED_BUGS, SCRIPTED_BUGS_IN_RANDOMIZED_RUNS } from './randomized/bugs/index.ts';
+import { OwnershipSimulation } from './randomized/simulation.ts';
 
 const SCRIPTED_BUGS: readonly HistoryBug[] = HISTORIES.map(({ bug }) => bug);
 

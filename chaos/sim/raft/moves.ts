@@ -4,8 +4,8 @@
  */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import type { WriteKind } from './disk.ts';
+import { lateSnapshot, lateVotes, olderTerm, rivals } from './fault-patterns.ts';
 import type { Nemesis } from './nemesis.ts';
-import { lateSnapshot, lateVotes, olderTerm, rivals } from './plots.ts';
 
 export type Move = (nemesis: Nemesis) => void;
 

@@ -2,7 +2,7 @@
 import { Prng } from '../../../src/base/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';
-import { TableSimulation } from './world.ts';
+import { TableSimulation } from './simulation.ts';
 
 export const TABLE: Scenario = {
   name: 'table',

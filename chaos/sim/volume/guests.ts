@@ -6,6 +6,7 @@ import { checkExtents, type ExpectedVolume } from '../../checkers/extents-are-tr
 import { fillSector, SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { checkFlushFails } from '../../checkers/no-flush-after-failure.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
+import type { PendingChange, ReferenceDisk } from './reference-disk.ts';
 import {
   BLOCK_BYTES,
   BLOCK_SECTORS,
@@ -16,7 +17,6 @@ import {
   SUB_BLOCK_SECTORS,
   USED_BLOCKS,
 } from './setting.ts';
-import type { PendingChange, ReferenceDisk } from './twin.ts';
 import type { World } from './world.ts';
 
 export function randomIo(sim: World, volume: Disk): void {

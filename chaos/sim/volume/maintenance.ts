@@ -1,7 +1,7 @@
 /** Operations on whole volumes, mirroring `src/volume/operations.ts`: snapshots, handovers, removals and releases. */
 import type { Generation } from '../../../src/base/index.ts';
+import { ReferenceDisk } from './reference-disk.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
-import { ReferenceDisk } from './twin.ts';
 import type { World } from './world.ts';
 
 export async function fold(sim: World, volume: Disk): Promise<void> {

@@ -8,8 +8,8 @@ import { Lease } from '../../../src/volume/lease.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { ManualClock } from '../manual-clock.ts';
+import type { ReferenceDisk } from './reference-disk.ts';
 import type { SimFaults } from './store.ts';
-import type { ReferenceDisk } from './twin.ts';
 
 export const BLOCK_BYTES = 64 * 1024;
 export const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;

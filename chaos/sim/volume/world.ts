@@ -18,6 +18,7 @@ import { nextTurn } from '../turns.ts';
 import { expectNothingDead, SimCollector } from './collector.ts';
 import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
 import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
+import { ReferenceDisk } from './reference-disk.ts';
 import { WorldRegistry } from './registry.ts';
 import {
   BLOCK_BYTES,
@@ -35,7 +36,6 @@ import {
   type WorldStore,
 } from './setting.ts';
 import { simulatedBackend } from './store.ts';
-import { ReferenceDisk } from './twin.ts';
 
 const MAX_ABORTED_TAKEOVER_STEPS = 200;
 

@@ -1,6 +1,7 @@
 /** The ownership scenario from a random base seed, and a search for each of its planted bugs. */
+
+import { RANDOMIZED_BUGS } from '../../../chaos/sim/ownership/randomized/bugs/index.ts';
 import { OWNERSHIP } from '../../../chaos/sim/ownership/scenario.ts';
-import { RANDOMIZED_BUGS } from '../../../chaos/sim/ownership/world/bugs/index.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(OWNERSHIP, 160);

@@ -2,7 +2,7 @@
  * Histories of forwarded writes that are resent after a lost response. A is the initial owner, and a guest runs on B.
  */
 import { FORWARDING_BUGS } from '../bugs/forwarding.ts';
-import type { HistoryScript } from '../story.ts';
+import type { HistoryScript } from '../history-script.ts';
 import type { History } from './history.ts';
 
 /** Lets A execute the requests that B forwards, and drops the responses. */

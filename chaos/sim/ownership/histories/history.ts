@@ -3,7 +3,7 @@
  */
 import type { Fence } from '../../volume/disk.ts';
 import type { HistoryBug } from '../bugs/bug.ts';
-import { HistoryScript } from '../story.ts';
+import { HistoryScript } from '../history-script.ts';
 
 export interface History {
   /** The rule that prevents the failure. */

@@ -1,6 +1,6 @@
-import { HANDOVER_HISTORIES } from './cuts.ts';
 import { FIRST_WRITE_HISTORIES } from './first-writes.ts';
 import { FORWARDING_HISTORIES } from './forwarding.ts';
+import { HANDOVER_HISTORIES } from './handovers.ts';
 import type { History } from './history.ts';
 import { LEASE_HISTORIES } from './leases.ts';
 import { TAKEOVER_HISTORIES } from './takeovers.ts';

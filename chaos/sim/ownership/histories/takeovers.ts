@@ -1,7 +1,7 @@
 /** Histories of a takeover while the previous owner has I/O in flight. */
 import { DRAIN_BUGS } from '../bugs/drains.ts';
 import { FENCE_BUGS } from '../bugs/fences.ts';
-import type { HistoryScript } from '../story.ts';
+import type { HistoryScript } from '../history-script.ts';
 import type { History } from './history.ts';
 
 const LAST = { block: 7 } as const;

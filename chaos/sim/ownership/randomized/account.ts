@@ -3,7 +3,7 @@
  * sector. A power failure starts a new era, in which each sector starts with the value that survived.
  */
 import { sectorId } from '../../../checkers/never-torn-nor-foreign.ts';
-import { type PendingChange, type PendingRead, ReferenceDisk } from '../../volume/twin.ts';
+import { type PendingChange, type PendingRead, ReferenceDisk } from '../../volume/reference-disk.ts';
 import { Ledger, placeOf } from '../ledger.ts';
 
 type Operation = ReturnType<Ledger['begin']>;

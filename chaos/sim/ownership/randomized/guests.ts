@@ -18,7 +18,7 @@ import { writeIn } from '../ledger.ts';
 import type { Change, GuestRead } from './account.ts';
 import type { DataProcess } from './data-process.ts';
 import type { SimNode } from './node.ts';
-import type { OwnershipSimulation } from './world.ts';
+import type { OwnershipSimulation } from './simulation.ts';
 
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 const RETRY_MS = 100;

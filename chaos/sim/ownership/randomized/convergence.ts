@@ -8,7 +8,7 @@ import { Stuck } from '../../scenario.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { submit } from '../io.ts';
 import { sectorOf } from '../ledger.ts';
-import type { OwnershipSimulation } from './world.ts';
+import type { OwnershipSimulation } from './simulation.ts';
 
 const CONVERGENCE_MS = 30_000;
 const RETRY_MS = 100;

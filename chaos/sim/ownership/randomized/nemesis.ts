@@ -2,10 +2,10 @@
 import type { Prng } from '../../../../src/base/index.ts';
 import { CALM } from '../../network.ts';
 import type { ControlProcess } from './control-process.ts';
+import { assignRoles, type FaultPattern } from './fault-patterns.ts';
 import { drawMoves, type WeightedMove } from './moves.ts';
 import type { SimNode } from './node.ts';
-import { assignRoles, type FaultPattern } from './plots.ts';
-import type { OwnershipSimulation } from './world.ts';
+import type { OwnershipSimulation } from './simulation.ts';
 
 /** The delay before the next attempt to assign the roles of a fault pattern. */
 const RECAST_MS = 300;

@@ -5,7 +5,7 @@
 import { placeOf } from '../ledger.ts';
 import type { ControlProcess } from './control-process.ts';
 import { settle } from './convergence.ts';
-import type { OwnershipSimulation } from './world.ts';
+import type { OwnershipSimulation } from './simulation.ts';
 
 const STEP_MS = 50;
 /** The time limit for guests to detach. Their I/O may be stalled. */

@@ -9,8 +9,8 @@ import { ControlProcess } from './control-process.ts';
 import type { DataLink } from './data-links.ts';
 import { DataProcess } from './data-process.ts';
 import { makePipe, type Pipe } from './pipe.ts';
+import type { SimCluster } from './sim-cluster.ts';
 import { type StoreConditions, TimedStore } from './store.ts';
-import type { SimCluster } from './surroundings.ts';
 
 const DATA_RESTART_MS = 50;
 const DATA_RETRY_MS = 200;

@@ -11,7 +11,7 @@ import type { ControlProcess } from './control-process.ts';
 import { usedSectors } from './convergence.ts';
 import { found } from './guests.ts';
 import type { SimNode } from './node.ts';
-import type { OwnershipSimulation } from './world.ts';
+import type { OwnershipSimulation } from './simulation.ts';
 
 const MAX = 6;
 

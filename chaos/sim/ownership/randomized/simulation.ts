@@ -12,14 +12,14 @@ import type { BugHooks, DataBugTarget } from './bugs/bug.ts';
 import type { ControlProcess } from './control-process.ts';
 import { converge, settle } from './convergence.ts';
 import type { DataProcess } from './data-process.ts';
+import { FAULT_PATTERNS, type FaultPattern } from './fault-patterns.ts';
 import { Guest } from './guests.ts';
 import { Nemesis, type NemesisCounts } from './nemesis.ts';
 import type { SimNode } from './node.ts';
-import { FAULT_PATTERNS, type FaultPattern } from './plots.ts';
 import { Reverts } from './reverts.ts';
 import { drawSetting, forPattern } from './setting.ts';
+import { SimCluster } from './sim-cluster.ts';
 import { Snapshots } from './snapshots.ts';
-import { SimCluster } from './surroundings.ts';
 
 const VOLUME_BLOCKS = 8;
 /** The id of the only volume. */

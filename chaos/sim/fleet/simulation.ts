@@ -5,12 +5,12 @@
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { BLOCK_BYTES } from '../ownership/cluster.ts';
-import type { DataBugTarget, RandomizedBug } from '../ownership/world/bugs/bug.ts';
-import type { ControlProcess } from '../ownership/world/control-process.ts';
-import type { DataProcess } from '../ownership/world/data-process.ts';
-import type { SimNode } from '../ownership/world/node.ts';
-import { drawSetting } from '../ownership/world/setting.ts';
-import { SimCluster } from '../ownership/world/surroundings.ts';
+import type { DataBugTarget, RandomizedBug } from '../ownership/randomized/bugs/bug.ts';
+import type { ControlProcess } from '../ownership/randomized/control-process.ts';
+import type { DataProcess } from '../ownership/randomized/data-process.ts';
+import type { SimNode } from '../ownership/randomized/node.ts';
+import { drawSetting } from '../ownership/randomized/setting.ts';
+import { SimCluster } from '../ownership/randomized/sim-cluster.ts';
 import { type Report, Stuck } from '../scenario.ts';
 import { Machine } from './machine.ts';
 

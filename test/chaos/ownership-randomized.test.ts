@@ -1,7 +1,7 @@
 /** Randomized runs of the ownership scenario: a few seeds pass, and a run is reproducible. */
 import { describe, expect, it } from 'vitest';
 import { isLinearizable, type Operation } from '../../chaos/checkers/linearizability.ts';
-import { OwnershipSimulation } from '../../chaos/sim/ownership/world/world.ts';
+import { OwnershipSimulation } from '../../chaos/sim/ownership/randomized/simulation.ts';
 
 const CLEAN_SEEDS = [101, 102, 103, 104];
 
