@@ -48,5 +48,5 @@ it('requires consecutive numbers, and reports a guest error', () => {
   expect(problemsOfReports(reports('00000001', '00000002', '00000003'))).toEqual([]);
   expect(problemsOfReports(reports('00000001', '00000003'))).toHaveLength(1);
   expect(problemsOfReports(reports('00000001', '00000001'))).toHaveLength(1);
-  expect(problemsOfReports(reports('00000001', 'E0000000C')).join()).toMatch(/error of its disk/);
+  expect(problemsOfReports(reports('00000001', 'E0000000C')).join()).toMatch(/a disk error/);
 });
