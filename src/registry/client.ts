@@ -1,7 +1,7 @@
 /** Proposes a registry command and decodes its result. */
-import { ArchipelagoError } from '../base/index.ts';
 import { decodeResult, encodeCommand } from './codec.ts';
 import type { Command, CommandValues } from './commands.ts';
+import { rewordError } from './messages.ts';
 
 /** Appends a command to the Raft log and resolves with its result once it is applied. */
 export interface Proposer<Options = unknown> {
@@ -19,6 +19,6 @@ export async function propose<Type extends Command['type'], Options = unknown>(
   const bytes = encodeCommand(command);
   const encoded = await (options === undefined ? proposer.propose(bytes) : proposer.propose(bytes, options));
   const result = decodeResult<Type>(command.type, encoded);
-  if ('error' in result) throw ArchipelagoError.fromBody(result.error);
+  if ('error' in result) throw rewordError(result.error);
   return result.ok;
 }

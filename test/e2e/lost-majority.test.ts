@@ -54,7 +54,7 @@ suite('the last node', () => {
     await qemuIo(cluster.uri('new', 'n1'), 'read -P 0 0 8M', 'write -P 5 0 8M', 'flush');
     expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({
       code: 'conflict',
-      message: expect.stringContaining('nothing is collected'),
+      message: expect.stringContaining('garbage collection is suspended'),
     });
 
     // The lost hosts boot again while n1 is down. By their stale membership, they form a majority.

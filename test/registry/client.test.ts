@@ -1,6 +1,8 @@
+import { globSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { type Proposer, propose } from '../../src/registry/client.ts';
+import { ENDINGS } from '../../src/registry/messages.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import { creation, id } from './story.ts';
 
@@ -32,6 +34,19 @@ describe('propose', () => {
     const refused = await propose(log, creation('disk')).catch((error: unknown) => error);
     expect(refused).toBeInstanceOf(ArchipelagoError);
     expect(refused).toMatchObject({ code: 'exists', exitStatus: 4, hint: expect.stringContaining('another name') });
+  });
+
+  it('rewords the text of a released result, and leaves the name in it unchanged', async () => {
+    const log = logOf(new Registry());
+    for (const level of [2, 3]) await propose(log, { type: 'raiseLevel', level });
+    await expect(propose(log, creation('id:7'))).rejects.toMatchObject({
+      message: expect.stringMatching(/^the name .id:7. is reserved for the volume with that id$/),
+    });
+  });
+
+  it('rewords only texts that a command produces', () => {
+    const commands = globSync('src/registry/*.ts', { exclude: ['**/messages.ts'] }).map((file) => readFileSync(file));
+    expect(ENDINGS.filter(([released]) => !commands.some((source) => source.includes(released)))).toEqual([]);
   });
 
   it('propagates errors that occur before the command is applied', async () => {
