@@ -25,7 +25,8 @@ export class SweptFiles implements SweptStore {
     const { directory, running } = this;
     if (mustExist) await checkFileStore(directory, CLUSTER_ID);
     const options = { directory, clusterId: CLUSTER_ID, clock: STOPPED_CLOCK, sharedDirectory: false, files };
-    const { readNote, writeNote, incarnation, beginIncarnation, copies } = await openFileStore(options);
+    const { readStatusRecord, writeStatusRecord, incarnation, beginIncarnation, backups } =
+      await openFileStore(options);
     const process = thisProcess(`boot ${this.boots}`);
     const store = storeIn(options, {
       bootId: process.bootId,
@@ -36,7 +37,7 @@ export class SweptFiles implements SweptStore {
     const closeStore = store.close.bind(store);
     running.add(process.store);
     const close = () => closeStore().finally(() => running.delete(process.store));
-    return Object.assign(store, { readNote, writeNote, incarnation, beginIncarnation, copies, close });
+    return Object.assign(store, { readStatusRecord, writeStatusRecord, incarnation, beginIncarnation, backups, close });
   }
 
   reboot(): void {

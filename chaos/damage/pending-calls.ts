@@ -23,7 +23,7 @@ export class PendingCalls {
     };
     return this.counted(store, {
       takeOver,
-      copies: this.counted(store.copies),
+      backups: this.counted(store.backups),
       ...(store.uploads && { uploads: this.counted(store.uploads) }),
     });
   }

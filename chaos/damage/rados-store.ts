@@ -39,7 +39,7 @@ export class SweptRados implements SweptStore {
       ...this.place,
       mustExist,
       cacheBytes: 1 << 20,
-      shutOut: () => undefined,
+      onBlocklisted: () => undefined,
       clock: systemClock,
       log: silentLog,
     });

@@ -88,7 +88,7 @@ async function readContainer({ cluster }: Client): Promise<Reading[]> {
 /** The data that `cluster restore` and a starting node read. */
 export async function readAsRecovery(store: NodeStore): Promise<Reading[]> {
   const users = async () => {
-    const { backups, problems } = findBackups(await readCopies(store.copies), CLUSTER_ID);
+    const { backups, problems } = findBackups(await readCopies(store.backups), CLUSTER_ID);
     if (backups.length === 0 || problems.length > 0) return REFUSED;
     return String(
       stateOfBackup(backups[0]!)

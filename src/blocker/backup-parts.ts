@@ -6,7 +6,7 @@ export interface PartName {
   readonly part: number;
 }
 
-export interface CopyParts {
+export interface BackupParts {
   /** Returns null if the part does not exist. */
   readPart(name: PartName): Promise<Uint8Array | null>;
   /**

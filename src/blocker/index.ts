@@ -1,6 +1,6 @@
-export type { CopyParts, PartName } from './backup-parts.ts';
+export type { BackupParts, PartName } from './backup-parts.ts';
 export { openFileStore } from './file/open.ts';
-export { changeShared, lookAtShared } from './file/shared-probe.ts';
+export { changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';
@@ -27,5 +27,5 @@ export type {
   VolumeStore,
   WritableBlockObject,
 } from './store.ts';
-export { NOTE_BYTES } from './store.ts';
+export { STATUS_RECORD_BYTES } from './store.ts';
 export { storeCall } from './store-call.ts';

@@ -1,7 +1,7 @@
 /** Creates the registry backup storage of the memory driver. Like the volumes, it is lost with the store. */
-import type { CopyParts, PartName } from './backup-parts.ts';
+import type { BackupParts, PartName } from './backup-parts.ts';
 
-export function backupPartsInMemory(): CopyParts {
+export function backupPartsInMemory(): BackupParts {
   const parts = new Map<string, { readonly name: PartName; readonly bytes: Uint8Array }>();
   const keyOf = ({ set, part }: PartName) => `${set}.${part}`;
   return {

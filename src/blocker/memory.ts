@@ -71,7 +71,7 @@ class MemoryStore implements NodeStore {
   readonly logs = new Map<VolumeId, StoredLog>();
   private readonly statusRecords = new Map<string, Uint8Array>();
   private lastIncarnation = 0;
-  readonly copies = backupPartsInMemory();
+  readonly backups = backupPartsInMemory();
   usedBytes = 0;
 
   constructor(defer: ((run: () => void) => void) | null) {
@@ -93,11 +93,11 @@ class MemoryStore implements NodeStore {
     });
   }
 
-  readNote(node: string): Promise<Uint8Array | null> {
+  readStatusRecord(node: string): Promise<Uint8Array | null> {
     return this.promise(() => this.statusRecords.get(node)?.slice() ?? null);
   }
 
-  writeNote(node: string, record: Uint8Array): Promise<void> {
+  writeStatusRecord(node: string, record: Uint8Array): Promise<void> {
     return this.promise(() => void this.statusRecords.set(node, record.slice()));
   }
 
@@ -451,7 +451,7 @@ class MemoryHandle implements WritableBlockObject {
     return volume.submit(waiter, () => this.removeNow(volume));
   }
 
-  claim(waiter: StoreWaiter): boolean {
+  fence(waiter: StoreWaiter): boolean {
     const volume = this.writer();
     return volume.submit(waiter, () => this.fenceNow(volume));
   }

@@ -20,7 +20,7 @@
  * Every driver must pass the suites in `test/contract`.
  */
 import type { ArchipelagoError, Epoch, Generation, VolumeId } from '../base/index.ts';
-import type { CopyParts } from './backup-parts.ts';
+import type { BackupParts } from './backup-parts.ts';
 import type { UploadGate } from './upload-gate.ts';
 
 /**
@@ -84,7 +84,7 @@ export interface WritableBlockObject extends BlockObject {
    * Fails with `not-found` if the object does not exist, and with `stale-epoch` if it was fenced under a higher epoch.
    * It is idempotent, and may cost as much as copying the object.
    */
-  claim(waiter: StoreWaiter): boolean;
+  fence(waiter: StoreWaiter): boolean;
 }
 
 /** The raw content of one journal segment, including any torn tail. */
@@ -132,7 +132,7 @@ export interface VolumeStore {
    * Rejects with `no-space` if a write of new data would. Any probe object that the store creates is named by
    * `generation`. Absent if the driver cannot determine this.
    */
-  expectRoom?(generation: Generation): Promise<void>;
+  expectFreeSpace?(generation: Generation): Promise<void>;
   /**
    * Writes a page, which is durable after the next `sync`. Each name is written once, except that a retry after an
    * error may write the same bytes again.
@@ -242,17 +242,17 @@ export interface StoreStatus {
 export type StoreKind = 'memory' | 'file' | 'rados';
 
 /** The fixed size of a node status record. It is overwritten in place, so that a full store accepts the write. */
-export const NOTE_BYTES = 256;
+export const STATUS_RECORD_BYTES = 256;
 
 export interface StatusRecordStore {
   /** Returns the node's latest status record, or null if it has never written one. */
-  readNote(node: string): Promise<Uint8Array | null>;
+  readStatusRecord(node: string): Promise<Uint8Array | null>;
   /**
    * Durably replaces a node's status record, which must be `STATUS_RECORD_BYTES` long. After an error the record is
    * either the old or the new one. Writes are not fenced: if two processes write concurrently, the last writer wins. In
    * a full store only a node's first record can fail, with `no-space`.
    */
-  writeNote(node: string, record: Uint8Array): Promise<void>;
+  writeStatusRecord(node: string, record: Uint8Array): Promise<void>;
 }
 
 /** The store as a driver opens it for a node: volume data, plus the data that belongs to no volume. */
@@ -264,7 +264,7 @@ export interface NodeStore extends BlockStore, StatusRecordStore {
   incarnation(): Promise<number>;
   /** Durably records a new incarnation. A full store accepts it if it can. */
   beginIncarnation(incarnation: number): Promise<void>;
-  readonly copies: CopyParts;
+  readonly backups: BackupParts;
 }
 
 /** The part of a store's reserve that depends on the object index. */

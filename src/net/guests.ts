@@ -26,23 +26,23 @@ const NON_MEMBER_TIMEOUT_MS = 20_000;
 const MAX_RESPONSE_BYTES = 256 * 1024;
 const MAX_ERROR_BYTES = 4096;
 
-export interface GuestService {
+export interface NonMemberService {
   /** Returns true if a PeerId that is not in the peer list may send a request now. Members always may. */
   admits(peerId: string): boolean;
   /** Handles a request from the authenticated `peerId`. A rejection is sent to the peer as the error. */
-  answer(peerId: string, body: Uint8Array): Promise<Uint8Array>;
+  handle(peerId: string, body: Uint8Array): Promise<Uint8Array>;
 }
 
 export interface OneShotRequest {
   readonly peerId: string;
   /** Tried in this order. */
   readonly addresses: readonly string[];
-  readonly question: Uint8Array;
+  readonly body: Uint8Array;
   readonly timeoutMs: number;
 }
 
 export interface NonMemberServerOptions {
-  readonly service: GuestService;
+  readonly service: NonMemberService;
   readonly isMember: (peerId: string) => boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -94,7 +94,7 @@ export class NonMemberServer {
       ({ kind }, body) => {
         if (hasRequest || kind !== KIND_REQUEST) throw new ProtocolError('only one request is allowed per connection');
         hasRequest = true;
-        this.options.service.answer(peerId, body).then(
+        this.options.service.handle(peerId, body).then(
           (response) => {
             if (!ended) channel.send(KIND_REPLY, 1, 0, response);
           },
@@ -118,7 +118,7 @@ export class NonMemberServer {
 }
 
 /** The client side, for a process that has no host. It does not listen on any address. */
-export async function askAsGuest(
+export async function requestAsNonMember(
   identity: Identity,
   purpose: string,
   request: OneShotRequest,
@@ -145,7 +145,7 @@ export async function sendOneShot(
   request: OneShotRequest,
   clock: Clock,
 ): Promise<Uint8Array> {
-  const { peerId, addresses, question: body, timeoutMs } = request;
+  const { peerId, addresses, body: body, timeoutMs } = request;
   const attempt = new AbortController();
   const where = `${peerId} at ${addresses.join(', ')}`;
   const timer = clock.setTimer(timeoutMs, () =>

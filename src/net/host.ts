@@ -49,7 +49,7 @@ export class NetHost implements LinkContext {
   private readonly protocolPrefix: string;
   private readonly hello: OurHello;
   private readonly purpose: string;
-  private readonly guests: NonMemberServer | null;
+  private readonly nonMembers: NonMemberServer | null;
   private readonly handlers = new Map<Traffic, Handler>();
   /** Current and former peers, and any for which a link was requested. A link lives as long as the host. */
   private readonly known = new Map<string, KnownPeer>();
@@ -70,9 +70,9 @@ export class NetHost implements LinkContext {
     this.traffic = options.traffic ?? TRAFFIC_CLASSES;
     this.purpose = options.purpose;
     this.protocolPrefix = `/archipelago/${options.purpose}/`;
-    this.guests = options.guests
+    this.nonMembers = options.nonMembers
       ? new NonMemberServer({
-          service: options.guests,
+          service: options.nonMembers,
           isMember: (peerId) => this.isAllowed(peerId),
           clock: this.clock,
           log: this.log,
@@ -97,15 +97,15 @@ export class NetHost implements LinkContext {
       listen: options.listen,
       clock: options.clock,
       isAllowed: (peerId) =>
-        host.isAllowed(peerId) || (host.stopping === null && (host.guests?.admits(peerId) ?? false)),
+        host.isAllowed(peerId) || (host.stopping === null && (host.nonMembers?.admits(peerId) ?? false)),
       denied: (peerId) => host.log.warn({ peerId }, 'refused a connection: the PeerId is not in the list of peers'),
-      opened: (connection) => host.guests?.opened(connection),
-      protocols: [...host.traffic, ...(host.guests === null ? [] : [ONE_SHOT])].map(
+      opened: (connection) => host.nonMembers?.opened(connection),
+      protocols: [...host.traffic, ...(host.nonMembers === null ? [] : [ONE_SHOT])].map(
         (last) => host.protocolPrefix + last,
       ),
       accept: (protocol, opened) => {
         const last = protocol.slice(host.protocolPrefix.length);
-        if (last === ONE_SHOT) host.guests?.accept(opened);
+        if (last === ONE_SHOT) host.nonMembers?.accept(opened);
         else host.accept(last as Traffic, opened);
       },
     });
@@ -152,7 +152,7 @@ export class NetHost implements LinkContext {
   }
 
   /** Sends a one-shot request to a peer, which need not be in the list. See `non-members.ts` for the errors. */
-  ask(request: OneShotRequest): Promise<Uint8Array> {
+  requestOnce(request: OneShotRequest): Promise<Uint8Array> {
     assert(this.node !== null, 'a host that sends a request has been started');
     return sendOneShot(this.node, this.purpose, request, this.clock);
   }

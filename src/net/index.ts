@@ -1,4 +1,4 @@
-export { askAsGuest, type GuestService } from './guests.ts';
+export { type NonMemberService, requestAsNonMember } from './guests.ts';
 export { NetHost } from './host.ts';
 export { ephemeralIdentity, type Identity, loadOrCreateIdentity } from './identity.ts';
 export {

@@ -1,6 +1,6 @@
 /** The public interface of `src/net`, and the limits that both ends of a link observe. */
 import { type ArchipelagoError, assert, type Clock, type Log } from '../base/index.ts';
-import type { GuestService } from './guests.ts';
+import type { NonMemberService } from './guests.ts';
 import type { Identity } from './identity.ts';
 
 /** Each traffic class has its own connection, so that heartbeats never queue behind block data. */
@@ -91,7 +91,7 @@ export interface NetOptions {
   /** Further settings on which both ends of a connection must agree. */
   agreement?: HostAgreement;
   /** Handles one-shot requests, also from non-member peers. If absent, only peers in the list can connect. */
-  guests?: GuestService;
+  nonMembers?: NonMemberService;
   clock: Clock;
   log: Log;
   limits?: Partial<Limits>;

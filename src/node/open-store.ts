@@ -14,7 +14,7 @@ export async function openStore(config: NodeConfig, exists: boolean, log: Log, t
     return openFileStore({ ...store, clusterId, clock: systemClock, log, ...role });
   }
   if (store.kind === 'memory') return openMemoryStore();
-  const shutOut = () => {
+  const onBlocklisted = () => {
     log.error(
       {},
       'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); ' +
@@ -26,7 +26,7 @@ export async function openStore(config: NodeConfig, exists: boolean, log: Log, t
     ...radosLocation(store, clusterId),
     cacheBytes: store.cacheBytes,
     mustExist: exists,
-    shutOut,
+    onBlocklisted,
     clock: systemClock,
     log,
   });

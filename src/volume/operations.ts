@@ -57,7 +57,7 @@ function snapshotFenced(
     const { epoch } = served;
     // After the snapshot point even an overwrite needs free space, so on a full store guests are better off without the
     // snapshot.
-    await map.store.expectRoom?.(map.naming);
+    await map.store.expectFreeSpace?.(map.naming);
     // Do most of the checkpoint while I/O continues and the registry command is in flight, so that little is left for
     // the snapshot point.
     const prepared = map.shortenJournal();

@@ -69,7 +69,7 @@ it('a fence renames its copy only once the takeover is durable', async () => {
   syncs.holding = /directory .*volumes\/\w+\/\w+$/;
   const next = await owner(store, 1, 2, false);
   let fenced = false;
-  const fence = done((waiter) => next.object(generation, 1).claim(waiter)).then(() => {
+  const fence = done((waiter) => next.object(generation, 1).fence(waiter)).then(() => {
     fenced = true;
   });
   await until(() => syncs.heldCount > 0);

@@ -73,7 +73,7 @@ describe('a fence', () => {
     const handle = old.object(generation, 1);
     await done((waiter) => handle.create(0, pattern(1, 4096), waiter));
     const before = statSync(objectFile()).ino;
-    await done((waiter) => now.object(generation, 1).claim(waiter));
+    await done((waiter) => now.object(generation, 1).fence(waiter));
     expect(statSync(objectFile()).ino).not.toBe(before);
     await done((waiter) => handle.write(0, pattern(2, 4096), waiter));
     expectBytes(readFileSync(objectFile()), pattern(1, 4096));
@@ -85,7 +85,7 @@ describe('a fence', () => {
   it('preserves holes', async () => {
     const [old, now] = [await owner(await daemon(), 1, 1), await owner(await daemon(), 1, 2, false)];
     await done((waiter) => old.object(generation, 1).create(3 << 20, pattern(1, 4096), waiter));
-    await done((waiter) => now.object(generation, 1).claim(waiter));
+    await done((waiter) => now.object(generation, 1).fence(waiter));
     const { blocks, size } = statSync(objectFile());
     expect(blocks * 512).toBeLessThan(size / 4);
     expectBytes(await readOf(now.object(generation, 1), (3 << 20) - 512, 1024), joined(zeros(512), pattern(1, 512)));
@@ -100,7 +100,7 @@ describe('a fence', () => {
       const data = pattern(round, size);
       // Write from the end to the start, because the copy runs from the start to the end.
       const writing = [2, 1, 0].map((place) => done((waiter) => handle.write(place * size, data, waiter)));
-      await Promise.all([...writing, done((waiter) => handle.claim(waiter))]);
+      await Promise.all([...writing, done((waiter) => handle.fence(waiter))]);
       expectBytes(await readOf(handle, 0, 3 * size), joined(data, data, data));
     }
   });
@@ -112,13 +112,13 @@ describe('a fence', () => {
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const second = await owner(b, 1, 2, false);
     const fencing = expectCode(
-      done((waiter) => second.object(generation, 1).claim(waiter)),
+      done((waiter) => second.object(generation, 1).fence(waiter)),
       'stale-epoch',
     );
     await fences.paused;
     expect(readdirSync(`${logOf(2)}/claims`)).toHaveLength(1);
     const third = await owner(c, 1, 3, false);
-    await done((waiter) => third.object(generation, 1).claim(waiter));
+    await done((waiter) => third.object(generation, 1).fence(waiter));
     await done((waiter) => third.object(generation, 1).write(0, pattern(3, 512), waiter));
     fences.resume();
     await fencing;
@@ -134,7 +134,7 @@ describe('a fence', () => {
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const second = await owner(b, 1, 2, false);
     const fencing = expectCode(
-      done((waiter) => second.object(generation, 1).claim(waiter)),
+      done((waiter) => second.object(generation, 1).fence(waiter)),
       'stale-epoch',
     );
     await fences.paused;
@@ -167,19 +167,19 @@ describe('a fence', () => {
     await done((waiter) => old.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const handle = now.object(generation, 1);
     await expectCode(
-      done((waiter) => handle.claim(waiter)),
+      done((waiter) => handle.fence(waiter)),
       'io-error',
     );
     expect(readdirSync(`${logOf(2)}/claims`)).toEqual([]);
     expectBytes(await readOf(handle, 0, 4096), pattern(1, 4096));
-    await done((waiter) => handle.claim(waiter));
+    await done((waiter) => handle.fence(waiter));
     expectBytes(await readOf(handle, 0, 4096), pattern(1, 4096));
   });
 
   it('reports the object as unsynced until its directory entry is durable', async () => {
     const [old, now] = [await owner(await daemon(), 1, 1), await owner(await daemon(), 1, 2, false)];
     await done((waiter) => old.object(generation, 1).create(0, pattern(1, 4096), waiter));
-    await done((waiter) => now.object(generation, 1).claim(waiter));
+    await done((waiter) => now.object(generation, 1).fence(waiter));
     expect(now.unsynced()).toEqual([{ generation, index: 1 }]);
     await now.sync();
     expect(now.unsynced()).toEqual([]);

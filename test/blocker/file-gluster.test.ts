@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Ending } from '../../chaos/process/ending.ts';
 import { startGluster } from '../../chaos/process/gluster.ts';
-import { changeShared, lookAtShared } from '../../src/blocker/index.ts';
+import { changeProbeFiles, startCoherenceProbe } from '../../src/blocker/index.ts';
 import { blockStoreFencingContract } from '../contract/block-store-fencing.ts';
 import { blockStoreLogContract } from '../contract/block-store-log.ts';
 import { requireTools } from '../support/tools.ts';
@@ -34,9 +34,9 @@ suite('GlusterFS', () => {
 
   it('distinguishes a coherent mount from one that caches', () => {
     const staleAt = (host: string): string[] => {
-      const look = lookAtShared(join(hosts, host), host);
-      changeShared(join(hosts, 'there'), host);
-      return look.judge();
+      const look = startCoherenceProbe(join(hosts, host), host);
+      changeProbeFiles(join(hosts, 'there'), host);
+      return look.verify();
     };
     expect(staleAt('here')).toEqual([]);
     expect(staleAt('caching')).toContain('data');

@@ -52,7 +52,7 @@ const takeOver = (epoch: number, clean = false): Promise<Takeover> =>
   now(store.takeOver(volumeId(1), epochOf(epoch), clean));
 const create = (its: VolumeStore, index: number) =>
   now(done((waiter) => its.object(generation, index).create(0, pattern(index, 512), waiter)));
-const fence = (its: VolumeStore, index: number) => now(done((waiter) => its.object(generation, index).claim(waiter)));
+const fence = (its: VolumeStore, index: number) => now(done((waiter) => its.object(generation, index).fence(waiter)));
 
 async function read(its: VolumeStore, index: number): Promise<Uint8Array> {
   const into = new Uint8Array(512);

@@ -68,7 +68,7 @@ describe('an owner on another host', () => {
     const after = await there.takeOver(VOLUME, 2 as Epoch, false);
     expect(after.quiet).toBe(false);
     const object = after.store.object(GENERATION, 0);
-    await storeCall((waiter) => object.claim(waiter));
+    await storeCall((waiter) => object.fence(waiter));
     await storeCall((waiter) => object.write(0, young, waiter));
     await storeCall((waiter) => late.write(0, old, waiter));
     const found = Buffer.alloc(4096);

@@ -126,13 +126,13 @@ suite('the reserve', () => {
         const taken = await store.takeOver(volumeId(1), epochOf(epoch), false);
         volume = taken.store;
         expectBytes(taken.segments[0]?.bytes as Uint8Array, pattern(2, 500_000));
-        await done((waiter) => volume.object(generation, 1).claim(waiter));
+        await done((waiter) => volume.object(generation, 1).fence(waiter));
         await done((waiter) => volume.appendJournal(epoch, 0, pattern(3, 10_000), waiter, true));
         await volume.writePage(generation, epoch, pattern(4, 100_000));
         await volume.writeHeader(pattern(epoch, 100));
         await volume.sync();
-        await store.writeNote(`node ${epoch}`, pattern(5, 256));
-        await store.copies.writePart({ set: epoch, part: 0 }, pattern(6, 50_000));
+        await store.writeStatusRecord(`node ${epoch}`, pattern(5, 256));
+        await store.backups.writePart({ set: epoch, part: 0 }, pattern(6, 50_000));
         expectBytes(await readOf(volume.object(generation, 1), 0, MIB), pattern(1, MIB));
         expect(pieces()).toBeLessThan(whole);
         rmSync(filler);
@@ -158,7 +158,7 @@ suite('the reserve', () => {
     await expect(
       done((waiter) => volume.object(generation, 3).create(0, pattern(2, 512), waiter)),
     ).rejects.toMatchObject(refusal);
-    await expect(volume.expectRoom?.(generation)).rejects.toMatchObject(refusal);
+    await expect(volume.expectFreeSpace?.(generation)).rejects.toMatchObject(refusal);
     await done((waiter) => sparse.write(MIB + 512, pattern(3, 512), waiter));
     await done((waiter) => zeros.write(0, pattern(3, 8192), waiter));
     rmSync(filler);

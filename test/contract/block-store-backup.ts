@@ -10,28 +10,28 @@ export function blockStoreBackupContract(name: string, open: () => Promise<Store
 
     it('returns the latest content of each part to every node, for any length', async () => {
       const other = { ...PART, part: 1 };
-      expect(await at.store.copies.readPart(PART)).toBeNull();
+      expect(await at.store.backups.readPart(PART)).toBeNull();
       for (const [seed, length] of [3000, 700_000, 0, 5].entries()) {
-        await at.store.copies.writePart(PART, pattern(seed, length));
-        await at.other.copies.writePart(other, pattern(9 + seed, 100));
-        expectBytes((await at.other.copies.readPart(PART)) as Uint8Array, pattern(seed, length));
+        await at.store.backups.writePart(PART, pattern(seed, length));
+        await at.other.backups.writePart(other, pattern(9 + seed, 100));
+        expectBytes((await at.other.backups.readPart(PART)) as Uint8Array, pattern(seed, length));
       }
-      expectBytes((await at.store.copies.readPart(other)) as Uint8Array, pattern(12, 100));
+      expectBytes((await at.store.backups.readPart(other)) as Uint8Array, pattern(12, 100));
     });
 
     it('lists the existing parts, which GC does not see', async () => {
       const names = [PART, { set: 1, part: 0 }, { set: 1, part: 31 }];
-      expect(await at.store.copies.listParts()).toEqual([]);
-      for (const name of names) await at.store.copies.writePart(name, pattern(1, 10));
-      const listed = [...(await at.other.copies.listParts())].sort((a, b) => b.set - a.set || a.part - b.part);
+      expect(await at.store.backups.listParts()).toEqual([]);
+      for (const name of names) await at.store.backups.writePart(name, pattern(1, 10));
+      const listed = [...(await at.other.backups.listParts())].sort((a, b) => b.set - a.set || a.part - b.part);
       expect(listed).toEqual(names);
       for (const kind of ['object', 'page'] as const)
         for await (const batch of at.store.list(kind, () => true)) expect(batch).toEqual([]);
       for await (const batch of at.store.listLogs()) expect(batch).toEqual([]);
-      expect(await at.store.copies.removePart(PART)).toBe(true);
-      expect(await at.other.copies.removePart(PART)).toBe(false);
-      expect(await at.store.copies.readPart(PART)).toBeNull();
-      expect(await at.store.copies.listParts()).toHaveLength(2);
+      expect(await at.store.backups.removePart(PART)).toBe(true);
+      expect(await at.other.backups.removePart(PART)).toBe(false);
+      expect(await at.store.backups.readPart(PART)).toBeNull();
+      expect(await at.store.backups.listParts()).toHaveLength(2);
     });
   });
 }

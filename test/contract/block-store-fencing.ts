@@ -27,7 +27,7 @@ const create = (volume: VolumeStore, index: number, data: Uint8Array) =>
   done((waiter) => volume.object(generation, index).create(0, data, waiter));
 const write = (volume: VolumeStore, index: number, data: Uint8Array, offset = 0) =>
   done((waiter) => volume.object(generation, index).write(offset, data, waiter));
-const fence = (volume: VolumeStore, index: number) => done((waiter) => volume.object(generation, index).claim(waiter));
+const fence = (volume: VolumeStore, index: number) => done((waiter) => volume.object(generation, index).fence(waiter));
 const read = (volume: VolumeStore, index: number, length = 512) => readOf(volume.object(generation, index), 0, length);
 
 export function blockStoreFencingContract(
@@ -111,7 +111,7 @@ function fenceContract(open: () => Promise<StoreUnderTest>): void {
     await readOf(two, 0, 512);
     const before = done((waiter) => one.write(0, pattern(2, MIB), waiter));
     const reading = readOf(two, MIB, MIB);
-    const fencing = done((waiter) => two.claim(waiter));
+    const fencing = done((waiter) => two.fence(waiter));
     const after = done((waiter) => one.write(MIB, pattern(3, 512), waiter));
     await Promise.all([before, fencing, after]);
     // The write may have been ordered before or after the fence.

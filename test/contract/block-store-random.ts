@@ -165,7 +165,7 @@ async function perform(
       twin.delete(one.object);
       return;
     case 'fence': {
-      const fencing = done((waiter) => object.claim(waiter));
+      const fencing = done((waiter) => object.fence(waiter));
       return bytes === undefined ? expectCode(fencing, 'not-found') : fencing;
     }
     case 'release':

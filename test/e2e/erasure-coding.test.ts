@@ -85,7 +85,11 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('erasure-coded pools', () => {
   it('continues with a warning when the monitors do not respond to the check of the pools', async () => {
     const warnings: string[] = [];
     const log = { ...silentLog, warn: (_: object, message: string) => void warnings.push(message) };
-    const client = await RadosClient.connect({ ...newPlace(shared), shutOut: () => undefined }, systemClock, silentLog);
+    const client = await RadosClient.connect(
+      { ...newPlace(shared), onBlocklisted: () => undefined },
+      systemClock,
+      silentLog,
+    );
     atTestEnd(() => client.close());
     await whileStopped([shared.monitorPid], () => requireOverwrites(client, ['maps', 'blocks'], log));
     expect(warnings).toEqual([expect.stringContaining('starting without the check')]);

@@ -80,10 +80,11 @@ class NewNode {
 async function withoutCopies<Value>(node: NewNode, work: () => Promise<Value>): Promise<Value> {
   const store = await openStore(loadConfig(node.config), true, silentLog);
   try {
-    const parts = await readCopies(store.copies);
-    for (const { set, part } of parts) await store.copies.removePart({ set, part });
+    const parts = await readCopies(store.backups);
+    for (const { set, part } of parts) await store.backups.removePart({ set, part });
     const value = await work();
-    for (const { set, part, bytes } of parts) await store.copies.writePart({ set, part }, Buffer.from(bytes, 'base64'));
+    for (const { set, part, bytes } of parts)
+      await store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64'));
     return value;
   } finally {
     await store.close();

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { askAsGuest, ephemeralIdentity } from '../../src/net/index.ts';
+import { ephemeralIdentity, requestAsNonMember } from '../../src/net/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { decodeToken, encodeToken } from '../../src/node/joining.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
@@ -149,9 +149,9 @@ daemonTest('a join needs an intact, unused, unexpired and unrevoked token of the
   const [node] = cluster.nodes;
   // Without an open invitation, the node closes a non-member's connection before it reads a request.
   const stranger = await ephemeralIdentity();
-  const question = Buffer.from(JSON.stringify({ ask: 'standing', cluster: 'any' }));
-  const asked = { peerId: node!.peerId, addresses: [node!.listen], question, timeoutMs: 10_000 };
-  await expect(askAsGuest(stranger, 'control', asked, systemClock)).rejects.toMatchObject({
+  const body = Buffer.from(JSON.stringify({ ask: 'standing', cluster: 'any' }));
+  const asked = { peerId: node!.peerId, addresses: [node!.listen], body, timeoutMs: 10_000 };
+  await expect(requestAsNonMember(stranger, 'control', asked, systemClock)).rejects.toMatchObject({
     code: 'forbidden',
     hint: null,
   });

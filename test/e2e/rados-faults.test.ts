@@ -234,7 +234,7 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     const store = await open(await withUser('least', at()));
     const volume = await owner(store, 1, 1);
     await done((waiter) => volume.object(generation, 1).create(0, pattern(1, 4096), waiter));
-    await done((waiter) => volume.object(generation, 1).claim(waiter));
+    await done((waiter) => volume.object(generation, 1).fence(waiter));
     await done((waiter) => volume.object(generation, 1).zero(0, 512, waiter));
     await done((waiter) => volume.appendJournal(1, 0, pattern(2, 10), waiter));
     await volume.writeHeader(pattern(1, 100));

@@ -65,7 +65,7 @@ suite('a stopped owner', () => {
     const object = (index: number) => now.object(GENERATION, index);
     const seen = new Map<number, Uint8Array>();
     for (let index = OBJECTS - 1; index >= 0; index--) {
-      const isGone = await done((waiter) => object(index).claim(waiter)).then(
+      const isGone = await done((waiter) => object(index).fence(waiter)).then(
         () => false,
         (error: { code: string }) => error.code === 'not-found',
       );

@@ -53,7 +53,7 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
     await done((waiter) => object.create(0, pattern(1, 4096), waiter));
     await done((waiter) => volume.appendJournal(1, 0, pattern(2, 100), waiter));
     await volume.writeHeader(pattern(3, 100));
-    await volume.expectRoom?.(generation);
+    await volume.expectFreeSpace?.(generation);
     await fill();
     expect((await store.status()).availableBytes, 'without a manager too').toBe(0);
 
@@ -62,13 +62,13 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
       () => done((waiter) => object.write(2048, pattern(9, 4096), waiter)),
       () => done((waiter) => volume.appendJournal(1, 100, pattern(9, 10), waiter)),
       () => done((waiter) => volume.appendJournal(2, 0, pattern(9, 10), waiter)),
-      async () => volume.expectRoom?.(generation),
+      async () => volume.expectFreeSpace?.(generation),
     ]) {
       await expectCode(refused(), 'no-space');
     }
     expectBytes(await readOf(object, 0, 8192), Buffer.concat([pattern(1, 4096), new Uint8Array(4096)]));
     await done((waiter) => object.write(0, pattern(4, 4096), waiter));
-    await done((waiter) => object.claim(waiter));
+    await done((waiter) => object.fence(waiter));
     await done((waiter) => volume.appendJournal(1, 100, pattern(5, 50), waiter, true));
     await volume.writePage(generation, 1, pattern(6, 9000));
     await volume.writeHeader(pattern(7, 200));

@@ -44,7 +44,10 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
   it('inspects pools and access without a write', async () => {
     const place = newPlace(ceph);
     const inspect = async (namespace: string) => {
-      const inspector = await RadosInspector.connect({ ...place, namespace, shutOut: () => undefined }, systemClock);
+      const inspector = await RadosInspector.connect(
+        { ...place, namespace, onBlocklisted: () => undefined },
+        systemClock,
+      );
       atTestEnd(() => inspector.close());
       return inspector;
     };

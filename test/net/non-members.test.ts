@@ -2,7 +2,7 @@
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
-import { askAsGuest, ephemeralIdentity, type GuestService, type Identity } from '../../src/net/index.ts';
+import { ephemeralIdentity, type Identity, type NonMemberService, requestAsNonMember } from '../../src/net/index.ts';
 import {
   connectAll,
   introduce,
@@ -21,31 +21,31 @@ const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const bytesOf = (string: string) => Buffer.from(string);
 
 /** A service that echoes requests and records their senders. */
-class RecordingService implements GuestService {
+class RecordingService implements NonMemberService {
   open = true;
   readonly senders: string[] = [];
   admits = () => this.open;
-  async answer(peerId: string, question: Uint8Array): Promise<Uint8Array> {
+  async handle(peerId: string, body: Uint8Array): Promise<Uint8Array> {
     this.senders.push(peerId);
-    if (text(question) === 'refuse') throw new ArchipelagoError('exists', 'the name is taken', { hint: 'another' });
-    if (text(question) === 'never') return new Promise(() => undefined);
-    return bytesOf(`${text(question)} to you`);
+    if (text(body) === 'refuse') throw new ArchipelagoError('exists', 'the name is taken', { hint: 'another' });
+    if (text(body) === 'never') return new Promise(() => undefined);
+    return bytesOf(`${text(body)} to you`);
   }
 }
 
 async function member(service: RecordingService): Promise<Member> {
-  return startMember({ guests: service, purpose: 'control' });
+  return startMember({ nonMembers: service, purpose: 'control' });
 }
 
 async function ask(
   host: Member,
-  question: string,
+  body: string,
   fields: { identity?: Identity; peerId?: string; timeoutMs?: number } = {},
 ): Promise<string> {
   const identity = fields.identity ?? (await ephemeralIdentity());
   const { peerId = host.host.peerId, timeoutMs = 5000 } = fields;
-  const request = { peerId, addresses: host.host.addresses, question: bytesOf(question), timeoutMs };
-  return text(await askAsGuest(identity, 'control', request, realClock));
+  const request = { peerId, addresses: host.host.addresses, body: bytesOf(body), timeoutMs };
+  return text(await requestAsNonMember(identity, 'control', request, realClock));
 }
 
 describe('a non-member peer', () => {
@@ -121,7 +121,7 @@ describe('a non-member peer', () => {
 
   it('that only connects does not lock members out', async () => {
     const service = new RecordingService();
-    const [a, b] = (await startMembers(2, { guests: service, purpose: 'control' })) as [Member, Member];
+    const [a, b] = (await startMembers(2, { nonMembers: service, purpose: 'control' })) as [Member, Member];
     const sockets = Array.from({ length: 8 }, () =>
       connect(Number(b.host.addresses[0]!.split('/').at(-1)), '127.0.0.1').on('error', () => {}),
     );
@@ -133,7 +133,7 @@ describe('a non-member peer', () => {
 it('a member can send a request alongside its links, whether or not non-members are admitted', async () => {
   const service = new RecordingService();
   service.open = false;
-  const [a, b] = (await startMembers(2, { guests: service, purpose: 'control' })) as [Member, Member];
+  const [a, b] = (await startMembers(2, { nonMembers: service, purpose: 'control' })) as [Member, Member];
   introduce([a, b]);
   await connectAll([a, b]);
   for (const [from, to] of [
@@ -143,22 +143,25 @@ it('a member can send a request alongside its links, whether or not non-members 
     const request = {
       peerId: to.host.peerId,
       addresses: to.host.addresses,
-      question: bytesOf('hello'),
+      body: bytesOf('hello'),
       timeoutMs: 5000,
     };
-    expect(text(await from.host.ask(request))).toBe('hello to you');
+    expect(text(await from.host.requestOnce(request))).toBe('hello to you');
   }
   expect(linkBetween(a, b, 'control').connected).toBe(true);
   expect(linkBetween(a, b, 'control').incarnation).toBe(1);
 });
 
 it('a member can send a request while its link is being dialled, on a separate connection', async () => {
-  const [a, b] = (await startMembers(2, { guests: new RecordingService(), purpose: 'control' })) as [Member, Member];
-  const request = { peerId: b.host.peerId, addresses: b.host.addresses, question: bytesOf('hello'), timeoutMs: 5000 };
+  const [a, b] = (await startMembers(2, { nonMembers: new RecordingService(), purpose: 'control' })) as [
+    Member,
+    Member,
+  ];
+  const request = { peerId: b.host.peerId, addresses: b.host.addresses, body: bytesOf('hello'), timeoutMs: 5000 };
   // Send one request before the link's dial, one during it, and one after it.
-  const responses = [a.host.ask(request)];
+  const responses = [a.host.requestOnce(request)];
   introduce([a, b]);
-  responses.push(a.host.ask(request), a.host.ask(request));
+  responses.push(a.host.requestOnce(request), a.host.requestOnce(request));
   expect((await Promise.all(responses)).map(text)).toEqual(Array(3).fill('hello to you'));
   await linkBetween(a, b, 'control').waitUp(10_000);
   await linkBetween(a, b, 'bulk').waitUp(10_000);

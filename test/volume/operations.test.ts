@@ -93,7 +93,7 @@ test('a rejected removal deletes nothing', async () => {
  * called.
  */
 async function takenOverWithoutFencing(): Promise<() => void> {
-  const claim = vi.spyOn(SimObject.prototype, 'claim').mockImplementation((waiter) => {
+  const claim = vi.spyOn(SimObject.prototype, 'fence').mockImplementation((waiter) => {
     queueMicrotask(() => waiter.storeDone(new ArchipelagoError('no-space', 'simulated: no space for a copy')));
     return false;
   });

@@ -34,7 +34,7 @@ test.each<Fence>(['guard', 'copy'])(
       await call(before.store, (waiter) => before.object.write(0, new Uint8Array(512).fill(2), waiter)).catch(
         () => undefined,
       );
-      await call(next.store, (waiter) => next.object.claim(waiter));
+      await call(next.store, (waiter) => next.object.fence(waiter));
       const [claimed, left] = [new Uint8Array(512), new Uint8Array(512)];
       await call(next.store, (waiter) => next.object.read(0, claimed, waiter));
       await next.volume.sync();

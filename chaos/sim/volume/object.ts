@@ -90,7 +90,7 @@ export class SimObject implements WritableBlockObject {
     return volume.submit(waiter, 'change', land, NOTHING);
   }
 
-  claim(waiter: StoreWaiter): boolean {
+  fence(waiter: StoreWaiter): boolean {
     return this.guards ? this.raise(waiter) : this.replace(waiter);
   }
 

@@ -1,6 +1,6 @@
 /** The registry backup: one file `registry/<set>.<part>` per part. */
 import { ArchipelagoError, hex16 } from '../../base/index.ts';
-import type { CopyParts, PartName } from '../backup-parts.ts';
+import type { BackupParts, PartName } from '../backup-parts.ts';
 import { hex8 } from '../errors.ts';
 import { syncDirectory, writeDurably } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
@@ -8,7 +8,7 @@ import { REGISTRY } from './layout.ts';
 
 const NAME = /^([0-9a-f]{16})\.([0-9a-f]{8})$/;
 
-export function backupPartsIn(files: FileSystem, directory: string): CopyParts {
+export function backupPartsIn(files: FileSystem, directory: string): BackupParts {
   const home = `${directory}/${REGISTRY}`;
   const pathOf = ({ set, part }: PartName) => `${home}/${hex16(set)}.${hex8(part)}`;
   return {

@@ -238,7 +238,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return false;
   }
 
-  claim(waiter: StoreWaiter): boolean {
+  fence(waiter: StoreWaiter): boolean {
     if (this.gated || this.owner.failure !== null) return this.park('fence', 0, 0, ZEROS, waiter);
     this.gated = true;
     this.owner.operationStarted();

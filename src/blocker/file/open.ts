@@ -16,10 +16,10 @@ export async function openFileStore(options: FileStoreOptions): Promise<NodeStor
   // Garbage collection can do without the registry backup, which may be large.
   const backupFiles = options.files ?? usingReserve(systemFiles, () => reserve?.release('page') === true);
   return Object.assign(await openVolumes(options, reserve), {
-    readNote: (node: string) => readStatusRecord(files, directory, node),
-    writeNote: (node: string, record: Uint8Array) => writeStatusRecord(files, directory, node, record),
+    readStatusRecord: (node: string) => readStatusRecord(files, directory, node),
+    writeStatusRecord: (node: string, record: Uint8Array) => writeStatusRecord(files, directory, node, record),
     incarnation: () => readIncarnation(files, directory, clusterId),
     beginIncarnation: (incarnation: number) => writeIncarnation(files, directory, clusterId, incarnation),
-    copies: backupPartsIn(backupFiles, directory),
+    backups: backupPartsIn(backupFiles, directory),
   });
 }

@@ -27,7 +27,7 @@ export function performParked(
     case 'remove':
       return object.remove(waiter);
     case 'fence':
-      return object.claim(waiter);
+      return object.fence(waiter);
     default:
       return unreachable(kind, 'parked operation');
   }

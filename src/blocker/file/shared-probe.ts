@@ -50,7 +50,7 @@ class ProbeFiles {
  * Creates and reads the probe files. `verify` reads them again and returns the kinds of state that were stale; it must
  * be called exactly once.
  */
-export function lookAtShared(store: string, id: string): { judge(): string[] } {
+export function startCoherenceProbe(store: string, id: string): { verify(): string[] } {
   const place = new ProbeFiles(store, id);
   let fd: number | null = null;
   const found = Buffer.alloc(OLD.byteLength);
@@ -72,7 +72,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
     throw ArchipelagoError.from(error, `probing the mount of ${store}`);
   }
   return {
-    judge() {
+    verify() {
       try {
         const old: string[] = [];
         readSync(fd!, found, 0, found.byteLength, 0);
@@ -92,7 +92,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
 }
 
 /** Changes the probe files. Another host calls this between the two reads. */
-export function changeShared(store: string, id: string): void {
+export function changeProbeFiles(store: string, id: string): void {
   const place = new ProbeFiles(store, id);
   try {
     const fd = openSync(place.written, 'rs+');

@@ -6,7 +6,7 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, crc32, readCounter, viewOf, writeCounter } from '../../base/index.ts';
-import { NOTE_BYTES } from '../store.ts';
+import { STATUS_RECORD_BYTES } from '../store.ts';
 import { closeFile, openFile, syncData, syncDirectory } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { NOTES } from './layout.ts';
@@ -35,7 +35,7 @@ export async function writeStatusRecord(
   node: string,
   record: Uint8Array,
 ): Promise<void> {
-  assert(record.byteLength === NOTE_BYTES, 'a status record has a fixed length');
+  assert(record.byteLength === STATUS_RECORD_BYTES, 'a status record has a fixed length');
   const path = `${directory}/${NOTES}/${node}`;
   try {
     const newest = await readNewest(files, path);
@@ -65,7 +65,7 @@ async function readNewest(files: FileSystem, path: string): Promise<Slot | null>
     throw error;
   }
   const slots = [0, SLOT_BYTES]
-    .map((at) => decode(bytes.subarray(at, at + HEAD_BYTES + NOTE_BYTES)))
+    .map((at) => decode(bytes.subarray(at, at + HEAD_BYTES + STATUS_RECORD_BYTES)))
     .filter((slot) => slot !== null);
   return slots.reduce<Slot | null>(
     (newest, slot) => (newest === null || slot.sequence > newest.sequence ? slot : newest),
@@ -74,7 +74,7 @@ async function readNewest(files: FileSystem, path: string): Promise<Slot | null>
 }
 
 function encode({ sequence, record }: Slot): Uint8Array {
-  const bytes = new Uint8Array(HEAD_BYTES + NOTE_BYTES);
+  const bytes = new Uint8Array(HEAD_BYTES + STATUS_RECORD_BYTES);
   writeCounter(viewOf(bytes), 4, sequence);
   bytes.set(record, HEAD_BYTES);
   viewOf(bytes).setUint32(0, crc32(bytes.subarray(4)));
@@ -83,7 +83,7 @@ function encode({ sequence, record }: Slot): Uint8Array {
 
 /** Returns null for an unwritten or torn slot. */
 function decode(bytes: Uint8Array): Slot | null {
-  if (bytes.byteLength < HEAD_BYTES + NOTE_BYTES || viewOf(bytes).getUint32(0) !== crc32(bytes.subarray(4)))
+  if (bytes.byteLength < HEAD_BYTES + STATUS_RECORD_BYTES || viewOf(bytes).getUint32(0) !== crc32(bytes.subarray(4)))
     return null;
   const sequence = readCounter(viewOf(bytes), 4);
   return sequence === 0 ? null : { sequence, record: bytes.slice(HEAD_BYTES) };

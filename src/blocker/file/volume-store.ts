@@ -182,7 +182,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     await this.orFail(syncDirectory(files, this.logDirectory), `syncing ${this.logDirectory}`);
   }
 
-  async expectRoom(): Promise<void> {
+  async expectFreeSpace(): Promise<void> {
     if ((await this.parts.reserve?.space())?.availableBytes === 0) throw storeFull();
   }
 
@@ -291,7 +291,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     for (const { generation, index } of this.lost?.objects ?? []) {
       const object = this.objects.handle(generation, index);
       try {
-        await storeCall((waiter) => object.claim(waiter));
+        await storeCall((waiter) => object.fence(waiter));
       } catch (error) {
         // The object has been removed since.
         if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;

@@ -1,5 +1,5 @@
 /** The registry backup: one object `copy.<set>.<part>` per part, in the maps pool. */
-import type { CopyParts, PartName } from '../backup-parts.ts';
+import type { BackupParts, PartName } from '../backup-parts.ts';
 import { COPY, EVEN_WHEN_FULL, MAPS_POOL, WRITE_FULL } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';
@@ -8,7 +8,7 @@ import { readObject, removeObject } from './volume-log.ts';
 
 const NAME = /^copy\.([0-9a-f]{16})\.([0-9a-f]{8})$/;
 
-export function backupPartsIn(client: RadosClient): CopyParts {
+export function backupPartsIn(client: RadosClient): BackupParts {
   return {
     readPart: ({ set, part }) => readObject(client, COPY, set, part),
     async writePart({ set, part }, bytes) {

@@ -56,7 +56,7 @@ export interface RadosConnection {
    * Called when the cluster has blocklisted this client, before any operation reports the error. The client is unusable
    * from then on, and the outcome of its operations in flight is unknown. The callback must end the process.
    */
-  readonly shutOut: () => void;
+  readonly onBlocklisted: () => void;
 }
 
 export class RadosClient {
@@ -80,10 +80,10 @@ export class RadosClient {
   private readonly log: Log;
   private timer: Timer | null = null;
   private slowReported = false;
-  private readonly shutOut: () => void;
+  private readonly onBlocklisted: () => void;
 
-  private constructor(clock: Clock, log: Log, shutOut: () => void) {
-    this.shutOut = shutOut;
+  private constructor(clock: Clock, log: Log, onBlocklisted: () => void) {
+    this.onBlocklisted = onBlocklisted;
     this.clock = clock;
     this.log = log;
     this.binding = loadBinding();
@@ -91,7 +91,7 @@ export class RadosClient {
   }
 
   static async connect(connection: RadosConnection, clock: Clock, log: Log): Promise<RadosClient> {
-    const client = new RadosClient(clock, log, connection.shutOut);
+    const client = new RadosClient(clock, log, connection.onBlocklisted);
     const { user, confFile, mapsPool, blocksPool, namespace } = connection;
     const { result, text } = await client.call((cluster, slot, binding) =>
       binding.connect(cluster, slot, user, confFile, mapsPool, blocksPool, namespace),
@@ -151,7 +151,7 @@ export class RadosClient {
     for (let at = 0; at < count; at++) {
       const slot = results[2 * at] as number;
       const result = results[2 * at + 1] as number;
-      if (result === BLOCKLISTED) this.shutOut();
+      if (result === BLOCKLISTED) this.onBlocklisted();
       const operation = slots[slot];
       assert(operation != null, 'a completed operation was submitted');
       slots[slot] = null;

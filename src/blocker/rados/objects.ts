@@ -61,7 +61,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
     return this.change(REMOVING, GUARD | REMOVE, 0, 0, null, waiter);
   }
 
-  claim(waiter: StoreWaiter): boolean {
+  fence(waiter: StoreWaiter): boolean {
     return this.change(CHANGING, GUARD | STAMP, 0, 0, null, waiter);
   }
 

@@ -4,7 +4,7 @@
  * atomically that the stored epoch does not exceed its own.
  */
 import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
-import type { CopyParts } from '../backup-parts.ts';
+import type { BackupParts } from '../backup-parts.ts';
 import { pageMissing } from '../errors.ts';
 import { ObjectCache } from '../object-cache.ts';
 import type {
@@ -58,7 +58,7 @@ export async function openRadosStore(options: RadosStoreOptions): Promise<NodeSt
 
 class RadosStore implements NodeStore {
   readonly kind = 'rados';
-  readonly copies: CopyParts;
+  readonly backups: BackupParts;
   readonly uploads: UploadGate;
   private readonly space: () => Promise<PoolSpace>;
   private readonly client: RadosClient;
@@ -76,7 +76,7 @@ class RadosStore implements NodeStore {
   ) {
     this.client = client;
     this.superblocks = superblocks;
-    this.copies = backupPartsIn(client);
+    this.backups = backupPartsIn(client);
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
     this.space = () => poolSpace(client, mapsPool, blocksPool);
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
@@ -86,11 +86,11 @@ class RadosStore implements NodeStore {
         : null;
   }
 
-  readNote(node: string): Promise<Uint8Array | null> {
+  readStatusRecord(node: string): Promise<Uint8Array | null> {
     return readStatusRecord(this.client, node);
   }
 
-  writeNote(node: string, record: Uint8Array): Promise<void> {
+  writeStatusRecord(node: string, record: Uint8Array): Promise<void> {
     return writeStatusRecord(this.client, node, record);
   }
 

@@ -171,7 +171,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   /** Only a write that needs space reveals a full pool. If this process dies, GC removes the leftover probe object. */
-  expectRoom(generation: Generation): Promise<void> {
+  expectFreeSpace(generation: Generation): Promise<void> {
     return this.during(async () => {
       for (const kind of [BLOCK, PAGE]) {
         const created = await this.client.run((operation) => {

@@ -96,7 +96,7 @@ export class NbdServer {
   }
 
   /** Must be called when the size of a volume may have changed. */
-  lookAtSizes(): void {
+  checkSizes(): void {
     for (const connection of this.connections) connection.checkSize();
   }
 

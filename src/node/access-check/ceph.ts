@@ -9,7 +9,7 @@ type RadosStore = Extract<NodeConfig['store'], { kind: 'rados' }>;
 export async function checkCeph(store: RadosStore, clusterId: string, isNewCluster: boolean): Promise<void> {
   const { cephConf: confFile, client, mapsPool, blocksPool, namespace = clusterId } = store;
   const user = client.replace(/^client\./, '');
-  const connection = { confFile, user, mapsPool, blocksPool, namespace, clusterId, shutOut: () => undefined };
+  const connection = { confFile, user, mapsPool, blocksPool, namespace, clusterId, onBlocklisted: () => undefined };
   const inspector = await RadosInspector.connect(connection, systemClock).catch((error: unknown) =>
     Promise.reject(connectFailure(error, store, user)),
   );

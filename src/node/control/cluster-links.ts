@@ -1,13 +1,13 @@
 /** The links between control processes, which carry Raft messages and RPC calls. */
 import { ArchipelagoError, type Clock, EMPTY, type Log } from '../../base/index.ts';
 import {
-  type GuestService,
   type Handler,
   type HostAgreement,
   type Identity,
   type Link,
   type LinkState,
   NetHost,
+  type NonMemberService,
   type Responder,
 } from '../../net/index.ts';
 import type { RaftTransport } from '../../raft/index.ts';
@@ -36,7 +36,7 @@ export interface ClusterLinksOptions {
   readonly log: Log;
   readonly raftFrame: (from: string, frame: Uint8Array) => void;
   readonly handlers: Handlers<NodeMethods>;
-  readonly guests: GuestService;
+  readonly guests: NonMemberService;
   readonly agreement: HostAgreement;
 }
 
@@ -62,7 +62,7 @@ export class ClusterLinks implements Handler, RaftTransport {
       clusterId: config.clusterId,
       purpose: 'control',
       traffic: ['control'],
-      guests,
+      nonMembers: guests,
       agreement,
       clock,
       log,
@@ -108,8 +108,8 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   /** Sends one request outside the links, which works even if the peer no longer accepts this node as a member. */
-  ask(request: Parameters<NetHost['ask']>[0]): Promise<Uint8Array> {
-    return this.net.ask(request);
+  ask(request: Parameters<NetHost['requestOnce']>[0]): Promise<Uint8Array> {
+    return this.net.requestOnce(request);
   }
 
   isConnected(name: string): boolean {

@@ -16,7 +16,7 @@ export class ControlNotices {
   private readonly peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
-  private readonly servers: readonly Pick<NbdServer, 'lookAtSizes'>[];
+  private readonly servers: readonly Pick<NbdServer, 'checkSizes'>[];
 
   constructor(
     volumes: Volumes,
@@ -24,7 +24,7 @@ export class ControlNotices {
     peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
-    servers: readonly Pick<NbdServer, 'lookAtSizes'>[],
+    servers: readonly Pick<NbdServer, 'checkSizes'>[],
   ) {
     this.servers = servers;
     this.disconnects = disconnects;
@@ -40,7 +40,7 @@ export class ControlNotices {
     for (const volume of volumes) this.disconnects.update(volume);
     this.volumes.replaceAll(volumes);
     this.files.update(volumes.find(({ kind }) => kind === 'table') ?? null);
-    this.lookAtSizes();
+    this.checkSizes();
   }
 
   registry(notice: RegistryNotice): void {
@@ -48,7 +48,7 @@ export class ControlNotices {
       this.disconnects.update(notice.volume);
       this.volumes.update(notice.volume);
       if (notice.volume.kind === 'table') this.files.update(notice.volume);
-      this.lookAtSizes();
+      this.checkSizes();
     } else if ('removed' in notice) {
       this.disconnects.remove(notice.removed);
       this.volumes.remove(notice.removed);
@@ -57,8 +57,8 @@ export class ControlNotices {
     else this.peers.update(notice.node);
   }
 
-  private lookAtSizes(): void {
-    for (const server of this.servers) server.lookAtSizes();
+  private checkSizes(): void {
+    for (const server of this.servers) server.checkSizes();
   }
 
   lease({ livenessEpoch, deadlineMs }: LeaseNotice): void {

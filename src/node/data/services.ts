@@ -79,11 +79,11 @@ export function serviceMethods(
   data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
 ) {
   return {
-    writeCopy: ({ set, part, bytes }) => data().store.copies.writePart({ set, part }, Buffer.from(bytes, 'base64')),
-    hasCopy: async (name) => (await data().store.copies.readPart(name)) !== null,
-    removeCopies: ({ sets }) => removeSets(data().store.copies, sets),
-    readCopies: () => readCopies(data().store.copies),
-    listCopies: async () => (await data().store.copies.listParts()).map(({ set }) => set),
+    writeCopy: ({ set, part, bytes }) => data().store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64')),
+    hasCopy: async (name) => (await data().store.backups.readPart(name)) !== null,
+    removeCopies: ({ sets }) => removeSets(data().store.backups, sets),
+    readCopies: () => readCopies(data().store.backups),
+    listCopies: async () => (await data().store.backups.listParts()).map(({ set }) => set),
     listLogs: () => listLogs(data().store),
     epochOf: ({ id }) => epochOf(data().store, id),
     blocksOf: (source) => blocksOf(data().store, source),

@@ -83,9 +83,9 @@ async function probeDirectory(directory: string, clusterId: string, uid: number)
 async function probeCeph(location: RadosLocation, configFile: string, owner: ProbeRequest['owner']): Promise<void> {
   send({ waitingFor: "Ceph's monitors" });
   if (!probeCephFiles(location, owner)) return;
-  const shutOut = () => undefined; // The operation fails with its own error.
+  const onBlocklisted = () => undefined; // The operation fails with its own error.
   try {
-    const ceph = await RadosInspector.connect({ ...location, shutOut }, systemClock);
+    const ceph = await RadosInspector.connect({ ...location, onBlocklisted }, systemClock);
     const osds = await ceph.osdCount();
     for (const pool of await ceph.pools()) report(...checkPool(pool, pool.name === location.mapsPool, osds));
     send({ waitingFor: "Ceph's OSDs" });

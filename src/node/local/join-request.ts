@@ -1,6 +1,6 @@
 /** Sends a new node's join request to the members listed in its token. */
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
-import { askAsGuest, type Identity } from '../../net/index.ts';
+import { type Identity, requestAsNonMember } from '../../net/index.ts';
 import type { FirstMember } from '../config.ts';
 import { askToJoin, type Joined, type Token } from '../joining.ts';
 
@@ -33,7 +33,12 @@ export async function requestJoin(
     for (const { peerId, addresses } of members) {
       try {
         const ask = (bytes: Uint8Array) =>
-          askAsGuest(identity, 'control', { peerId, addresses, question: bytes, timeoutMs: REQUEST_TIMEOUT_MS }, clock);
+          requestAsNonMember(
+            identity,
+            'control',
+            { peerId, addresses, body: bytes, timeoutMs: REQUEST_TIMEOUT_MS },
+            clock,
+          );
         return await askToJoin(ask, question);
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'joining');

@@ -80,7 +80,7 @@ export async function startIncarnation({
   await store.beginIncarnation(incarnation);
   await survivor.goOnAlone(name);
   const place = { term: survivor.term, vote: voteOf(null), index: 0, indexTerm: 0 };
-  await store.writeNote(
+  await store.writeStatusRecord(
     name,
     encodeStatusRecord({ node: name, starts, run: start.run, ...place, writes: (own?.writes ?? 0) + 1, stopped: true }),
   );

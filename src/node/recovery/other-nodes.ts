@@ -10,7 +10,7 @@ export type StatusRecords = ReadonlyMap<string, Note | null>;
 export async function readStatusRecords(store: NodeStore, nodes: readonly string[]): Promise<StatusRecords> {
   const statusRecords = new Map<string, Note | null>();
   for (const node of nodes) {
-    const bytes = await store.readNote(node);
+    const bytes = await store.readStatusRecord(node);
     statusRecords.set(node, bytes === null ? null : decodeStatusRecord(bytes, node));
   }
   return statusRecords;

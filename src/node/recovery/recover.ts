@@ -89,7 +89,7 @@ async function recoverFrom(
     savedAt: new Date(clock.wallMs()).toISOString(),
   };
   const own = savedState(origin, [...log.registry.entries()]);
-  const newest = newestState(own, findBackups(await readCopies(store.copies), clusterId).backups.map(stateOfBackup));
+  const newest = newestState(own, findBackups(await readCopies(store.backups), clusterId).backups.map(stateOfBackup));
   const others = othersOf(config, own.registry, newest.registry);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   const members = Array.from(statusRecords, ([member, note]) => ({
@@ -99,7 +99,7 @@ async function recoverFrom(
   const found = { node: name, index, source: newest === own ? 'node' : 'store', members } as const;
   await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
-  await storeBase(store.copies, (await store.incarnation()) + 1, newest);
+  await storeBase(store.backups, (await store.incarnation()) + 1, newest);
   if (newest !== own) await log.replace(newest, record);
   const { livenessEpoch: _, alive: __, ...self } = { ...record, version };
   const { registry, survivor } = log;

@@ -70,7 +70,7 @@ async function restoreFrom(
   { clock, version }: RecoveryEnvironment,
 ): Promise<Restoration> {
   const { name } = config;
-  const { backups, problems } = findBackups(await readCopies(store.copies), config.clusterId);
+  const { backups, problems } = findBackups(await readCopies(store.backups), config.clusterId);
   const stored = backups.map(stateOfBackup);
   const [newest = null] = stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
@@ -90,7 +90,7 @@ async function restoreFrom(
   const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   await checkAllStopped(store, statusRecords, clock);
-  await storeBase(store.copies, (await store.incarnation()) + 1, saved);
+  await storeBase(store.backups, (await store.incarnation()) + 1, saved);
   const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
     startIncarnation({ config: { raftDirectory }, self, others, statusRecords, store, registry, survivor }),
   );

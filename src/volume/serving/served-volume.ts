@@ -348,7 +348,7 @@ export class ServedVolume implements SplitOwner {
   private fence(block: Block, writable: WritableBlockObject): void {
     block.exclusive = true;
     this.responses.inFlight++;
-    storeCall((waiter) => writable.claim(waiter)).then(
+    storeCall((waiter) => writable.fence(waiter)).then(
       () => this.fenceEnded(block, null),
       (error: unknown) => this.fenceEnded(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
     );

@@ -27,7 +27,7 @@ function submitAll(volume: VolumeStore): Promise<void>[] {
   );
   changes.push(
     done((waiter) => object(0).zero(0, 4096, waiter)),
-    done((waiter) => object(1).claim(waiter)),
+    done((waiter) => object(1).fence(waiter)),
     done((waiter) => object(2).remove(waiter)),
     done((waiter) => object(OBJECTS).create(0, SECOND, waiter)),
     done((waiter) => volume.appendJournal(1, RECORD_BYTES, pattern(2, RECORD_BYTES), waiter)),

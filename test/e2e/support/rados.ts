@@ -6,7 +6,7 @@ import { type NodeStore, openRadosStore, type RadosStoreOptions } from '../../..
 import { systemClock } from '../../../src/node/clock.ts';
 
 /** The location of a store, as plain data that can be passed to another process. */
-export type Place = Omit<RadosStoreOptions, 'clock' | 'log' | 'shutOut'>;
+export type Place = Omit<RadosStoreOptions, 'clock' | 'log' | 'onBlocklisted'>;
 
 /** Returns a location in an unused namespace. */
 export function newPlace({ confFile, user, mapsPool, blocksPool }: CephCluster): Place {
@@ -23,6 +23,6 @@ export function newPlace({ confFile, user, mapsPool, blocksPool }: CephCluster):
   };
 }
 
-export function openAt(place: Place, shutOut: () => void = () => undefined): Promise<NodeStore> {
-  return openRadosStore({ ...place, shutOut, clock: systemClock, log: silentLog });
+export function openAt(place: Place, onBlocklisted: () => void = () => undefined): Promise<NodeStore> {
+  return openRadosStore({ ...place, onBlocklisted, clock: systemClock, log: silentLog });
 }

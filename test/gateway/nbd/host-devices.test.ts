@@ -45,11 +45,11 @@ it('a resize disconnects a host device after its replies, and no other client', 
   const [device, guest] = [new RawClient(path), new RawClient(path)];
   await device.attach('device/v');
   await guest.attach('v');
-  server.lookAtSizes();
+  server.checkSizes();
   device.send(...writes(1n));
   await until(() => held.length === 1);
   grow(volume);
-  server.lookAtSizes();
+  server.checkSizes();
   device.send(...writes(2n));
   await turns(5);
   expect(volume.submitted, 'nothing is begun any more').toBe(1);

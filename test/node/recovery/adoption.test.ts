@@ -41,7 +41,7 @@ class Lost {
 
   async copy(): Promise<BackupOrigin> {
     const origin = { clusterId: CLUSTER, incarnation: 0, index: 1, term: 1, savedAt: '2026-01-31T12:00:00.000Z' };
-    await this.store.copies.writePart(
+    await this.store.backups.writePart(
       { set: SET, part: 0 },
       await packBackup(origin, this.harness.registry.registry.entries()),
     );
@@ -83,7 +83,7 @@ class Lost {
   /** Stores the recovered registry as the base of an incarnation. */
   storeBase(of: number, incarnation: number, index: number): Promise<void> {
     const origin = { clusterId: CLUSTER, incarnation, index, term: 1, savedAt: NOON };
-    return storeBase(this.store.copies, of, { origin, entries: [...this.here.registry.entries()] });
+    return storeBase(this.store.backups, of, { origin, entries: [...this.here.registry.entries()] });
   }
 
   /** Returns the reason for each doubtful volume, by name. */
@@ -97,7 +97,7 @@ class Lost {
 
   /** Stores an unreadable, outdated backup of an earlier leader. */
   damageOtherCopy(): Promise<void> {
-    return this.store.copies.writePart({ set: setOf(0, 'b'), part: 0 }, Buffer.from('damaged'));
+    return this.store.backups.writePart({ set: setOf(0, 'b'), part: 0 }, Buffer.from('damaged'));
   }
 
   /** Creates a volume with a block of data and a snapshot. The volume stays open. */
@@ -141,7 +141,7 @@ class Lost {
     const state = async () => [
       [...this.here.registry.entries()],
       await listLogs(this.store),
-      await this.store.copies.listParts(),
+      await this.store.backups.listParts(),
     ];
     const before = await state();
     const plan = await this.adopt({ dryRun: true });
@@ -153,7 +153,7 @@ class Lost {
   adopt(options: { dryRun?: boolean; acceptsLoss?: boolean } = {}) {
     const { store, here } = this;
     const served = {
-      readCopies: () => readCopies(store.copies),
+      readCopies: () => readCopies(store.backups),
       keptSnapshots: (query: KeptSnapshotQuery) => keptSnapshotsOf(store, query),
       listLogs: () => listLogs(store),
       epochOf: ({ id }: { id: VolumeId }) => epochOf(store, id),
@@ -189,7 +189,7 @@ it('finds a volume created after the last backup by its log, and protects it fro
   expect(await lost.adopt()).toMatchObject({ adopted, gone: [], collects: true });
   expect(lost.here.registry.byName(`found-${id}`)?.id).toBe(id);
   // The backup of this incarnation does not have the volume yet.
-  expect(await lost.store.copies.listParts()).toHaveLength(1);
+  expect(await lost.store.backups.listParts()).toHaveLength(1);
 });
 
 it('distrusts a backup with a damaged last part, and drops records whose data GC has deleted', async () => {
@@ -206,7 +206,7 @@ it('distrusts a backup with a damaged last part, and drops records whose data GC
   await harness.collect();
   await harness.release(id);
   const part = Buffer.from(changesText({ ...origin, index: 2, base: 1, part: 1 }, []));
-  await lost.store.copies.writePart({ set: SET, part: 1 }, part);
+  await lost.store.backups.writePart({ set: SET, part: 1 }, part);
   lost.recover();
   const { problems, adopted, gone } = await lost.adoptAsPlanned();
   expect(problems).toEqual([expect.stringMatching(/^part 1 of a registry backup .* is damaged/)]);

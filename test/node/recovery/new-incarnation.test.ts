@@ -87,7 +87,7 @@ it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
     'before its own log has the single-member configuration',
     (_store, storage) => Object.assign(storage, { write: fails }),
   ],
-  ['before the store has its status record', (store) => Object.assign(store, { writeNote: fails })],
+  ['before the store has its status record', (store) => Object.assign(store, { writeStatusRecord: fails })],
 ])('%s', async (_when, die) => {
   const root = mkdtempSync(join(tmpdir(), 'recovery-'));
   onTestFinished(() => rmSync(root, { recursive: true }));

@@ -90,7 +90,7 @@ it.each([
   if ('incarnation' in place) await store.beginIncarnation(1);
   const [own, copied] = newer === 'store' ? [early, late] : [late, early];
   await withLog((storage) => Survivor.plant(storage, 'a', [...own.entries()], { index: 50, term: 3 }));
-  await store.copies.writePart(
+  await store.backups.writePart(
     { set: setOf(0, 'b'), part: 0 },
     await packBackup({ clusterId, incarnation: 0, savedAt: NOON, ...place }, copied.entries()),
   );
@@ -109,5 +109,5 @@ it.each([
   };
   expect(registry.nodes().map(({ name }) => name)).toEqual(['a']);
   expect(facts(registry)).toEqual(facts(late));
-  expect(findBackups(await readCopies(store.copies), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
+  expect(findBackups(await readCopies(store.backups), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
 });

@@ -103,7 +103,7 @@ class LostCluster {
 
   /** Stores a backup as the leader does. */
   async copyToStore(origin: Partial<BackupOrigin> = {}, leader = 'n1'): Promise<void> {
-    await store.copies.writePart({ set: setOf(origin.incarnation ?? 0, leader), part: 0 }, await this.pack(origin));
+    await store.backups.writePart({ set: setOf(origin.incarnation ?? 0, leader), part: 0 }, await this.pack(origin));
   }
 }
 
@@ -296,7 +296,7 @@ describe('a backup', () => {
     await lost.copyToStore();
     await lost.apply<'rename'>({ type: 'rename', id: lost.registry.byName('disk')!.id, name: 'database' });
     await run(await lost.backUp({ savedAt: LATE }));
-    const { backups } = findBackups(await readCopies(store.copies), CLUSTER_ID);
+    const { backups } = findBackups(await readCopies(store.backups), CLUSTER_ID);
     expect(backups.map(({ origin }) => origin.savedAt)).toEqual([LATE]);
     expect(Buffer.concat([...backups[0]!.entries.values()]).toString()).toContain('"database"');
   });
@@ -318,7 +318,7 @@ describe('without a backup file', () => {
   });
 
   it('a damaged backup is reported, whether or not another one can be used', async () => {
-    await store.copies.writePart({ set: setOf(0, 'n2'), part: 0 }, Buffer.from('damaged'));
+    await store.backups.writePart({ set: setOf(0, 'n2'), part: 0 }, Buffer.from('damaged'));
     await expectRefusal(null, 'not-found', 'is damaged');
     await lost.copyToStore();
     expect(await run(null)).toMatchObject({ source: 'store', problems: [expect.stringContaining('is damaged')] });

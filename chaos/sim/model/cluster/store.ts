@@ -20,7 +20,7 @@ export class FaultyStore {
   /** Writes of registry backups fail with an I/O error, so the backup in the store becomes stale. */
   refusesBackups = false;
   /** Writes a part of a registry backup whatever the faults. */
-  readonly replacePart = this.store.copies.writePart;
+  readonly replacePart = this.store.backups.writePart;
 
   constructor() {
     const { store } = this;
@@ -35,7 +35,7 @@ export class FaultyStore {
     };
     store.writeBlock = (...parameters) =>
       this.fullFor === null ? writeBlock(...parameters) : Promise.reject(noSpace());
-    store.copies.writePart = async (...parameters) => {
+    store.backups.writePart = async (...parameters) => {
       if (this.refusesBackups) throw new ArchipelagoError('io-error', 'the store has refused the write');
       if (this.fullFor === 'everything') throw noSpace();
       await this.replacePart(...parameters);

@@ -11,7 +11,7 @@ import type { Run } from '../run.ts';
 /** The newest state that the store's intact backups hold; null if there is none. */
 export async function newestStoredState(run: Run): Promise<RegistryState | null> {
   let newest: RegistryState | null = null;
-  for (const { set, part } of await run.cluster.faults.store.copies.listParts()) {
+  for (const { set, part } of await run.cluster.faults.store.backups.listParts()) {
     const whole = part === 0 ? await originOf(run, { set, part }) : null;
     if (whole === null) continue;
     // The changes of a run never fill their first part.
@@ -25,7 +25,7 @@ export async function newestStoredState(run: Run): Promise<RegistryState | null>
 }
 
 async function originOf(run: Run, name: PartName): Promise<ChangesOrigin | null> {
-  const bytes = await run.cluster.faults.store.copies.readPart(name);
+  const bytes = await run.cluster.faults.store.backups.readPart(name);
   if (bytes === null) return null;
   try {
     return JSON.parse(gunzipSync(bytes).toString().split('\n', 1)[0]!);
@@ -37,7 +37,7 @@ async function originOf(run: Run, name: PartName): Promise<ChangesOrigin | null>
 
 /** Returns the function that puts the backups back as they are now. */
 export async function keepStoredBackups({ cluster: { faults } }: Run): Promise<() => Promise<unknown>> {
-  const { copies } = faults.store;
+  const { backups: copies } = faults.store;
   const parts = await Promise.all(
     (await copies.listParts()).map(async (name) => ({ name, bytes: (await copies.readPart(name))! })),
   );
@@ -47,7 +47,7 @@ export async function keepStoredBackups({ cluster: { faults } }: Run): Promise<(
 /** Deletes all backups, or deletes or damages one part. What is left may be the stale backup of an earlier leader. */
 export async function damageStoredBackups(run: Run): Promise<void> {
   const { faults } = run.cluster;
-  const { copies } = faults.store;
+  const { backups: copies } = faults.store;
   const parts = await copies.listParts();
   const name = run.pick(parts);
   if (name === undefined) return;

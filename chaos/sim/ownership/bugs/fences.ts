@@ -38,12 +38,12 @@ export const FENCE_BUGS = {
     plant: (node) =>
       watchServed(node, ({ map }) =>
         objectsBy(map, (object) => {
-          const claim = object.claim.bind(object);
-          object.claim = () => true;
-          let claimed: Promise<void> | null = null;
+          const fence = object.fence.bind(object);
+          object.fence = () => true;
+          let fenced: Promise<void> | null = null;
           wrap(object, 'write', (write) => (offset, data, waiter: StoreWaiter) => {
-            claimed ??= storeCall(claim);
-            claimed
+            fenced ??= storeCall(fence);
+            fenced
               .then(() => storeCall((each) => write(offset, data, each)))
               .then(
                 () => waiter.storeDone(null),
@@ -90,10 +90,10 @@ export const FENCE_BUGS = {
     plant: (node) =>
       watchServed(node, ({ map }) =>
         objectsBy(map, (object) => {
-          wrap(object, 'claim', (claim) => (waiter) => {
+          wrap(object, 'fence', (fence) => (waiter) => {
             const name = `${object.generation}/${object.index}`;
             const file = node.store.disk.objects.get(name);
-            if (file === undefined || node.store.disk.fence === 'guard') return claim(waiter);
+            if (file === undefined || node.store.disk.fence === 'guard') return fence(waiter);
             (map.store as unknown as { descriptors: Map<string, typeof file> }).descriptors.set(name, file.copy());
             return true;
           });
@@ -173,8 +173,8 @@ export const FENCE_BUGS = {
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
-        wrap(insideServed(served), 'fence', (claim) => (block, writable) => {
-          claim(block, writable);
+        wrap(insideServed(served), 'fence', (fence) => (block, writable) => {
+          fence(block, writable);
           block.exclusive = false;
         });
       }),

@@ -21,11 +21,11 @@ const insideServed = (served: ServedVolume) => served as unknown as ServedInside
 const insideMap = (map: OpenMap) => map as unknown as MapInside;
 
 /** Patches the fencing of a map's objects. */
-function claimBy(map: OpenMap, by: (object: WritableBlockObject, claim: WritableBlockObject['claim']) => void): void {
+function fenceBy(map: OpenMap, by: (object: WritableBlockObject, fence: WritableBlockObject['fence']) => void): void {
   const object = map.store.object.bind(map.store);
   map.store.object = (...name) => {
     const made = object(...name);
-    by(made, made.claim.bind(made));
+    by(made, made.fence.bind(made));
     return made;
   };
 }
@@ -39,8 +39,8 @@ export const FENCE_BUGS: readonly Bug[] = [
     history: 'A submits v1; takeover; B writes v2, acknowledged; v1 lands',
     hooks: {
       map: (map) =>
-        claimBy(map, (object) => {
-          object.claim = () => true;
+        fenceBy(map, (object) => {
+          object.fence = () => true;
         }),
     },
   },
@@ -52,12 +52,12 @@ export const FENCE_BUGS: readonly Bug[] = [
     history: 'A submits v1; takeover; B reads 0 without fencing; v1 lands; B reads v1',
     hooks: {
       map: (map) =>
-        claimBy(map, (object, claim) => {
-          object.claim = () => true;
-          let claimed: Promise<void> | null = null;
+        fenceBy(map, (object, fence) => {
+          object.fence = () => true;
+          let fenced: Promise<void> | null = null;
           const first = (change: (waiter: StoreWaiter) => boolean, waiter: StoreWaiter): boolean => {
-            claimed ??= storeCall(claim);
-            claimed
+            fenced ??= storeCall(fence);
+            fenced
               .then(() => storeCall(change))
               .then(
                 () => waiter.storeDone(null),
@@ -101,9 +101,9 @@ export const FENCE_BUGS: readonly Bug[] = [
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {
       served: (served) => {
-        const claim = insideServed(served).fence.bind(served);
+        const fence = insideServed(served).fence.bind(served);
         insideServed(served).fence = (block, writable) => {
-          claim(block, writable);
+          fence(block, writable);
           block.exclusive = false;
         };
       },
@@ -126,14 +126,14 @@ export const FENCE_BUGS: readonly Bug[] = [
 ];
 
 function rememberForLife(): Hooks {
-  const claimed = new WeakMap<object, Set<string>>();
+  const fenced = new WeakMap<object, Set<string>>();
   return {
     served: (served) => {
       const { fencer } = insideServed(served);
       const { store } = served.map.store as unknown as { store: object };
       if (fencer === null) return;
-      const known = claimed.get(store) ?? new Set();
-      claimed.set(store, known);
+      const known = fenced.get(store) ?? new Set();
+      fenced.set(store, known);
       const [has, add] = [fencer.has.bind(fencer), fencer.add.bind(fencer)];
       const name = (index: number) => `${served.map.store.volume}/${index}`;
       fencer.has = (index) => known.has(name(index)) || has(index);

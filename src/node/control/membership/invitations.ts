@@ -2,7 +2,7 @@
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { InvitationView, OpenInvitation } from '../../../api/admin.ts';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
-import type { GuestService } from '../../../net/index.ts';
+import type { NonMemberService } from '../../../net/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { propose, type Registry } from '../../../registry/index.ts';
 import { bootId } from '../../boot-id.ts';
@@ -36,7 +36,7 @@ export interface InvitationsOptions {
   readonly clock: Clock;
 }
 
-export class Invitations implements GuestService {
+export class Invitations implements NonMemberService {
   private readonly options: InvitationsOptions;
 
   constructor(options: InvitationsOptions) {
@@ -113,7 +113,7 @@ export class Invitations implements GuestService {
     );
   }
 
-  async answer(peerId: string, bytes: Uint8Array): Promise<Uint8Array> {
+  async handle(peerId: string, bytes: Uint8Array): Promise<Uint8Array> {
     const question = decodePeerRequest(bytes);
     const { clusterId } = this.options.config;
     if (question.cluster !== clusterId) {

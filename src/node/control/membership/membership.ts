@@ -174,7 +174,7 @@ export class Membership {
     const { clusterId, links, onRemoved, log } = this.options;
     try {
       const asked = { peerId: member.peerId, addresses: member.controlAddresses, timeoutMs: QUERY_TIMEOUT_MS };
-      const { removed } = await queryStanding((question) => links.ask({ ...asked, question }), clusterId);
+      const { removed } = await queryStanding((question) => links.ask({ ...asked, body: question }), clusterId);
       if (removed && !this.stopped) onRemoved(member.name);
     } catch (error) {
       // The member is down, or this node is partitioned from it.

@@ -4,7 +4,7 @@
  * base, and applies only the changes from a newer one.
  */
 import { ArchipelagoError } from '../../../base/index.ts';
-import type { CopyParts } from '../../../blocker/index.ts';
+import type { BackupParts } from '../../../blocker/index.ts';
 import { readCopies, removeSets } from '../../data/copies.ts';
 import type { RegistryBackup } from './format.ts';
 import { packBackup } from './full-backup.ts';
@@ -20,7 +20,7 @@ export function baseSetOf(incarnation: number): number {
 
 /** Stores the base of `incarnation`, which is about to start. */
 export async function storeBase(
-  store: CopyParts,
+  store: BackupParts,
   incarnation: number,
   { origin, entries }: RegistryBackup,
 ): Promise<void> {

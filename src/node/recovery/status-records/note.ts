@@ -15,7 +15,7 @@
  *   64  u32 length of the node's name, then the name, then zeros up to offset 256
  */
 import { ArchipelagoError, assert, crc32, readCounter, viewOf, writeCounter } from '../../../base/index.ts';
-import { NOTE_BYTES, type NodeStore } from '../../../blocker/index.ts';
+import { type NodeStore, STATUS_RECORD_BYTES } from '../../../blocker/index.ts';
 
 const VERSION = 1;
 const NAME_AT = 68;
@@ -60,10 +60,13 @@ export function encodeStatusRecord({
   indexTerm,
   stopped,
 }: Note): Uint8Array {
-  const bytes = new Uint8Array(NOTE_BYTES);
+  const bytes = new Uint8Array(STATUS_RECORD_BYTES);
   const view = viewOf(bytes);
   const name = Buffer.from(node);
-  assert(NAME_AT + name.byteLength <= NOTE_BYTES && run.length === 16, 'the node name fits into its status record');
+  assert(
+    NAME_AT + name.byteLength <= STATUS_RECORD_BYTES && run.length === 16,
+    'the node name fits into its status record',
+  );
   view.setUint32(4, VERSION);
   writeCounter(view, 8, starts);
   bytes.set(Buffer.from(run, 'hex'), 16);
@@ -79,7 +82,7 @@ export function encodeStatusRecord({
 /** Throws `corrupt` or `unsupported-version`. */
 export function decodeStatusRecord(bytes: Uint8Array, node: string): Note {
   const view = viewOf(bytes);
-  if (bytes.byteLength !== NOTE_BYTES || view.getUint32(0) !== crc32(bytes.subarray(4))) throw damaged(node);
+  if (bytes.byteLength !== STATUS_RECORD_BYTES || view.getUint32(0) !== crc32(bytes.subarray(4))) throw damaged(node);
   const version = view.getUint32(4);
   if (version !== VERSION) {
     const hint = 'run the newer version of Archipelago that wrote it';
@@ -122,9 +125,9 @@ export function noteIn(store: NodeStore, node: string): OwnNote {
   return {
     incarnation: () => store.incarnation(),
     async read() {
-      const bytes = await store.readNote(node);
+      const bytes = await store.readStatusRecord(node);
       return bytes === null ? null : decodeStatusRecord(bytes, node);
     },
-    write: (statusRecord) => store.writeNote(node, encodeStatusRecord(statusRecord)),
+    write: (statusRecord) => store.writeStatusRecord(node, encodeStatusRecord(statusRecord)),
   };
 }

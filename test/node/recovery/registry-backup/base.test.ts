@@ -24,7 +24,7 @@ it.each([
   ['older backups and no free space', ['0/9', '1/30', '1/40', '2/45'], true, ['2/45', '0/9']],
   ['that very backup and no free space', ['1/40', '1/50'], true, ['1/50']],
 ])('state 1/50 is recovered from a store with %s', async (_, before, isFull, after) => {
-  const { copies } = openMemoryStore();
+  const { backups: copies } = openMemoryStore();
   for (const place of before)
     await copies.writePart({ set: setOf(0, place), part: 0 }, await packBackup(originAt(place), []));
   if (isFull) vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));

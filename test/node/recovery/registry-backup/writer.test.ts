@@ -95,7 +95,7 @@ class Group {
 
   /** Returns the newest backup in the store, after checking it against the registry state at its index. */
   async copy(): Promise<{ index: number; problems: readonly string[] } | null> {
-    const { backups, problems } = findBackups(await readCopies(this.store.copies), CLUSTER);
+    const { backups, problems } = findBackups(await readCopies(this.store.backups), CLUSTER);
     const [newest] = backups;
     if (newest === undefined) return null;
     const { index } = newest.origin;
@@ -124,10 +124,10 @@ class Node {
       status: () => ({ appliedIndex: this.applied, term: this.term }) as never,
     };
     const store = {
-      writePart: (part: PartName, bytes: Uint8Array) => group.operate(() => group.store.copies.writePart(part, bytes)),
-      hasPart: async (part: PartName) => (await group.store.copies.readPart(part)) !== null,
-      listSets: async () => (await group.store.copies.listParts()).map(({ set }) => set),
-      removeSets: (sets: readonly number[]) => group.operate(() => removeSets(group.store.copies, sets)),
+      writePart: (part: PartName, bytes: Uint8Array) => group.operate(() => group.store.backups.writePart(part, bytes)),
+      hasPart: async (part: PartName) => (await group.store.backups.readPart(part)) !== null,
+      listSets: async () => (await group.store.backups.listParts()).map(({ set }) => set),
+      removeSets: (sets: readonly number[]) => group.operate(() => removeSets(group.store.backups, sets)),
     };
     const { clock } = group;
     this.writer = new CopyWriter({
@@ -167,7 +167,7 @@ it('has each change within a second, and starts a new full backup when it runs o
     await group.pass(900);
     expect(await group.copy()).toEqual({ index: group.log.length, problems: [] });
     expect(writer.behindMs).toBe(0);
-    parts.add((await group.store.copies.listParts()).length);
+    parts.add((await group.store.backups.listParts()).length);
   }
   expect(Math.max(...parts)).toBe(32);
 });
@@ -203,7 +203,7 @@ it('is deleted from a full store, so that it never refers to data that GC delete
   const fates = [{ done: false, error: new ArchipelagoError('no-space', 'the store is full') }];
   group.fate = () => fates.pop() ?? { done: true, error: null };
   await writer.settle();
-  expect(await group.store.copies.listParts()).toEqual([]);
+  expect(await group.store.backups.listParts()).toEqual([]);
   await group.pass(2000);
   expect(await group.copy()).toMatchObject({ index: 6 });
 });
@@ -213,7 +213,7 @@ it('removes the backups of earlier incarnations only once its own includes the a
   group.lead('n1');
   await group.pass(1000);
   const { writer } = group.nodes.get('n1') as Node;
-  const sets = async () => new Set((await group.store.copies.listParts()).map(({ set }) => set)).size;
+  const sets = async () => new Set((await group.store.backups.listParts()).map(({ set }) => set)).size;
   group.commit({ type: 'recover', incarnation: 1 });
   group.lead('n2');
   writer.leaderChanged(false);

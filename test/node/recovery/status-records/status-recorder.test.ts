@@ -54,7 +54,7 @@ async function pass<Value>(promise: Promise<Value>): Promise<Value> {
   return noted;
 }
 
-const note = async () => decodeStatusRecord((await store.readNote('n1')) as Uint8Array, 'n1');
+const note = async () => decodeStatusRecord((await store.readStatusRecord('n1')) as Uint8Array, 'n1');
 
 async function start(directory: string): Promise<Running> {
   const admission = Promise.withResolvers<void>();
@@ -182,7 +182,7 @@ describe('a node', () => {
   it('exits if a later start from a copy has replaced it', async () => {
     const node = await start('n1');
     const { starts, ...rest } = await note();
-    await store.writeNote('n1', encodeStatusRecord({ ...rest, starts: starts + 1, run: 'f'.repeat(16) }));
+    await store.writeStatusRecord('n1', encodeStatusRecord({ ...rest, starts: starts + 1, run: 'f'.repeat(16) }));
     await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
     expect(node.replaced[0]).toMatchObject({ code: 'in-use' });
   });
@@ -192,7 +192,7 @@ describe('a node', () => {
     const late = await note();
     await first.kill();
     const node = await start('n1');
-    await store.writeNote('n1', encodeStatusRecord(late));
+    await store.writeStatusRecord('n1', encodeStatusRecord(late));
     await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
     expect(await note()).toMatchObject({ starts: 2 });
     expect(node.replaced).toEqual([]);
