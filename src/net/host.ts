@@ -5,7 +5,6 @@ import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../b
 import { abortConnection } from './abort.ts';
 import { Channel } from './channel.ts';
 import { Dialer, RefusedError } from './dialer.ts';
-import { NonMemberServer, ONE_SHOT, type OneShotRequest, sendOneShot } from './guests.ts';
 import {
   type Agreement,
   handshakeAsDialer,
@@ -15,6 +14,7 @@ import {
 } from './handshake.ts';
 import type { Node, Opened } from './libp2p-node.ts';
 import { type LinkContext, PeerLink } from './link.ts';
+import { NonMemberServer, ONE_SHOT, type OneShotRequest, sendOneShot } from './non-members.ts';
 import {
   checkLimits,
   checkTiming,

@@ -1,6 +1,6 @@
-export { type NonMemberService, requestAsNonMember } from './guests.ts';
 export { NetHost } from './host.ts';
 export { ephemeralIdentity, type Identity, loadOrCreateIdentity } from './identity.ts';
+export { type NonMemberService, requestAsNonMember } from './non-members.ts';
 export {
   type CallOptions,
   type Completion,

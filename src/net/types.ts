@@ -1,7 +1,7 @@
 /** The public interface of `src/net`, and the limits that both ends of a link observe. */
 import { type ArchipelagoError, assert, type Clock, type Log } from '../base/index.ts';
-import type { NonMemberService } from './guests.ts';
 import type { Identity } from './identity.ts';
+import type { NonMemberService } from './non-members.ts';
 
 /** Each traffic class has its own connection, so that heartbeats never queue behind block data. */
 export type Traffic = 'control' | 'bulk';
