@@ -19,7 +19,7 @@ import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
 import { type Epoch, type Generation, silentLog, type VolumeId } from '../src/base/index.ts';
 import { objectPath } from '../src/blocker/file/layout.ts';
 import { type BlockStore, openFileStore, storeCall } from '../src/blocker/index.ts';
-import { ClosedLogs, Collection, OpenMap, PageCache } from '../src/mapper/index.ts';
+import { ClosedLogs, GcCycle, OpenMap, PageCache } from '../src/mapper/index.ts';
 import { systemClock } from '../src/node/clock.ts';
 import type { VolumeRecord } from '../src/registry/index.ts';
 import { newPlace, openAt } from '../test/e2e/support/rados.ts';
@@ -142,7 +142,7 @@ async function measure({ store, peerPerSecond }: Filled, objects: number) {
     }
     return store.remove(kind, names);
   };
-  const collection = new Collection(begun, {
+  const collection = new GcCycle(begun, {
     store: watched,
     bootId: 'boot',
     closed: new ClosedLogs(),
@@ -182,7 +182,7 @@ async function mapObjects(store: BlockStore, count: number): Promise<void> {
     );
     await Promise.all(changes);
   }
-  await map.fold();
+  await map.checkpoint();
   await map.close();
 }
 

@@ -67,7 +67,7 @@ class Volume {
         changes.push(map.recordChange({ kind: 'plain', index: index(i), generation: map.naming }));
       await Promise.all(changes);
     }
-    const root = (await map.fold()) as PageRef;
+    const root = (await map.checkpoint()) as PageRef;
     await map.drain();
     this.sequence = map.pageSequence;
     await map.close();
@@ -136,7 +136,7 @@ async function measureTouched(directory: string): Promise<BenchResult[]> {
       const step = layout === 'spread' ? bytes / BLOCK_BYTES / TOUCHED : 1;
       for (let place = 0; place < TOUCHED; place++)
         map.record({ kind: 'plain', index: Math.floor(place * step), generation: map.naming }, null);
-      await map.fold();
+      await map.checkpoint();
       const perBlock = map.pages.tree.bytes / TOUCHED;
       smallest ||= perBlock;
       const bar = layout === 'in order' ? ({ of: 'ratio', limit: 1.2 } as const) : null;

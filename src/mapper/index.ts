@@ -1,4 +1,4 @@
-export { Collection, type CollectionProgress } from './collection/collector.ts';
+export { GcCycle, type GcProgress } from './collection/collector.ts';
 export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';
 export { decodeHeader } from './core/header.ts';
@@ -16,7 +16,7 @@ export { hashOf } from './table/core/bloom-filter.ts';
 export { type ByteString, toByteString, toBytes, toText } from './table/core/byte-string.ts';
 export { decodeCell, encodeCell } from './table/core/cell.ts';
 export type { BlockRun, Decision, Scanned, ScanQuery, TableEntry, TableValue } from './table/core/types.ts';
-export { NameTree } from './table/key-tree.ts';
+export { KeyTree } from './table/key-tree.ts';
 export { rootCandidates } from './table/lost-root.ts';
 export { OpenTable } from './table/open-table.ts';
 export { type LostPage, PrunedTable, type PruneOptions } from './table/pruned-table.ts';

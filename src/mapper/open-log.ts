@@ -211,7 +211,7 @@ export class OpenLog<Change extends ContentChange> {
   private scheduleCheckpoint(): void {
     if (this.checkpointWanted || this.failed) return;
     this.checkpointWanted = true;
-    this.fold().catch((error: unknown) => {
+    this.checkpoint().catch((error: unknown) => {
       this.options.log.warn(
         { error: String(error) },
         'checkpoint failed; the journal keeps all changes, and the next checkpoint retries',
@@ -223,7 +223,7 @@ export class OpenLog<Change extends ContentChange> {
    * Writes the dirty pages and a header that points to them, which makes the earlier journal obsolete. Resolves to the
    * root.
    */
-  fold(): Promise<PageRef | null> {
+  checkpoint(): Promise<PageRef | null> {
     return this.maintenance.run(async () => {
       this.checkpointWanted = false;
       await this.finishCheckpoint();
@@ -241,12 +241,12 @@ export class OpenLog<Change extends ContentChange> {
    */
   async shortenJournal(): Promise<void> {
     await this.maintenance.end;
-    if (!this.journal.isSmall || this.unfinishedCheckpoint) await this.fold();
+    if (!this.journal.isSmall || this.unfinishedCheckpoint) await this.checkpoint();
   }
 
   /** Like `shortenJournal`, but also ensures that a header exists, which the next owner requires after a handover. */
   async prepareHandOver(): Promise<void> {
-    await (this.hasHeader ? this.shortenJournal() : this.fold());
+    await (this.hasHeader ? this.shortenJournal() : this.checkpoint());
   }
 
   /**

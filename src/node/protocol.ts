@@ -6,7 +6,7 @@ import type { ClusterView, MembersView, NodeView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
-import type { CollectionProgress } from '../mapper/index.ts';
+import type { GcProgress } from '../mapper/index.ts';
 import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type {
   BegunCycle,
@@ -23,7 +23,7 @@ import type {
   DiffPage,
   DiffRequest,
   HandOverResult,
-  IoFigures,
+  IoStatistics,
   RemovedVolume,
   Resize,
   VolumeStats,
@@ -96,7 +96,7 @@ export interface NodeStatus {
 }
 
 /** The statistics of a data process since its start, for the node's metrics. */
-export interface DataStatistics extends IoFigures {
+export interface DataStatistics extends IoStatistics {
   /** The number of attached NBD clients. */
   readonly clients: number;
   readonly clientLimit: number;
@@ -214,7 +214,7 @@ export const FORWARDED_METHODS = {
   clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
   /** Returns the progress of the GC cycle on this node, or null if none runs. */
-  collection: method<None, CollectionProgress | null>(QUERY),
+  collection: method<None, GcProgress | null>(QUERY),
 };
 
 /** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */

@@ -64,7 +64,7 @@ export interface VolumeContext {
   /** Returns the bulk link to another node's data process, or null for an unknown node. */
   readonly linkTo: (node: string) => Link | null;
   /** The rate limiter for merging partial blocks; null disables merging. */
-  readonly mergePace: MergeRateLimiter | null;
+  readonly mergeRateLimiter: MergeRateLimiter | null;
   /** How long I/O is held while no node can serve it, before it fails. */
   readonly ioTimeoutMs: number;
   /** Without a meter, no I/O statistics are collected. */

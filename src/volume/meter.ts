@@ -16,7 +16,7 @@ export const FAILURES = [
 ] as const satisfies readonly ErrorCode[];
 
 /** The arrays are indexed by kind, as in `IO_NAMES`. */
-export interface IoFigures {
+export interface IoStatistics {
   readonly io: readonly TimingFigures[];
   readonly bytes: readonly number[];
   /** Indexed by kind, then by code as in `FAILURES`. */
@@ -85,7 +85,7 @@ export class IoMeter {
     this.store.add(kind, this.clock.nowMs() - beganMs);
   }
 
-  figures(): IoFigures {
+  figures(): IoStatistics {
     const oldest = this.beganMs.reduce((oldestMs, beganMs) => Math.min(oldestMs, beganMs), FREE);
     return {
       io: this.io.figures(),

@@ -110,9 +110,9 @@ export function releaseVolume(context: VolumeContext, volume: Volume, isWanted =
     const served = volume.served;
     if (!served || isWanted()) return;
     const map = mapOf(served);
-    await map.fold();
+    await map.checkpoint();
     await volume.whileStopped(served, async () => {
-      await map.fold();
+      await map.checkpoint();
       await map.drain();
       await context.registry.propose<'release'>({ type: 'release', id: volume.record.id, epoch: served.epoch });
     });

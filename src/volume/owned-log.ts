@@ -8,7 +8,7 @@ import { mayHaveGaps, type OpenLogOptions, type OpenMap } from '../mapper/index.
 import { type ExpectedLog, expectedLog, LOG_END_LEVEL, ownersOfLog, type VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 
-type OpenedLog = Pick<OpenMap, 'fold' | 'flush' | 'noteEnd' | 'close'>;
+type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'noteEnd' | 'close'>;
 
 /**
  * `record` must belong to this ownership. A log that holds less than the record expects is `corrupt`. Closes the
@@ -71,7 +71,7 @@ export async function openTaken<Options extends OpenLogOptions, Opened>(
  */
 async function recordCreation(log: OpenedLog, needsCheckpoint: boolean): Promise<void> {
   try {
-    if (needsCheckpoint) await log.fold();
+    if (needsCheckpoint) await log.checkpoint();
     await log.flush();
   } catch (error) {
     // A full store must still serve reads and removals. The first flush that succeeds records the log.

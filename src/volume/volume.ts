@@ -354,7 +354,7 @@ export class Volume {
       owned,
       sizeBytes,
       blockSizeBytes,
-      mergePace: context.mergePace,
+      mergeRateLimiter: context.mergeRateLimiter,
       fencing: { clock: context.clock, log },
       meter: context.meter ?? null,
     });

@@ -312,7 +312,7 @@ export class Volumes implements DeviceDirectory {
     return this.withOpenVolume(id, (volume) =>
       volume.exclusively(async () => {
         const { owned } = await volume.own(ATTACH_TIMEOUT_MS);
-        return (await owned?.map.fold()) ?? null;
+        return (await owned?.map.checkpoint()) ?? null;
       }),
     );
   }

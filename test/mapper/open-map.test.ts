@@ -51,7 +51,7 @@ test('a checkpoint finishes under continuous appends', async () => {
   for (let i = 0; i < 3; i++) next();
   let checkpointed = false;
   await turns(store, 3);
-  const fold = map.fold().then(() => {
+  const fold = map.checkpoint().then(() => {
     checkpointed = true;
   });
   expect(await turns(store, 500, () => checkpointed)).toBe(true);
@@ -224,7 +224,7 @@ test('the next flush covers records made during a checkpoint, even after a faile
       return writePage(...page);
     };
   });
-  const fold = map.fold();
+  const fold = map.checkpoint();
   await checkpointing;
   await map.recordChange({ kind: 'plain', index: 2, generation: GENERATION });
   log.appendJournal = (_segment, _position, _bytes, waiter) => {
@@ -264,7 +264,7 @@ test('a map stops if a journaled change cannot be applied to the tree', async ()
   const { map: before, store } = await openMap();
   store.atOnce = 1;
   await before.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
-  await before.fold();
+  await before.checkpoint();
   store.die();
   const { map, store: now } = await openMap(store.disk, 2);
   now.atOnce = 1;
@@ -282,13 +282,13 @@ test.each(['snapshot point', 'checkpoint'] as const)(
     const writePage = map.store.writePage.bind(map.store);
     map.store.writePage = () => Promise.reject(new ArchipelagoError('no-space', 'planted'));
     await map.recordChange({ kind: 'plain', index: 1, generation: GENERATION });
-    await expect(map.fold()).rejects.toMatchObject({ code: 'no-space' });
+    await expect(map.checkpoint()).rejects.toMatchObject({ code: 'no-space' });
     map.store.writePage = writePage;
     await map.recordChange({ kind: 'plain', index: 1_000_000, generation: GENERATION });
     const { root, durable } =
       what === 'snapshot point'
         ? await map.createSnapshotPoint(7 as Generation)
-        : { root: await map.fold(), durable: null };
+        : { root: await map.checkpoint(), durable: null };
     await durable;
     const pages = new PagedTree(store, root, new PageCache());
     for (const index of [1, 1_000_000]) {

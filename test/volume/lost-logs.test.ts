@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import { flush, read, write } from '../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError, silentLog, Turns } from '../../src/base/index.ts';
-import { ClosedLogs, Collection, PageCache } from '../../src/mapper/index.ts';
+import { ClosedLogs, GcCycle, PageCache } from '../../src/mapper/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { type Command, doubtLabel, LOG_IS_MISSING } from '../../src/registry/index.ts';
 import { type Device, Volumes } from '../../src/volume/index.ts';
@@ -66,7 +66,7 @@ class Host {
       takeovers: new Turns(),
       pageCache: new PageCache(),
       lease: () => lease,
-      mergePace: null,
+      mergeRateLimiter: null,
       bootId: 'boot',
       clock: systemClock,
       log: silentLog,
@@ -114,7 +114,7 @@ class Host {
       livenessEpoch: this.story.lifeOf('a'),
       startedAt: NOON,
     });
-    return new Collection(begun, {
+    return new GcCycle(begun, {
       store: this.store,
       bootId: 'boot',
       closed: new ClosedLogs(),

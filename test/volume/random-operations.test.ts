@@ -93,7 +93,7 @@ class Machine {
     if (lot < 963) return this.snapshot(volume);
     if (lot < 970) return this.resize(volume, 1 + place);
     if (lot < 978) return this.reopen(volume);
-    if (lot < 982) return void (await volume.map.fold());
+    if (lot < 982) return void (await volume.map.checkpoint());
     return lot < 986 ? this.remove(volume) : this.readAll();
   }
 
@@ -210,7 +210,7 @@ class Machine {
 
   private async close({ served, map }: OpenVolume): Promise<void> {
     await served.stopAdmitting();
-    await map.fold();
+    await map.checkpoint();
     await map.drain();
     served.forgetBlocks();
     await map.close();

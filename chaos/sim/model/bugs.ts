@@ -1,6 +1,6 @@
 /** Mistakes that the model scenario must find. Each replaces a method of the product for one run. */
 import type { Epoch } from '../../../src/base/index.ts';
-import { Collection, OpenMap } from '../../../src/mapper/index.ts';
+import { GcCycle, OpenMap } from '../../../src/mapper/index.ts';
 import { AccountRemoval } from '../../../src/node/control/admin/account-removal.ts';
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
@@ -34,7 +34,7 @@ function replace<Target extends object, Method extends (...parameters: never[]) 
   return () => Reflect.set(target, name, original);
 }
 
-const collector = Collection.prototype;
+const collector = GcCycle.prototype;
 const planner = AdoptionPlanner.prototype;
 const node = Node.prototype;
 const objects = ObjectService.prototype;

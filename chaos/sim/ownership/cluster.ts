@@ -76,7 +76,7 @@ export class Node {
       takeovers: new Turns(),
       pageCache: new PageCache(),
       lease: () => this.lease,
-      mergePace: cluster.options.mergePace ?? null,
+      mergeRateLimiter: cluster.options.mergeRateLimiter ?? null,
       bootId: 'boot',
       clock: cluster.host.clock,
       log,
@@ -97,7 +97,7 @@ export class Node {
 export interface ClusterOptions {
   readonly seed?: number;
   readonly fence?: Fence;
-  readonly mergePace?: MergeRateLimiter;
+  readonly mergeRateLimiter?: MergeRateLimiter;
   /** Called at each start of a node's processes, before they receive any registry state. */
   readonly started?: (node: Node) => void;
 }

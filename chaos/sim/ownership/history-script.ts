@@ -43,7 +43,7 @@ export class HistoryScript {
     const pause = () => new Promise<void>((resolve) => this.walks.push(resolve));
     this.cluster = new Cluster(['a', 'b', 'c'], {
       fence,
-      ...(merges && { mergePace: { take: () => Promise.resolve(), pause } }),
+      ...(merges && { mergeRateLimiter: { take: () => Promise.resolve(), pause } }),
       started: (node) => {
         node.store.atOnce = 0;
         this.ledger.watch(node);

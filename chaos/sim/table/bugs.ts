@@ -1,6 +1,6 @@
 /** Planted bugs of the table scenario. Each omits a rule of the object index, its owner or GC. */
 import type { Generation } from '../../../src/base/index.ts';
-import type { Collection, CollectionOptions } from '../../../src/mapper/collection/collector.ts';
+import type { GcCycle, GcOptions } from '../../../src/mapper/collection/collector.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
 import type { FileCalls } from '../../../src/objects/calls.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
@@ -15,7 +15,7 @@ import type { SimClones } from './disks.ts';
 
 export interface Hooks {
   readonly owner?: (owner: TableOwner) => void;
-  readonly collection?: (collection: Collection) => void;
+  readonly collection?: (collection: GcCycle) => void;
   readonly clone?: ConstructorParameters<typeof SimClones>[1];
 }
 
@@ -61,10 +61,10 @@ function whenOpen(plant: (owned: Owned) => void): Hooks {
   };
 }
 
-function whileCollecting(plant: (options: CollectionOptions) => Partial<CollectionOptions>): Hooks {
+function whileCollecting(plant: (options: GcOptions) => Partial<GcOptions>): Hooks {
   return {
     collection(collection) {
-      const inside = collection as unknown as { options: CollectionOptions };
+      const inside = collection as unknown as { options: GcOptions };
       inside.options = { ...inside.options, ...plant(inside.options) };
     },
   };

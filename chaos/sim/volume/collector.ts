@@ -2,7 +2,7 @@
  * Simulated collectors: separate processes on the same disk, which can be slow, pause, overlap and overtake each other.
  */
 import type { Clock } from '../../../src/base/index.ts';
-import { Collection } from '../../../src/mapper/collection/collector.ts';
+import { GcCycle } from '../../../src/mapper/collection/collector.ts';
 import { type ClosedLogs, decodeHeader, PageWalk } from '../../../src/mapper/index.ts';
 import { TableWalk } from '../../../src/mapper/table/core/walk.ts';
 import { checkNoneDead } from '../../checkers/all-dead-objects-freed.ts';
@@ -30,14 +30,14 @@ export class SimCollector {
   readonly store: WorldStore;
   /** Null while it runs. */
   outcome: { readonly error: unknown } | null = null;
-  private readonly collection: Collection;
+  private readonly collection: GcCycle;
 
   constructor(
     disk: StorageBackend,
     registry: WorldRegistry,
     seed: number,
     closed: ClosedLogs,
-    plant?: (collection: Collection) => void,
+    plant?: (collection: GcCycle) => void,
   ) {
     this.store = disk.open(seed);
     const { store } = this;
@@ -53,7 +53,7 @@ export class SimCollector {
       maxOperationsPerSecond: Number.POSITIVE_INFINITY,
       memoryBytes: 1 << 20,
     };
-    this.collection = new Collection(registry.beginCollection(), options);
+    this.collection = new GcCycle(registry.beginCollection(), options);
     plant?.(this.collection);
     const ended = (error: unknown) => {
       this.outcome = { error };

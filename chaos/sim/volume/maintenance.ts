@@ -7,7 +7,7 @@ import type { World } from './world.ts';
 export async function fold(sim: World, volume: Disk): Promise<void> {
   const { life } = sim;
   const end = sim.begin('fold');
-  await volume.map?.fold().catch((error: unknown) => sim.expected(error, life));
+  await volume.map?.checkpoint().catch((error: unknown) => sim.expected(error, life));
   end();
 }
 
@@ -56,7 +56,7 @@ export async function handOver(sim: World, volume: Disk): Promise<void> {
   volume.maintained = true;
   let letGo: (() => void) | undefined;
   try {
-    await map.fold();
+    await map.checkpoint();
     await served.stopAdmitting();
     await map.drain();
     if (life !== sim.life) return;
@@ -133,7 +133,7 @@ export async function release(sim: World, volume: Disk): Promise<void> {
   const { served, map } = volume;
   if (!served || !map) return;
   await served.stopAdmitting();
-  await map.fold();
+  await map.checkpoint();
   await map.drain();
   served.forgetBlocks();
   await map.close();

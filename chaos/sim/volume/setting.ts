@@ -1,7 +1,7 @@
 /** The building blocks of a volume simulation: sizes, options, volumes, snapshots and owner processes. */
 import type { ArchipelagoError, PageRef, Prng, VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
-import type { Collection } from '../../../src/mapper/collection/collector.ts';
+import type { GcCycle } from '../../../src/mapper/collection/collector.ts';
 import { type OpenMap, SUB_BLOCKS } from '../../../src/mapper/index.ts';
 import { VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
@@ -59,7 +59,7 @@ export interface StorageBackend {
 export interface Hooks {
   readonly map?: (map: OpenMap) => void;
   readonly served?: (served: ServedVolume) => void;
-  readonly collection?: (collection: Collection) => void;
+  readonly collection?: (collection: GcCycle) => void;
 }
 
 export interface SimulationOptions {

@@ -84,7 +84,7 @@ export class World {
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
-  private readonly mergePace: MergeRateLimiter = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
+  private readonly mergeRateLimiter: MergeRateLimiter = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
 
   constructor(options: SimulationOptions) {
     this.options = options;
@@ -316,7 +316,7 @@ export class World {
       owned: { map, epoch, lease: this.process.lease },
       sizeBytes: SIZE_BYTES,
       blockSizeBytes: BLOCK_BYTES,
-      mergePace: this.mergePace,
+      mergeRateLimiter: this.mergeRateLimiter,
       fencing: { clock: this.process.clock, log: silentLog },
     });
     // Merges are not awaited. A broken invariant in one crashes the process in production, and fails the run here.

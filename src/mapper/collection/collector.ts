@@ -89,7 +89,7 @@ const REMOVALS = 16;
 /** Share of the memory for page ids. There are a thousand times fewer pages than block objects. */
 const PAGES_PART = 0.25;
 
-export interface CollectionOptions {
+export interface GcOptions {
   readonly store: BlockStore;
   /** The boot id that volume owners on this node use. */
   readonly bootId: string;
@@ -110,7 +110,7 @@ export interface CollectionOptions {
   readonly memoryBytes: number;
 }
 
-export interface CollectionProgress extends Freed {
+export interface GcProgress extends Freed {
   readonly cycle: number;
   readonly phase: 'marking' | 'waiting' | 'sweeping';
   /** Starts at 1. */
@@ -166,13 +166,13 @@ class ReachableSet {
   }
 }
 
-export class Collection {
+export class GcCycle {
   private readonly begun: BegunCycle;
-  private readonly options: CollectionOptions;
+  private readonly options: GcOptions;
   private readonly rateLimiter: RateLimiter;
   private stopped = false;
   private counts = {
-    phase: 'marking' as CollectionProgress['phase'],
+    phase: 'marking' as GcProgress['phase'],
     pass: 0,
     volumesRead: 0,
     volumes: 0,
@@ -184,13 +184,13 @@ export class Collection {
   /** Block objects and pages listed in all passes. */
   seen = 0;
 
-  constructor(begun: BegunCycle, options: CollectionOptions) {
+  constructor(begun: BegunCycle, options: GcOptions) {
     this.begun = begun;
     this.options = options;
     this.rateLimiter = new RateLimiter(options.clock, options.maxOperationsPerSecond);
   }
 
-  get progress(): CollectionProgress {
+  get progress(): GcProgress {
     return { cycle: this.begun.cycle, ...this.counts, freedObjects: this.freedObjects, freedBytes: this.freedBytes };
   }
 

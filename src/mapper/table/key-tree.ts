@@ -30,7 +30,7 @@ export interface LeafRange {
   readonly to: ByteString | null;
 }
 
-export class NameTree {
+export class KeyTree {
   readonly root: PageRef | null;
   private readonly store: Pick<BlockStore, 'readPage'>;
   private readonly cache: PageCache;
@@ -49,8 +49,8 @@ export class NameTree {
   }
 
   /** Returns the tree at another root, with the same caches. */
-  at(root: PageRef | null): NameTree {
-    return new NameTree(this.store, this.cache, root, this.known);
+  at(root: PageRef | null): KeyTree {
+    return new KeyTree(this.store, this.cache, root, this.known);
   }
 
   /** Fails with `corrupt` if the page is damaged or missing. */

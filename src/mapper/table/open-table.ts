@@ -13,7 +13,7 @@ import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
 import { encodeKeyChanges, type KeyChange } from './core/change.ts';
 import { DAMAGE_HINT } from './core/page.ts';
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
-import { NameTree } from './key-tree.ts';
+import { KeyTree } from './key-tree.ts';
 import { sortChanges, type TableState } from './salvaged-log.ts';
 import { SIZES, TableContent, type TableSizes } from './table-content.ts';
 import type { Table } from './types.ts';
@@ -40,7 +40,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
 
   private constructor(options: OpenTableOptions, found: RecoveredLog) {
     const { blockStore, cache, sizes = SIZES } = options;
-    const names = new TableContent(new NameTree(blockStore, cache, found.header.root), sizes);
+    const names = new TableContent(new KeyTree(blockStore, cache, found.header.root), sizes);
     super(options, found, names);
     this.names = names;
   }
@@ -119,7 +119,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
     decide: (found: readonly (TableEntry | null)[]) => Decision<Result>,
   ): Promise<Result> {
     const names = keys.map(toByteString);
-    while (this.names.recentBytes > MAX_CHECKPOINTS_BEHIND * this.names.checkpointAfterBytes) await this.fold();
+    while (this.names.recentBytes > MAX_CHECKPOINTS_BEHIND * this.names.checkpointAfterBytes) await this.checkpoint();
     for (;;) {
       const { tree } = this.names;
       const lookup = names.map((name) => (this.latest(name) === undefined ? tree.find(name) : undefined));
@@ -155,7 +155,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
   }
 
   /** The pages of the last checkpoint. */
-  get tree(): NameTree {
+  get tree(): KeyTree {
     return this.names.tree;
   }
 
@@ -228,7 +228,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
    * Returns undefined if the read failed after the tree was replaced, because GC may have removed its pages. The caller
    * then retries.
    */
-  private async unlessSuperseded<Result>(tree: NameTree, lookup: Promise<Result>): Promise<Result | undefined> {
+  private async unlessSuperseded<Result>(tree: KeyTree, lookup: Promise<Result>): Promise<Result | undefined> {
     try {
       return await lookup;
     } catch (error) {

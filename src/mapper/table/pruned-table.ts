@@ -12,7 +12,7 @@ import { PageCache } from '../page-cache.ts';
 import type { ByteString } from './core/byte-string.ts';
 import type { KeyChange } from './core/change.ts';
 import { encodePage, encodeRef, type Row, TablePage } from './core/page.ts';
-import { NameTree } from './key-tree.ts';
+import { KeyTree } from './key-tree.ts';
 import type { TableState } from './salvaged-log.ts';
 import { StoredTable } from './stored-table.ts';
 import { TableCheckpoint } from './table-checkpoint.ts';
@@ -49,7 +49,7 @@ export class PrunedTable {
   private readonly journal: TableState['journal'];
   /** By sequence number. */
   private readonly replacements = new Map<number, CheckpointPage>();
-  private tree: NameTree;
+  private tree: KeyTree;
 
   private constructor(journal: TableState['journal'], options: PruneOptions) {
     this.options = options;
@@ -57,7 +57,7 @@ export class PrunedTable {
     const readPage = async (generation: Generation, sequence: number) =>
       (generation === options.generation && this.replacements.get(sequence)?.bytes) ||
       options.store.readPage(generation, sequence);
-    this.tree = new NameTree({ readPage }, new PageCache(CACHE_BYTES), null);
+    this.tree = new KeyTree({ readPage }, new PageCache(CACHE_BYTES), null);
   }
 
   /** Fails on any error that does not prove a page missing or corrupt, such as a timeout or an I/O error. */

@@ -10,15 +10,15 @@ import { overlay } from './core/overlay.ts';
 import type { Row } from './core/page.ts';
 import { SortedMap } from './core/sorted-map.ts';
 import type { TableEntry } from './core/types.ts';
-import { NameTree, rowsOf } from './key-tree.ts';
+import { KeyTree, rowsOf } from './key-tree.ts';
 
 const ROWS_PER_ITERATION = 256;
 
 export class StoredTable {
-  private readonly tree: NameTree;
+  private readonly tree: KeyTree;
   private readonly journal: SortedMap<ByteString | null>;
 
-  constructor(tree: NameTree, journal: SortedMap<ByteString | null>) {
+  constructor(tree: KeyTree, journal: SortedMap<ByteString | null>) {
     this.tree = tree;
     this.journal = journal;
   }
@@ -33,7 +33,7 @@ export class StoredTable {
     const rules = { volume, bootId, isSelfContained: true, expected: null };
     const { checkpoint, replay } = decodeLog({ ...log, isCacheLost: mayHaveGaps(log, volume) }, rules);
     const table = new StoredTable(
-      new NameTree(store, new PageCache(), checkpoint?.header.root ?? null),
+      new KeyTree(store, new PageCache(), checkpoint?.header.root ?? null),
       new SortedMap(),
     );
     for (const change of replay.changes) {

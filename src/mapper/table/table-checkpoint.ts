@@ -10,7 +10,7 @@ import type { ByteString } from './core/byte-string.ts';
 import { overlay } from './core/overlay.ts';
 import { encodeRef, type Row, TablePage } from './core/page.ts';
 import type { SortedMap } from './core/sorted-map.ts';
-import type { NameTree } from './key-tree.ts';
+import type { KeyTree } from './key-tree.ts';
 import { type Child, Packing, type PackingOptions } from './packing.ts';
 
 /** An upper bound on the pages of one checkpoint. Their sequence numbers are reserved before the count is known. */
@@ -19,7 +19,7 @@ export const MAX_PAGES = 2 ** 24;
 export class TableCheckpoint implements LogCheckpoint {
   root: PageRef | null = null;
   readonly nextSequence: number;
-  private readonly tree: NameTree;
+  private readonly tree: KeyTree;
   private readonly changes: SortedMap<ByteString | null>;
   private readonly generation: Generation;
   private readonly firstSequence: number;
@@ -28,7 +28,7 @@ export class TableCheckpoint implements LogCheckpoint {
 
   /** `changes` must not be modified afterwards. */
   constructor(
-    tree: NameTree,
+    tree: KeyTree,
     changes: SortedMap<ByteString | null>,
     pageBytes: number,
     generation: Generation,

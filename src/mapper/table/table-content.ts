@@ -6,7 +6,7 @@ import type { ByteString } from './core/byte-string.ts';
 import { decodeKeyChanges, type KeyChange } from './core/change.ts';
 import { overlay } from './core/overlay.ts';
 import { SortedMap } from './core/sorted-map.ts';
-import { type LeafRange, type NameTree, rowsOf } from './key-tree.ts';
+import { type KeyTree, type LeafRange, rowsOf } from './key-tree.ts';
 import { TableCheckpoint } from './table-checkpoint.ts';
 
 export interface TableSizes {
@@ -27,7 +27,7 @@ export class TableContent implements LogContent<KeysChange> {
   readonly pageWrites = 1;
   readonly isOrdered = true;
   readonly isSelfContained = true;
-  tree: NameTree;
+  tree: KeyTree;
   private readonly pageBytes: number;
   /** Journal bytes since the last checkpoint started. */
   recentBytes = 0;
@@ -35,7 +35,7 @@ export class TableContent implements LogContent<KeysChange> {
   /** The changes in the checkpoint in progress. */
   private checkpointing: SortedMap<ByteString | null> | null = null;
 
-  constructor(tree: NameTree, { checkpointAfterBytes, pageBytes }: TableSizes) {
+  constructor(tree: KeyTree, { checkpointAfterBytes, pageBytes }: TableSizes) {
     this.tree = tree;
     this.pageBytes = pageBytes;
     this.checkpointAfterBytes = checkpointAfterBytes;

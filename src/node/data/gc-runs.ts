@@ -1,7 +1,7 @@
 /** Runs GC cycles in the data process, one at a time, at the request of the control process. */
 import { ArchipelagoError, type Clock, type Log, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import { ClosedLogs, Collection, type CollectionProgress } from '../../mapper/index.ts';
+import { ClosedLogs, GcCycle, type GcProgress } from '../../mapper/index.ts';
 import type { BegunCycle } from '../../registry/index.ts';
 import type { Volumes } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -24,7 +24,7 @@ export interface GcRunsOptions {
 export class GcRuns {
   private readonly options: GcRunsOptions;
   private readonly closed = new ClosedLogs();
-  private current: Collection | null = null;
+  private current: GcCycle | null = null;
 
   constructor(options: GcRunsOptions) {
     this.options = options;
@@ -40,7 +40,7 @@ export class GcRuns {
       return volumes.allRecords();
     };
     const takeOver = (id: VolumeId) => this.takeOver(id);
-    const collection = new Collection(begun, {
+    const collection = new GcCycle(begun, {
       store,
       bootId,
       closed: this.closed,
@@ -79,7 +79,7 @@ export class GcRuns {
     this.current?.stop();
   }
 
-  get progress(): CollectionProgress | null {
+  get progress(): GcProgress | null {
     return this.current?.progress ?? null;
   }
 }

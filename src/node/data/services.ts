@@ -8,7 +8,13 @@ import type { Link } from '../../net/index.ts';
 import { IndexRepairs, TableOwner } from '../../objects/index.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
-import { ClockedMergePace, NodeLease, type RegistryPort, type VolumeContext, Volumes } from '../../volume/index.ts';
+import {
+  ClockedMergeRateLimiter,
+  NodeLease,
+  type RegistryPort,
+  type VolumeContext,
+  Volumes,
+} from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import type { ControlMethods, DataMethods } from '../protocol.ts';
 import type { ControlNotices } from './control-notices.ts';
@@ -54,7 +60,7 @@ export function createDataServices({ config, store, links, request, ...shared }:
     blockStore: store,
     pageCache: new PageCache(),
     lease: () => lease.current,
-    mergePace: mergeRate > 0 ? new ClockedMergePace(clock, mergeRate) : null,
+    mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
     ioTimeoutMs: config.ioTimeoutMs,
   };
   const volumes = new Volumes(context);

@@ -82,7 +82,7 @@ export class IndexSpace {
   async checkpoint(): Promise<void> {
     const { table, clock, log } = this.options;
     try {
-      if (table.hasChanges || this.isUnfinished) await table.fold();
+      if (table.hasChanges || this.isUnfinished) await table.checkpoint();
       this.isUnfinished = false;
       this.updateReserve();
     } catch (error) {

@@ -100,7 +100,7 @@ export class OwnedIndex {
     while (!this.isStopped && (await service.sweep(SWEEP_BATCH, startedMs))) await nextTurn();
     if (context.clock.nowMs() - this.checkpointedAtMs >= CHECKPOINT_MS) {
       this.checkpointedAtMs = context.clock.nowMs();
-      if (table.hasChanges) await table.fold();
+      if (table.hasChanges) await table.checkpoint();
     }
     if (this.isStopped || context.level() < RECEIPTS_LEVEL) return;
     const recorded = service.recordTime(startedMs);

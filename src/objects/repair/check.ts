@@ -3,14 +3,7 @@
  * while clients continue to write.
  */
 import { ArchipelagoError, type Generation, type PageRef, pause } from '../../base/index.ts';
-import {
-  type ByteString,
-  decodeHeader,
-  NameTree,
-  PageCache,
-  type SalvagedLog,
-  salvageLog,
-} from '../../mapper/index.ts';
+import { type ByteString, decodeHeader, KeyTree, PageCache, type SalvagedLog, salvageLog } from '../../mapper/index.ts';
 import { doubtOf, expectedLog, type VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
 import type { IndexReport } from './findings.ts';
@@ -84,7 +77,7 @@ async function confirmMissing(
 ): Promise<void> {
   const header = await blockStore.readHeader(id);
   if (
-    await new NameTree(blockStore, new PageCache(), header && decodeHeader(header, id).header.root).leadsTo(page, from)
+    await new KeyTree(blockStore, new PageCache(), header && decodeHeader(header, id).header.root).leadsTo(page, from)
   )
     return;
   throw new ArchipelagoError(

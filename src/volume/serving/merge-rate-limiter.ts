@@ -8,7 +8,7 @@ import type { MergeRateLimiter } from './merge.ts';
 /** Pause between two scans of a map's partial blocks. A block that gains no sub-block for this long is merged. */
 const PAUSE_MS = 10_000;
 
-export class ClockedMergePace implements MergeRateLimiter {
+export class ClockedMergeRateLimiter implements MergeRateLimiter {
   private readonly clock: Clock;
   private readonly bytesPerSecond: number;
   private freeFromMs = 0;

@@ -33,7 +33,7 @@ export interface ServedVolumeOptions {
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
   /** The process-wide rate limiter. Null disables the merging of partial blocks. */
-  readonly mergePace?: MergeRateLimiter | null;
+  readonly mergeRateLimiter?: MergeRateLimiter | null;
   /** Needed for background fencing and for waiting for free space. Without it, no I/O waits for free space. */
   readonly fencing?: FenceOptions;
   readonly meter?: IoMeter | null;
@@ -69,7 +69,7 @@ export class ServedVolume implements SplitOwner {
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
-    this.merger = options.owned && options.mergePace ? new Merger(this, options.mergePace) : null;
+    this.merger = options.owned && options.mergeRateLimiter ? new Merger(this, options.mergeRateLimiter) : null;
     assert(
       !options.owned?.map.hasUnclean || options.fencing !== undefined,
       'blocks that a previous owner may be writing are fenced',

@@ -1,7 +1,7 @@
 /** Fixture for GC tests: real maps over an in-memory store and a real registry, advanced one step at a time. */
 import { ArchipelagoError, type Clock, type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts';
-import { Collection, type CollectionOptions } from '../../../src/mapper/collection/collector.ts';
+import { GcCycle, type GcOptions } from '../../../src/mapper/collection/collector.ts';
 import { ClosedLogs, type MapChange, OpenMap, PageCache } from '../../../src/mapper/index.ts';
 import { logOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { Story as RegistryStory } from '../../registry/story.ts';
@@ -23,7 +23,7 @@ class HastyClock implements Clock {
   }
 }
 
-export class CollectionStory {
+export class GcFixture {
   readonly store: BlockStore = openMemoryStore();
   readonly registry = new RegistryStory();
   readonly maps = new Map<VolumeId, OpenMap>();
@@ -110,7 +110,7 @@ export class CollectionStory {
   }
 
   async release(id: VolumeId): Promise<void> {
-    await this.map(id).fold();
+    await this.map(id).checkpoint();
     await this.map(id).close();
     this.registry.release(id);
   }
@@ -135,7 +135,7 @@ export class CollectionStory {
     });
   }
 
-  collection(options: Partial<CollectionOptions> = {}): Collection {
+  collection(options: Partial<GcOptions> = {}): GcCycle {
     let looks = 0;
     const store = Object.create(this.store) as BlockStore;
     let swept = false;
@@ -148,7 +148,7 @@ export class CollectionStory {
         yield* names;
       })();
     };
-    return new Collection(this.begin(), {
+    return new GcCycle(this.begin(), {
       store,
       bootId: 'boot',
       closed: this.closed,
@@ -166,7 +166,7 @@ export class CollectionStory {
   }
 
   /** Runs a cycle, and returns the number of block objects and pages that it removed. */
-  async collect(options: Partial<CollectionOptions> = {}): Promise<number> {
+  async collect(options: Partial<GcOptions> = {}): Promise<number> {
     const collection = this.collection(options);
     await collection.run();
     return collection.progress.freedObjects;

@@ -2,14 +2,14 @@
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import { ID_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
-import { CollectionStory } from '../collection/story.ts';
+import { GcFixture } from '../collection/story.ts';
 
 /**
  * Creates volume `disk` with blocks 1, 2 and 3 in generation 1 and its snapshot `base`, then rewrites block 2 in
  * generation 2.
  */
-async function sharedDisk(): Promise<{ fixture: CollectionStory; disk: VolumeId; base: VolumeId }> {
-  const fixture = new CollectionStory();
+async function sharedDisk(): Promise<{ fixture: GcFixture; disk: VolumeId; base: VolumeId }> {
+  const fixture = new GcFixture();
   const disk = fixture.create('disk');
   await fixture.open(disk);
   await fixture.write(disk, 1, 2, 3);
@@ -49,13 +49,13 @@ describe('closed volumes', () => {
 });
 
 describe('a long-lived open volume', () => {
-  async function checkpointed(...times: number[]): Promise<{ fixture: CollectionStory; disk: VolumeId }> {
-    const fixture = new CollectionStory();
+  async function checkpointed(...times: number[]): Promise<{ fixture: GcFixture; disk: VolumeId }> {
+    const fixture = new GcFixture();
     const disk = fixture.create('disk');
     await fixture.open(disk);
     for (const time of times) {
       await fixture.write(disk, time);
-      await fixture.map(disk).fold();
+      await fixture.map(disk).checkpoint();
     }
     return { fixture, disk };
   }
@@ -67,9 +67,9 @@ describe('a long-lived open volume', () => {
     expect(await fixture.stored('page')).toEqual(['1/3']);
     // A second leaf and a root above both: unchanged pages stay in the tree.
     await fixture.write(disk, 70_000);
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     await fixture.write(disk, 70_001);
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     await fixture.collect();
     const left = await fixture.stored('page');
     expect(left).toContain('1/3');
@@ -88,7 +88,7 @@ describe('a long-lived open volume', () => {
     });
     store.writeHeader = async (...header) => held.then(() => writeHeader(...header));
     await fixture.write(disk, 2);
-    const fold = fixture.map(disk).fold();
+    const fold = fixture.map(disk).checkpoint();
     while ((await fixture.stored('page')).length < 2) await new Promise((resolve) => setImmediate(resolve));
     await fixture.collect();
     expect(await fixture.stored('page')).toEqual(['1/1', '1/2']);
@@ -102,13 +102,13 @@ describe('a long-lived open volume', () => {
     const { fixture, disk } = await checkpointed(1, 2);
     const commit = await fixture.cut(disk, 'base');
     await fixture.write(disk, 3);
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.onLook = async (look) => void (look === 2 && commit());
     await fixture.collect();
     expect(await fixture.stored('page')).toEqual(['1/1', '1/2', '2/1']);
     fixture.onLook = async () => undefined;
     await fixture.write(disk, 4);
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     await fixture.collect();
     expect(await fixture.stored('page')).toEqual(['1/2', '2/2']);
   });
@@ -118,7 +118,7 @@ describe('a long-lived open volume', () => {
     const other = fixture.create('other');
     await fixture.open(other);
     await fixture.write(other, 1);
-    await fixture.map(other).fold();
+    await fixture.map(other).checkpoint();
     const { store } = fixture;
     const readPage = store.readPage.bind(store);
     const beforePageOf = (generation: number, work: () => Promise<void>) => {
@@ -132,7 +132,7 @@ describe('a long-lived open volume', () => {
     };
     beforePageOf(1, async () => {
       await fixture.write(disk, 2);
-      await fixture.map(disk).fold();
+      await fixture.map(disk).checkpoint();
     });
     await expect(fixture.collect()).rejects.toMatchObject({ code: 'unavailable' });
     beforePageOf(2, async () => fixture.remove(other));
@@ -148,14 +148,14 @@ describe('a cycle', () => {
     const { fixture, disk, base } = await sharedDisk();
     expect(await fixture.collect()).toBe(0);
     fixture.remove(base);
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/1', '1/3', '2/2']);
     expect(await fixture.collect()).toBe(0);
   });
 
   it('removes nothing that a registry backup still references', async () => {
-    const fixture = new CollectionStory();
+    const fixture = new GcFixture();
     const gone = fixture.create('gone');
     await fixture.open(gone);
     await fixture.write(gone, 1, 2);
@@ -170,7 +170,7 @@ describe('a cycle', () => {
 
   it('removes all data of a removed volume, including its log and pages', async () => {
     const { fixture, disk, base } = await sharedDisk();
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.remove(disk);
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/1', '1/2', '1/3']);
@@ -194,7 +194,7 @@ describe('a cycle', () => {
     await fixture.record(disk, entry);
     fixture.remove(base);
     await fixture.collect();
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/1', '1/3', '2/2', '2/3']);
   });
@@ -211,7 +211,7 @@ describe('a cycle', () => {
     await fixture.record(clone, { kind: 'absent', index: 2 });
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/1', '1/2', '1/3', '3/1']);
-    await fixture.map(clone).fold();
+    await fixture.map(clone).checkpoint();
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/3', '3/1']);
   });
@@ -226,13 +226,13 @@ describe('a cycle', () => {
     const map = await fixture.open(disk);
     expect((await map.pages.nextAllocated(0)) as number).toBe(1);
     await fixture.write(disk, 1);
-    await map.fold();
+    await map.checkpoint();
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/2', '1/3', `${map.naming}/1`]);
   });
 
   it('makes several passes if the reachable set does not fit in memory', async () => {
-    const fixture = new CollectionStory();
+    const fixture = new GcFixture();
     const disk = fixture.create('disk');
     await fixture.open(disk);
     // One container each: far more than fits.
@@ -241,7 +241,7 @@ describe('a cycle', () => {
     const base = await fixture.snapshot(disk, 'base');
     for (const [place, index] of places.entries())
       if (place % 10 === 0) await fixture.record(disk, { kind: 'absent', index });
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.remove(base);
     const collection = fixture.collection({ memoryBytes: 4 * ID_SET_MIN_BYTES });
     await collection.run();
@@ -299,7 +299,7 @@ describe('a cycle keeps', () => {
     const commit = await fixture.cut(disk, 'late');
     // After the snapshot point and before the log is read, the volume drops the snapshot's blocks.
     for (const index of [1, 2]) await fixture.record(disk, { kind: 'absent', index });
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.onLook = async (look) => {
       if (look === 3) commit();
     };
@@ -313,7 +313,7 @@ describe('a cycle keeps', () => {
     await fixture.record(disk, { kind: 'plain', index: 2, generation: 1 as Generation });
     const commit = await fixture.cut(disk, 'late');
     for (const index of [1, 2]) await fixture.record(disk, { kind: 'absent', index });
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.onLook = async (look) => {
       if (look !== 3) return;
       const late = commit();
@@ -331,7 +331,7 @@ describe('a cycle keeps', () => {
     const { durable } = await fixture.map(disk).createSnapshotPoint(generation);
     await durable;
     await fixture.record(disk, { kind: 'absent', index: 1 });
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.onLook = async (look) => {
       if (look === 3)
         fixture.registry.do({
@@ -348,14 +348,14 @@ describe('a cycle keeps', () => {
   it('block objects that a new owner may have copied from the previous log, until it publishes its own', async () => {
     const { fixture, disk, base } = await sharedDisk();
     fixture.remove(base);
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     // The previous owner, which was only paused, drops a block from its log. The new owner copied the log earlier, and
     // is slow to publish its copy.
     fixture.registry.startNode('a');
     const { record } = fixture.registry.acquire(disk, 'b');
     const log = await fixture.store.readLog(disk);
     await fixture.record(disk, { kind: 'absent', index: 1 });
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     const options = fixture.collection({ clock: fixture.clock });
     const readLog = fixture.store.readLog.bind(fixture.store);
     let copied = false;
@@ -415,7 +415,7 @@ describe('a cycle waits', () => {
 describe('a paused collector', () => {
   it('is harmless when it resumes with its stale view', async () => {
     const { fixture, disk, base } = await sharedDisk();
-    await fixture.map(disk).fold();
+    await fixture.map(disk).checkpoint();
     fixture.remove(base);
     let wakeUp = (): void => undefined;
     const asleep = new Promise<void>((resolve) => {

@@ -3,11 +3,11 @@ import { expect, it } from 'vitest';
 import type { Epoch, VolumeId } from '../../../src/base/index.ts';
 import type { VolumeLog } from '../../../src/blocker/index.ts';
 import { parseSegment } from '../../../src/mapper/core/segment.ts';
-import { CollectionStory } from '../collection/story.ts';
+import { GcFixture } from '../collection/story.ts';
 
 /** An open volume with three unflushed records in its journal, and one object that is garbage. */
-async function openDisk(): Promise<{ fixture: CollectionStory; disk: VolumeId }> {
-  const fixture = new CollectionStory();
+async function openDisk(): Promise<{ fixture: GcFixture; disk: VolumeId }> {
+  const fixture = new GcFixture();
   const gone = fixture.create('gone');
   await fixture.open(gone);
   await fixture.write(gone, 9);
@@ -21,7 +21,7 @@ async function openDisk(): Promise<{ fixture: CollectionStory; disk: VolumeId }>
 
 /** Makes the store return modified logs of `disk` for the next `reads` reads. */
 function distort(
-  fixture: CollectionStory,
+  fixture: GcFixture,
   disk: VolumeId,
   change: (log: VolumeLog) => VolumeLog,
   reads = Number.POSITIVE_INFINITY,
@@ -47,7 +47,7 @@ const flipJournal = (at: number) => (log: VolumeLog) => ({
 });
 
 /** The offset of the journal's last frame. Damage from there on is indistinguishable from a torn write. */
-async function lastFrameOf(fixture: CollectionStory, disk: VolumeId): Promise<number> {
+async function lastFrameOf(fixture: GcFixture, disk: VolumeId): Promise<number> {
   const { segments } = (await fixture.store.readLog(disk))!;
   expect(segments).toHaveLength(1);
   return parseSegment(segments[0]!.bytes, disk, segments[0]!.number).frames.at(-1)!.start;

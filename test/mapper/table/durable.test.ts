@@ -146,7 +146,7 @@ test('a scan waits for the last change to any key in its range', async () => {
 // checkpointed.
 test('a change is decided on the current entries', async () => {
   for (let number = 0; number < 100; number++) await put(`m${String(number).padStart(3, '0')}`, 'old');
-  await table.fold();
+  await table.checkpoint();
   table = await open(2);
   const [near, far] = ['m000', 'm099'];
   await table.get(key(near));
@@ -155,7 +155,7 @@ test('a change is decided on the current entries', async () => {
   await turns(20);
   reads.isClosed = false;
   await put(near, 'new');
-  await table.fold();
+  await table.checkpoint();
   await reads.letOneGo();
   expect(textOf(await decided)).toBe('new');
 });

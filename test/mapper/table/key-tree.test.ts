@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { SortedMap } from '../../../src/mapper/table/core/sorted-map.ts';
-import { NameTree } from '../../../src/mapper/table/key-tree.ts';
+import { KeyTree } from '../../../src/mapper/table/key-tree.ts';
 import { TableCheckpoint } from '../../../src/mapper/table/table-checkpoint.ts';
 
 const NAMES = Array.from({ length: 2000 }, (_, place) => `photos/${place}\xe4`);
@@ -16,7 +16,7 @@ it.each(['has written', 'has read'])(
       reads++;
       return pages.get(sequence)!;
     };
-    const empty = () => new NameTree({ readPage }, new PageCache(0), null);
+    const empty = () => new KeyTree({ readPage }, new PageCache(0), null);
     const writer = empty();
     const changes = new SortedMap<string | null>();
     for (const name of NAMES) changes.set(name, name);

@@ -101,7 +101,7 @@ test.each([1, 2, 3, 4])('history %i: the table matches a sorted array across che
   }
   const everything = { from: new Uint8Array(), to: Buffer.alloc(40, 255), limit: 1000 };
   expect(plain(await all(table, everything))).toEqual(plain(await all(model, everything)));
-  await table.fold();
+  await table.checkpoint();
   expect(plain(await all(table, everything))).toEqual(plain(await all(model, everything)));
 });
 
@@ -123,7 +123,7 @@ test('records of any size, also in the journal of an earlier owner, do not stop 
   await first.close();
   for (const number of [2, 3]) {
     const table = await open(disk, number);
-    await table.fold();
+    await table.checkpoint();
     expect(table.hasChanges).toBe(false);
     for (const entry of entries)
       expect(digest(await table.get(entry.key)) === digest(entry), `owner ${number}, ${entry.key}`).toBe(true);

@@ -21,7 +21,7 @@ import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { bareEntry, objectEntry } from '../../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
-import { CollectionStory } from '../../mapper/collection/story.ts';
+import { GcFixture } from '../../mapper/collection/story.ts';
 import { NOON, Story } from '../../registry/story.ts';
 
 const CLUSTER = 'c'.repeat(32);
@@ -30,7 +30,7 @@ const MIB = 1024 ** 2;
 const ENTRY = { key: Buffer.from('key'), value: Buffer.from('value'), blocks: [] };
 
 class Lost {
-  readonly harness = new CollectionStory();
+  readonly harness = new GcFixture();
   readonly store = this.harness.store as NodeStore;
   readonly here = new Story();
   beforeCommand: () => unknown = () => undefined;
@@ -126,7 +126,7 @@ class Lost {
       naming: { generation },
     });
     await table.change([], () => ({ put: entries({ id, epoch }), remove: [], result: null }));
-    const root = place === 'checkpoint' ? await table.fold() : null;
+    const root = place === 'checkpoint' ? await table.checkpoint() : null;
     await table.close();
     harness.registry.release(id);
     return { id, root };
@@ -635,7 +635,7 @@ it('does not mark a volume as doubtful for blocks that its journal has dropped',
   const id = harness.create('disk');
   await harness.open(id);
   await harness.write(id, 0, 1, 2);
-  await harness.map(id).fold();
+  await harness.map(id).checkpoint();
   await harness.write(id, 3);
   await harness.record(id, { kind: 'absent', index: 1 });
   await harness.record(id, { kind: 'truncate', index: 2 });

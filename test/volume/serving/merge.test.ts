@@ -16,7 +16,7 @@ import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/
 import { OpenMap, PARTIAL, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
-import { ClockedMergePace } from '../../../src/volume/serving/merge-rate-limiter.ts';
+import { ClockedMergeRateLimiter } from '../../../src/volume/serving/merge-rate-limiter.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 
 const BLOCK = 4 << 20;
@@ -78,7 +78,7 @@ class Clone {
       owned: { map: this.map, epoch, lease },
       sizeBytes: BLOCKS * BLOCK,
       blockSizeBytes: BLOCK,
-      mergePace: { take: turn, pause: turn },
+      mergeRateLimiter: { take: turn, pause: turn },
     });
   }
 
@@ -239,7 +239,7 @@ test('an object that was never written causes no scan', async () => {
 
 test('the rate limit is per process, and unused time does not accumulate', async () => {
   const clock = new ManualClock();
-  const pace = new ClockedMergePace(clock, 1000 * STEP);
+  const pace = new ClockedMergeRateLimiter(clock, 1000 * STEP);
   const done: number[] = [];
   const take = (name: number) => pace.take(STEP).then(() => done.push(name));
   clock.advance(60_000);

@@ -82,7 +82,7 @@ export class DataProcess {
       takeovers,
       pageCache: new PageCache(),
       lease: () => this.lease.current,
-      mergePace: merges ? paceOf(host) : null,
+      mergeRateLimiter: merges ? paceOf(host) : null,
       bootId: options.bootId,
       clock,
       log: watchingLog(options.onInternalError),

@@ -1,6 +1,6 @@
 /** Planted bugs that each omit a rule of garbage collection. */
 import type { Generation } from '../../../../src/base/index.ts';
-import type { Collection } from '../../../../src/mapper/collection/collector.ts';
+import type { GcCycle } from '../../../../src/mapper/collection/collector.ts';
 import type { BegunCycle, VolumeRecord } from '../../../../src/registry/index.ts';
 import type { Bug } from './bug.ts';
 
@@ -15,7 +15,7 @@ interface Inside {
   sweepLogs(records: readonly VolumeRecord[]): Promise<void>;
 }
 
-const inside = (collection: Collection): Inside => collection as unknown as Inside;
+const inside = (collection: GcCycle): Inside => collection as unknown as Inside;
 
 export const GC_BUGS: readonly Bug[] = [
   {
