@@ -1,4 +1,3 @@
-export { GcCycle, type GcProgress } from './collection/collector.ts';
 export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';
 export { decodeHeader } from './core/header.ts';
@@ -6,6 +5,7 @@ export { newMap } from './core/new-map.ts';
 export { type MapChange, type PartialEntry, SUB_BLOCKS } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';
 export { ClosedLogs } from './gc/closed-logs.ts';
+export { GcCycle, type GcProgress } from './gc/collector.ts';
 export { mayHaveGaps } from './log-damage.ts';
 export type { OpenLogOptions, RecordWaiter, SnapshotPoint } from './open-log-types.ts';
 export { OpenMap, type OpenMapOptions } from './open-map.ts';

@@ -1,6 +1,6 @@
 /** Planted bugs of the table scenario. Each omits a rule of the object index, its owner or GC. */
 import type { Generation } from '../../../src/base/index.ts';
-import type { GcCycle, GcOptions } from '../../../src/mapper/collection/collector.ts';
+import type { GcCycle, GcOptions } from '../../../src/mapper/gc/collector.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
 import type { FileCalls } from '../../../src/objects/calls.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';

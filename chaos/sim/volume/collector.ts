@@ -2,7 +2,7 @@
  * Simulated collectors: separate processes on the same disk, which can be slow, pause, overlap and overtake each other.
  */
 import type { Clock } from '../../../src/base/index.ts';
-import { GcCycle } from '../../../src/mapper/collection/collector.ts';
+import { GcCycle } from '../../../src/mapper/gc/collector.ts';
 import { type ClosedLogs, decodeHeader, PageWalk } from '../../../src/mapper/index.ts';
 import { TableWalk } from '../../../src/mapper/table/core/walk.ts';
 import { checkNoneDead } from '../../checkers/all-dead-objects-freed.ts';

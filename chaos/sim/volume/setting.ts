@@ -1,7 +1,7 @@
 /** The building blocks of a volume simulation: sizes, options, volumes, snapshots and owner processes. */
 import type { ArchipelagoError, PageRef, Prng, VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
-import type { GcCycle } from '../../../src/mapper/collection/collector.ts';
+import type { GcCycle } from '../../../src/mapper/gc/collector.ts';
 import { type OpenMap, SUB_BLOCKS } from '../../../src/mapper/index.ts';
 import { VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';

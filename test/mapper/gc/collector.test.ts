@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import { ID_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
-import { GcFixture } from '../collection/story.ts';
+import { GcFixture } from './fixture.ts';
 
 /**
  * Creates volume `disk` with blocks 1, 2 and 3 in generation 1 and its snapshot `base`, then rewrites block 2 in

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Epoch, VolumeId } from '../../../src/base/index.ts';
 import type { VolumeLog } from '../../../src/blocker/index.ts';
 import { parseSegment } from '../../../src/mapper/core/segment.ts';
-import { GcFixture } from '../collection/story.ts';
+import { GcFixture } from './fixture.ts';
 
 /** An open volume with three unflushed records in its journal, and one object that is garbage. */
 async function openDisk(): Promise<{ fixture: GcFixture; disk: VolumeId }> {

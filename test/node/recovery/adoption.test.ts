@@ -21,7 +21,7 @@ import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { bareEntry, objectEntry } from '../../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
-import { GcFixture } from '../../mapper/collection/story.ts';
+import { GcFixture } from '../../mapper/gc/fixture.ts';
 import { NOON, Story } from '../../registry/story.ts';
 
 const CLUSTER = 'c'.repeat(32);

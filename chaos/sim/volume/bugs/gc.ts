@@ -1,6 +1,6 @@
 /** Planted bugs that each omit a rule of garbage collection. */
 import type { Generation } from '../../../../src/base/index.ts';
-import type { GcCycle } from '../../../../src/mapper/collection/collector.ts';
+import type { GcCycle } from '../../../../src/mapper/gc/collector.ts';
 import type { BegunCycle, VolumeRecord } from '../../../../src/registry/index.ts';
 import type { Bug } from './bug.ts';
 

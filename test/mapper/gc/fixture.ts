@@ -1,7 +1,7 @@
 /** Fixture for GC tests: real maps over an in-memory store and a real registry, advanced one step at a time. */
 import { ArchipelagoError, type Clock, type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts';
-import { GcCycle, type GcOptions } from '../../../src/mapper/collection/collector.ts';
+import { GcCycle, type GcOptions } from '../../../src/mapper/gc/collector.ts';
 import { ClosedLogs, type MapChange, OpenMap, PageCache } from '../../../src/mapper/index.ts';
 import { logOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { Story as RegistryStory } from '../../registry/story.ts';

@@ -61,11 +61,11 @@ import { type BlockId, IdSet } from '../core/id-set.ts';
 import { visitJournalReferences } from '../core/journal-references.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { PageWalk } from '../core/walk.ts';
-import type { ClosedLogs } from '../gc/closed-logs.ts';
-import { RateLimiter } from '../gc/rate-limiter.ts';
 import { damageOf } from '../log-damage.ts';
 import { DAMAGE_HINT } from '../table/core/page.ts';
 import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
+import type { ClosedLogs } from './closed-logs.ts';
+import { RateLimiter } from './rate-limiter.ts';
 
 /** How long the cycle waits for a new owner to take over its log, or for a snapshot in progress. */
 const WAIT_TIMEOUT_MS = 10 * 60_000;
