@@ -5,7 +5,7 @@
 import { ArchipelagoError } from '../base/index.ts';
 
 /** All format signatures are within this many bytes of the start or the end of an image. */
-export const MARKED_BYTES = 512;
+export const SIGNATURE_BYTES = 512;
 
 /** Disk formats, with the name of their QEMU driver. */
 export const DISK_DRIVERS = { qcow2: 'qcow2', vmdk: 'vmdk', vhdx: 'vhdx', vhd: 'vpc', vdi: 'vdi' } as const;

@@ -14,7 +14,7 @@ import {
   type ImageFormat,
   isDisk,
   isPacked,
-  MARKED_BYTES,
+  SIGNATURE_BYTES,
 } from './formats.ts';
 import type { UnpackLimit } from './limits.ts';
 import { descriptorOf, isNbd } from './locations.ts';
@@ -40,11 +40,11 @@ export async function openImage(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<ImageSource | Disk> {
-  return unwrapped(await outerLayer(source, clock), options, signal);
+  return unwrapImage(await outerLayer(source, clock), options, signal);
 }
 
 /** Returns the disk inside `outer`. `outer` is closed with the disk, or on failure. */
-export async function unwrapped(
+export async function unwrapImage(
   outer: Layer,
   {
     format,
@@ -118,8 +118,8 @@ async function fileLayer(what: string, path: string, fileName: string | null): P
 async function contentOf({ source }: Layer): Promise<string> {
   const { sizeBytes } = source;
   const nothing = new Uint8Array(0);
-  if (sizeBytes === null) return formatByContent((await source.peek?.(MARKED_BYTES)) ?? nothing, nothing);
-  const length = Math.min(MARKED_BYTES, sizeBytes);
+  if (sizeBytes === null) return formatByContent((await source.peek?.(SIGNATURE_BYTES)) ?? nothing, nothing);
+  const length = Math.min(SIGNATURE_BYTES, sizeBytes);
   if (length === 0) return 'raw';
   return formatByContent(await source.read(0, length), await source.read(sizeBytes - length, length));
 }

@@ -7,7 +7,7 @@ import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
-import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, MARKED_BYTES } from './formats.ts';
+import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, SIGNATURE_BYTES } from './formats.ts';
 import { type Extent, referencesOf } from './references.ts';
 
 /** Maximum length of a backing chain. A longer one is treated as a cycle. */
@@ -204,7 +204,7 @@ async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>)
 }
 
 async function formatOf(file: FileHandle): Promise<string> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(MARKED_BYTES), 0, MARKED_BYTES, 0);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(SIGNATURE_BYTES), 0, SIGNATURE_BYTES, 0);
   return formatByContent(buffer.subarray(0, bytesRead), EMPTY);
 }
 

@@ -7,9 +7,9 @@ import { posix } from 'node:path';
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
-import { isWebPage, MARKED_BYTES } from '../../images/formats.ts';
+import { isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
 import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
-import { unwrapped } from '../../images/open.ts';
+import { unwrapImage } from '../../images/open.ts';
 import { ALLOW_BACKING_HINT } from '../../images/tree.ts';
 import {
   type AskFiles,
@@ -115,10 +115,10 @@ async function unwrapObject(
   what: string,
   source: ImageSource,
   temporaryFileLimit: UnpackLimit,
-): ReturnType<typeof unwrapped> {
+): ReturnType<typeof unwrapImage> {
   const layer = { what, fileName: posix.basename(what), path: null, source };
   try {
-    return await unwrapped(
+    return await unwrapImage(
       layer,
       { format: 'auto', allowBacking: null, temporaryFileLimit },
       new AbortController().signal,
@@ -131,7 +131,7 @@ async function unwrapObject(
 }
 
 async function refuseWebPage(what: string, disk: ImageSource): Promise<void> {
-  if (!isWebPage(await (disk.peek?.(MARKED_BYTES) ?? disk.read(0, Math.min(MARKED_BYTES, disk.sizeBytes ?? 0)))))
+  if (!isWebPage(await (disk.peek?.(SIGNATURE_BYTES) ?? disk.read(0, Math.min(SIGNATURE_BYTES, disk.sizeBytes ?? 0)))))
     return;
   const hint = 'a failed download may have saved an error page; --format raw takes its bytes as they are';
   throw new ArchipelagoError('invalid-argument', `${what} holds HTML or XML, not a disk image`, { hint });
