@@ -13,7 +13,7 @@ import { NbdClient } from '../gateway/nbd/client.ts';
 import { formatSize } from '../terminal/sizes.ts';
 import { type ConvertOptions, convert } from './convert.ts';
 import type { ImageSink } from './copy.ts';
-import { fileSink, fileSource, nbdSink, streamSink } from './ends.ts';
+import { fileSink, fileSource, nbdSink, streamSink } from './endpoints.ts';
 import { descriptorOf, isNbd } from './locations.ts';
 import { isRbd, newRbdImage } from './rbd-image.ts';
 

@@ -3,11 +3,11 @@ import { execFile, spawn } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
+import { type DiskImage, ImageTree, type Link } from './backing-chain.ts';
 import { type ConvertOptions, convert } from './convert.ts';
 import type { ImageSource } from './copy.ts';
-import { nbdSource } from './ends.ts';
+import { nbdSource } from './endpoints.ts';
 import { cannotStart, optionsOf, qemuError, serveImage } from './qemu-nbd.ts';
-import { type DiskImage, ImageTree, type Link } from './tree.ts';
 
 /** Acceptable exit statuses of `qemu-img check`: no errors, only leaked clusters, and a format without checks. */
 const ACCEPTED_CHECK_STATUSES = [0, 3, 63];

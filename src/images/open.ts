@@ -6,7 +6,7 @@ import { ArchipelagoError, type Clock } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
 import type { ImageSource } from './copy.ts';
 import { type Disk, openDisk, sparseFile } from './disk.ts';
-import { fileSource, nbdSource, streamSource } from './ends.ts';
+import { fileSource, nbdSource, streamSource } from './endpoints.ts';
 import {
   chooseFormat,
   formatByContent,

@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { ImageSink, ImageSource } from './copy.ts';
-import { nbdSink, nbdSource } from './ends.ts';
+import { nbdSink, nbdSource } from './endpoints.ts';
 import { cannotStart, qemuError, serveImage } from './qemu-nbd.ts';
 
 /** By default QEMU and `rbd` wait five minutes for an unresponsive Ceph cluster. */

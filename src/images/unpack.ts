@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ArchipelagoError } from '../base/index.ts';
+import { pathOf, unnamedFile } from './backing-chain.ts';
 import { copyImage, type ImageSource } from './copy.ts';
-import { fileSource, handleSink, streamSource } from './ends.ts';
+import { fileSource, handleSink, streamSource } from './endpoints.ts';
 import { type PackedFormat, UNPACKERS, withoutExtension } from './formats.ts';
 import { limitedSink, type UnpackLimit } from './limits.ts';
 import { cannotStart } from './qemu-nbd.ts';
-import { pathOf, unnamedFile } from './tree.ts';
 
 const PIECE_BYTES = 1024 * 1024;
 

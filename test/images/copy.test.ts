@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { copyImage, type ImageSink, type ImageSource } from '../../src/images/copy.ts';
-import { fileSink, fileSource, nbdSink, nbdSource, streamSink, streamSource } from '../../src/images/ends.ts';
+import { fileSink, fileSource, nbdSink, nbdSource, streamSink, streamSource } from '../../src/images/endpoints.ts';
 import { RamVolume } from '../gateway/nbd/ram-device.ts';
 import { noise, scratchDirectory, serve, turns, until } from '../gateway/nbd/support.ts';
 

@@ -8,7 +8,7 @@ import type { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, SECTOR_BYTES } from '../../base/index.ts';
 import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from '../../images/copy.ts';
 import type { Disk } from '../../images/disk.ts';
-import { nbdSink } from '../../images/ends.ts';
+import { nbdSink } from '../../images/endpoints.ts';
 import { type ImageRequest, openImage } from '../../images/open.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { NbdClient } from '../nbd/client.ts';

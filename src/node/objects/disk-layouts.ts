@@ -6,11 +6,11 @@
 import { posix } from 'node:path';
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
+import { ALLOW_BACKING_HINT } from '../../images/backing-chain.ts';
 import { copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
 import { isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
 import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
 import { unwrapImage } from '../../images/open.ts';
-import { ALLOW_BACKING_HINT } from '../../images/tree.ts';
 import {
   type AskFiles,
   DiskBlocks,

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
 import { copyImage } from '../../../src/images/copy.ts';
-import { fileSink, nbdSource } from '../../../src/images/ends.ts';
+import { fileSink, nbdSource } from '../../../src/images/endpoints.ts';
 import { requireTools } from '../../support/tools.ts';
 import { RamVolume } from './ram-device.ts';
 import { background, noise, run, scratchDirectory, serve, until } from './support.ts';
