@@ -3,7 +3,7 @@
  * a new way to read.
  */
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
-import { type Note, noteIn } from '../../src/node/recovery/status-records/note.ts';
+import { type StatusRecord, statusRecordStore } from '../../src/node/recovery/status-records/note.ts';
 import type { Client } from './client.ts';
 
 /** In this order. */
@@ -21,7 +21,7 @@ export type Phase =
 
 export type Feature = Partial<Record<Phase, (client: Client) => Promise<void>>>;
 
-export const NOTE: Note = {
+export const NOTE: StatusRecord = {
   node: 'n1',
   starts: 1,
   run: '0'.repeat(16),
@@ -105,7 +105,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   'a node status record': {
     async checkpointed({ cluster }) {
-      const note = noteIn(cluster.storeOf(NOTE.node), NOTE.node);
+      const note = statusRecordStore(cluster.storeOf(NOTE.node), NOTE.node);
       for (let writes = 1; writes <= NOTE.writes; writes++) await note.write({ ...NOTE, writes });
     },
   },

@@ -4,7 +4,7 @@ import type { NodeStore } from '../../src/blocker/index.ts';
 import { readCopies } from '../../src/node/data/copies.ts';
 import { stateOfBackup } from '../../src/node/recovery/registry-backup/newest-state.ts';
 import { findBackups } from '../../src/node/recovery/registry-backup/reader.ts';
-import { noteIn } from '../../src/node/recovery/status-records/note.ts';
+import { statusRecordStore } from '../../src/node/recovery/status-records/note.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { read } from '../sim/ownership/io.ts';
 import { type Client, CONTAINER, fingerprint } from './client.ts';
@@ -96,7 +96,7 @@ export async function readAsRecovery(store: NodeStore): Promise<Reading[]> {
         .map(({ name }) => name),
     );
   };
-  const note = noteIn(store, NOTE.node);
+  const note = statusRecordStore(store, NOTE.node);
   return [
     await reading(BACKUP_ITEM, users(), (contents) => [String(contents.users)]),
     await reading(

@@ -9,11 +9,11 @@ import type { PartName, StoreStatus } from '../blocker/index.ts';
 import type { GcProgress } from '../mapper/index.ts';
 import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type {
-  BegunCycle,
   Command,
   CommandValues,
-  Freed,
-  HeartbeatAnswer,
+  FreedSpace,
+  GcCycleStart,
+  HeartbeatResponse,
   NodeRecord,
   VolumeRecord,
 } from '../registry/index.ts';
@@ -31,7 +31,7 @@ import type {
 import type { NodeConfig } from './config.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/left-logs.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
-import type { Note } from './recovery/status-records/note.ts';
+import type { StatusRecord } from './recovery/status-records/note.ts';
 
 export interface StartData {
   readonly config: NodeConfig;
@@ -77,7 +77,7 @@ export interface LivenessNotice {
 }
 
 /** The result of a GC cycle. With an error the cycle was aborted, but the freed space still counts. */
-export interface Collected extends Freed {
+export interface Collected extends FreedSpace {
   /** The number of objects and pages that were examined. */
   readonly seen: number;
   readonly error: ErrorBody | null;
@@ -154,8 +154,8 @@ const VOLUME_METHODS = {
 /** Methods for the store, which any data process can serve. */
 const STORE_METHODS = {
   /** These two access this node's status record. */
-  readNote: method<None, Note | null>(ESSENTIAL),
-  writeNote: method<Note>(ESSENTIAL),
+  readNote: method<None, StatusRecord | null>(ESSENTIAL),
+  writeNote: method<StatusRecord>(ESSENTIAL),
   /** Returns the cluster's incarnation. */
   incarnation: method<None, number>(ESSENTIAL),
   /** These five access the parts of registry backups. `listCopies` returns the set of each part. */
@@ -170,7 +170,7 @@ const STORE_METHODS = {
   epochOf: method<ById, Epoch>(ESSENTIAL),
   blocksOf: method<MapSource, MapReport>(ESSENTIAL),
   keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
-  collect: method<BegunCycle, Collected>(ESSENTIAL),
+  collect: method<GcCycleStart, Collected>(ESSENTIAL),
   stopCollecting: method<None>(ESSENTIAL),
   /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
   lookAtShared: method<{ id: string }>(ESSENTIAL),
@@ -233,7 +233,7 @@ export const NODE_METHODS = {
   /** Responds once the data process has applied everything that was committed before the call. */
   settle: method<None>(QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */
-  heartbeat: method<Heartbeat, HeartbeatAnswer | null>({ ...QUERY, essential: true }),
+  heartbeat: method<Heartbeat, HeartbeatResponse | null>({ ...QUERY, essential: true }),
 };
 
 export const DATA_PROCESS = {

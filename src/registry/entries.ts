@@ -3,9 +3,9 @@ import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
 import {
-  type CollectionRecord,
   type Counters,
   counters,
+  type GcRecord,
   gcRecord,
   type Invitation,
   invitation,
@@ -30,7 +30,7 @@ interface EntryFormat<Value> {
 /** The record type of each kind of entry. Volume keys sort by id. */
 export interface Entries {
   readonly counters: Counters;
-  readonly collection: CollectionRecord;
+  readonly collection: GcRecord;
   readonly invitation: Invitation;
   readonly node: NodeRecord;
   readonly removedNode: RemovedNode;

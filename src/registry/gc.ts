@@ -4,7 +4,7 @@ import { command } from './command.ts';
 import { checkTime, quote } from './names.ts';
 import { counter, errorBody, freed, gcCycleStart, gcRecord, livenessEpoch, node, time } from './records.ts';
 
-export function suspendedCollection(): ArchipelagoError {
+export function gcSuspendedError(): ArchipelagoError {
   return new ArchipelagoError(
     'conflict',
     'nothing is collected, since the registry lacks something that the store has',
@@ -32,7 +32,7 @@ export const gcCommands = {
         );
       }
       const before = state.gc();
-      if (before.suspended) throw suspendedCollection();
+      if (before.suspended) throw gcSuspendedError();
       const cycle = before.cycle + 1;
       state.putGc({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
       return { cycle, ...state.nextNumbers() };

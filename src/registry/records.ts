@@ -202,7 +202,7 @@ export const freed = {
   freedBytes: counter,
 };
 
-export type Freed = Frozen<z.output<z.ZodObject<typeof freed>>>;
+export type FreedSpace = Frozen<z.output<z.ZodObject<typeof freed>>>;
 
 export const gcRecord = z.strictObject({
   /** The number of the last cycle started. */
@@ -230,7 +230,7 @@ export const gcRecord = z.strictObject({
   suspended: z.literal(true).optional(),
 });
 
-export type CollectionRecord = Frozen<z.output<typeof gcRecord>>;
+export type GcRecord = Frozen<z.output<typeof gcRecord>>;
 
 /** The counters at the start of a GC cycle. Any registry state that the cycle reads later is at least as new. */
 export const gcCycleStart = z.strictObject({
@@ -240,7 +240,7 @@ export const gcCycleStart = z.strictObject({
   nextVolumeId: volumeId,
 });
 
-export type BegunCycle = Frozen<z.output<typeof gcCycleStart>>;
+export type GcCycleStart = Frozen<z.output<typeof gcCycleStart>>;
 
 /** The next volume id and generation to allocate, and the feature level. */
 export const counters = z.strictObject({

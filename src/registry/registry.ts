@@ -9,7 +9,7 @@ import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
-import type { CollectionRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
+import type { GcRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
 import { incarnationOf } from './recovery.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 
@@ -155,7 +155,7 @@ export class Registry implements StateMachine {
     }
   }
 
-  collection(): CollectionRecord {
+  collection(): GcRecord {
     return this.state.gc();
   }
 

@@ -8,8 +8,8 @@ import { decodeEntry, type Entries, type Entry, encodeEntry, keyOf } from './ent
 import { generationProblem } from './generations.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import type {
-  CollectionRecord,
   Counters,
+  GcRecord,
   Invitation,
   NodeRecord,
   RemovedNode,
@@ -18,7 +18,7 @@ import type {
   VolumeRecord,
 } from './records.ts';
 
-const INITIAL_GC: CollectionRecord = {
+const INITIAL_GC: GcRecord = {
   cycle: 0,
   wanted: 0,
   running: null,
@@ -38,7 +38,7 @@ export type RegistryChange =
   | { readonly kind: 'removed'; readonly volume: VolumeRecord }
   | { readonly kind: 'node'; readonly node: NodeRecord }
   | { readonly kind: 'nodeRemoved'; readonly name: string }
-  | { readonly kind: 'collection'; readonly collection: CollectionRecord }
+  | { readonly kind: 'collection'; readonly collection: GcRecord }
   | { readonly kind: 'level'; readonly level: number }
   | { readonly kind: 'users' }
   | { readonly kind: 'reset' };
@@ -173,11 +173,11 @@ export class State {
     return level;
   }
 
-  gc(): CollectionRecord {
+  gc(): GcRecord {
     return this.cycles;
   }
 
-  putGc(collection: CollectionRecord): CollectionRecord {
+  putGc(collection: GcRecord): GcRecord {
     this.cycles = freeze(collection);
     this.write('collection', collection);
     this.pendingEvents.push({ kind: 'collection', collection: this.cycles });
@@ -185,7 +185,7 @@ export class State {
   }
 
   /** Requests another GC cycle, because the last one started may miss new garbage. */
-  requestGc(): CollectionRecord {
+  requestGc(): GcRecord {
     const { cycle, wanted } = this.cycles;
     return wanted > cycle ? this.cycles : this.putGc({ ...this.cycles, wanted: cycle + 1 });
   }

@@ -9,14 +9,14 @@ import { OPERATIONS } from '../../src/api/admin.ts';
 import { checkedName } from '../../src/gateway/cli/volume-names.ts';
 import type { Command } from '../../src/registry/commands.ts';
 import { parseBlockSize, parseSize } from '../../src/terminal/sizes.ts';
-import { creation, KIB, MIB, Story } from '../registry/story.ts';
+import { creation, KIB, MIB, RegistryHarness } from '../registry/story.ts';
 
 const PIB = 2 ** 50;
 const createBody = OPERATIONS.createVolume.body(z);
 const labelsBody = OPERATIONS.labelVolume.body(z);
 
-function takenByRegistry(command: (story: Story) => Command): boolean {
-  const story = new Story();
+function takenByRegistry(command: (story: RegistryHarness) => Command): boolean {
+  const story = new RegistryHarness();
   return 'ok' in story.apply(command(story));
 }
 

@@ -2,11 +2,11 @@
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
-import { epoch, GIB, id, life, NOON, Story } from './story.ts';
+import { epoch, GIB, id, life, NOON, RegistryHarness } from './story.ts';
 
 /** Two volumes and a snapshot. The cluster recovers from a backup that predates the second volume and the snapshot. */
 function lost() {
-  const [before, after] = [new Story(), new Story()];
+  const [before, after] = [new RegistryHarness(), new RegistryHarness()];
   for (const harness of [before, after]) {
     harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
     harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });

@@ -15,7 +15,7 @@ import { decodeEntry, encodeEntry, keyOf } from '../../src/registry/entries.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
 import { MAX_ADDRESSES, MAX_LABELS } from '../../src/registry/names.ts';
 import { anyCommand } from './arbitrary.ts';
-import { creation, epoch, generation, id, life, NOON, ownedDisk, Story } from './story.ts';
+import { creation, epoch, generation, id, life, NOON, ownedDisk, RegistryHarness } from './story.ts';
 
 const versioned = (json: string, version = 1) => Buffer.concat([Buffer.of(version), Buffer.from(json)]);
 const coded = (code: string, message = /./) =>
@@ -67,7 +67,7 @@ describe('commands', () => {
     // Quotes and backslashes take two bytes in JSON.
     const value = '"'.repeat(MAX_LABEL_VALUE_BYTES);
     const labels = Object.fromEntries(Array.from({ length: MAX_LABELS }, (_, i) => [`${i}`.padStart(63, 'k'), value]));
-    new Story().do(creation('\\'.repeat(255), { labels }));
+    new RegistryHarness().do(creation('\\'.repeat(255), { labels }));
     const addresses = Array.from({ length: MAX_ADDRESSES }, () => `/${'"'.repeat(254)}`);
     const start = {
       type: 'startNode',
@@ -77,9 +77,9 @@ describe('commands', () => {
       dataAddresses: addresses,
       version: '1',
     } as const;
-    new Story().do(start);
+    new RegistryHarness().do(start);
     // Replacing all labels lists the maximum number of keys twice: removed and added.
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.create('disk', { labels });
     const gone = Object.fromEntries(Object.keys(labels).map((key) => [key, null]));
     const fresh = Object.fromEntries(Object.entries(labels).map(([key, text]) => [`x${key.slice(1)}`, text]));
@@ -105,8 +105,9 @@ describe('commands', () => {
 
   it('that decode always get a result from the registry', () => {
     // The rules, not the codec, reject an invalid value of the right type, so the node keeps applying the log.
-    for (const sizeBytes of [-1, 0.5, 1e300]) new Story().refuse(creation('disk', { sizeBytes }), 'invalid-argument');
-    new Story().refuse(creation('\ud800'), 'invalid-argument');
+    for (const sizeBytes of [-1, 0.5, 1e300])
+      new RegistryHarness().refuse(creation('disk', { sizeBytes }), 'invalid-argument');
+    new RegistryHarness().refuse(creation('\ud800'), 'invalid-argument');
   });
 });
 

@@ -1,13 +1,13 @@
 /** GC cycles in the registry, and the open generations of a volume. */
 import { describe, expect, it } from 'vitest';
 import { pendingReservation } from '../../src/registry/generations.ts';
-import { epoch, generation, id, life, NOON, ownedDisk, Story } from './story.ts';
+import { epoch, generation, id, life, NOON, ownedDisk, RegistryHarness } from './story.ts';
 
 const LATER = '2026-01-31T13:00:00.000Z';
 
 describe('the open generations of a volume', () => {
   it('are those of all owners since the last snapshot or release', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.startNode('a');
     harness.startNode('b');
     harness.create('disk');
@@ -34,7 +34,7 @@ describe('the open generations of a volume', () => {
 
 describe('a reservation', () => {
   it('is pending until it is used, cancelled or replaced, or the ownership ends', () => {
-    const pending = (harness: Story) => pendingReservation(harness.volume(id(1)));
+    const pending = (harness: RegistryHarness) => pendingReservation(harness.volume(id(1)));
     const harness = ownedDisk();
     expect(pending(harness)).toBe(3);
     harness.reserve(id(1));
@@ -57,7 +57,7 @@ describe('a reservation', () => {
 });
 
 describe('a GC cycle', () => {
-  const begin = (harness: Story, node: string) =>
+  const begin = (harness: RegistryHarness, node: string) =>
     harness.do({ type: 'beginCollection', node, livenessEpoch: harness.lifeOf(node), startedAt: NOON });
   const finish = (
     cycle: number,

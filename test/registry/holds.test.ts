@@ -1,18 +1,18 @@
 /** Open modes and locks, and the operations that each one excludes. */
 import { describe, expect, it } from 'vitest';
 import type { VolumeRecord } from '../../src/registry/records.ts';
-import { epoch, id, life, ownedDisk, type Story } from './story.ts';
+import { epoch, id, life, ownedDisk, type RegistryHarness } from './story.ts';
 
-function disk(): Story {
+function disk(): RegistryHarness {
   const harness = ownedDisk();
   harness.startNode('c');
   return harness;
 }
 
-const opening = (harness: Story, node: string, shared = false) =>
+const opening = (harness: RegistryHarness, node: string, shared = false) =>
   ({ type: 'open', id: id(1), node, livenessEpoch: harness.lifeOf(node), shared }) as const;
 const closing = (node: string) => ({ type: 'close', id: id(1), node }) as const;
-const locking = (harness: Story, node: string) =>
+const locking = (harness: RegistryHarness, node: string) =>
   ({ type: 'lock', id: id(1), node, livenessEpoch: harness.lifeOf(node) }) as const;
 const unlocking = (node: string) => ({ type: 'unlock', id: id(1), node }) as const;
 const revoking = (holder: string) => ({ type: 'revoke', id: id(1), holder }) as const;
@@ -168,10 +168,10 @@ describe('revoke', () => {
 });
 
 describe('openFirmly', () => {
-  const firmly = (harness: Story, node: string, { shared = false, sticky = false, force = false }) =>
+  const firmly = (harness: RegistryHarness, node: string, { shared = false, sticky = false, force = false }) =>
     ({ ...opening(harness, node, shared), type: 'openFirmly', sticky, force }) as const;
 
-  function upgraded(): Story {
+  function upgraded(): RegistryHarness {
     const harness = disk();
     harness.do({ type: 'raiseLevel', level: 3 });
     return harness;

@@ -2,12 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import { LATEST_LEVEL, supportsLevel, versionOf } from '../../src/registry/levels.ts';
-import { creation, id, Story } from './story.ts';
+import { creation, id, RegistryHarness } from './story.ts';
 
 const raise = { type: 'raiseLevel', level: 2 } as const;
 
-function clusterOf(versions: Readonly<Record<string, string>>): Story {
-  const harness = new Story();
+function clusterOf(versions: Readonly<Record<string, string>>): RegistryHarness {
+  const harness = new RegistryHarness();
   for (const [name, version] of Object.entries(versions)) harness.startNode(name, { version });
   return harness;
 }

@@ -1,12 +1,12 @@
 /** The registry's record of lost writes. */
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
-import { epoch, id, NOON, ownedDisk, type Story } from './story.ts';
+import { epoch, id, NOON, ownedDisk, type RegistryHarness } from './story.ts';
 
 const note = { type: 'noteLoss', id: id(1), epoch: epoch(1), lostEpoch: epoch(1), noticedAt: NOON } as const;
 const told = { type: 'lossTold', id: id(1), lostEpoch: epoch(1) } as const;
 
-function upgraded(): Story {
+function upgraded(): RegistryHarness {
   const harness = ownedDisk();
   for (const node of ['a', 'b']) harness.startNode(node, { version: versionOf(LATEST_LEVEL) });
   for (let level = 2; level <= LATEST_LEVEL; level++) harness.do({ type: 'raiseLevel', level });

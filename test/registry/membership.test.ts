@@ -1,7 +1,7 @@
 /** Membership commands and their errors: joining, removal, and the volumes of a removed node. */
 import { describe, expect, it } from 'vitest';
 import type { Command } from '../../src/registry/commands.ts';
-import { epoch, hashOf, id, life, ownedDisk, Story } from './story.ts';
+import { epoch, hashOf, id, life, ownedDisk, RegistryHarness } from './story.ts';
 
 const HOUR_MS = 3_600_000;
 const EXPIRES_MS = 1_000_000 + HOUR_MS;
@@ -26,7 +26,7 @@ const joining = (name: string, fields: Partial<Extract<Command, { type: 'redeem'
 const removal = (name: string, force = false) =>
   ({ type: 'removeNode', name, peerId: `peer${name}`, controlAddresses: [], force }) as const;
 
-function invited(): Story {
+function invited(): RegistryHarness {
   const harness = ownedDisk();
   harness.do(invitation('first'));
   return harness;
@@ -56,7 +56,7 @@ describe('invite', () => {
   });
 
   it('can be revoked, after which no node can join with it', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.startNode('a', { version: '0.3.0' });
     harness.do({ type: 'raiseLevel', level: 3 });
     harness.do(invitation('first'));
@@ -67,7 +67,7 @@ describe('invite', () => {
   });
 
   it('refuses malformed, already expired and too many invitations', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.refuse(invitation('a/b'), 'invalid-argument');
     harness.refuse(
       { ...invitation('a'), invitation: { id: 'a', secretHash: 'abc', expiresAtMs: EXPIRES_MS } },

@@ -1,11 +1,11 @@
 /** Commands for the object index. */
 import { describe, expect, it } from 'vitest';
-import { epoch, GIB, generation, id, MIB, NOON, Story } from './story.ts';
+import { epoch, GIB, generation, id, MIB, NOON, RegistryHarness } from './story.ts';
 
 const ROOT = { generation: generation(5), sequence: 1, checksum: 7, blocks: 256 };
 
-function owned(): Story {
-  const harness = new Story();
+function owned(): RegistryHarness {
+  const harness = new RegistryHarness();
   for (const node of ['a', 'b']) harness.startNode(node);
   for (const level of [2, 3]) harness.do({ type: 'raiseLevel', level });
   harness.do({ type: 'createTable', createdAt: NOON });
@@ -51,7 +51,7 @@ describe('a volume cloned from an object', () => {
   });
 
   it('is refused if there is no object index', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.startNode('a');
     for (const level of [2, 3]) harness.do({ type: 'raiseLevel', level });
     harness.refuse({ ...clone, generation: generation(1) }, 'conflict');

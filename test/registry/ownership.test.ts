@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import type { Command } from '../../src/registry/commands.ts';
-import { epoch, GIB, generation, id, life, MIB, NOON, ownedDisk, Story } from './story.ts';
+import { epoch, GIB, generation, id, life, MIB, NOON, ownedDisk, RegistryHarness } from './story.ts';
 
 const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, blocks: 256 };
 
 describe('startNode', () => {
   it('increments the liveness epoch and updates addresses and version', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     expect(harness.startNode('a')).toBe(1);
     const start = {
       type: 'startNode',
@@ -88,12 +88,12 @@ describe('startNode', () => {
       version: '1',
       ...fields,
     } as const;
-    new Story().refuse(start, 'invalid-argument');
+    new RegistryHarness().refuse(start, 'invalid-argument');
   });
 });
 
 describe('import', () => {
-  function importing(): Story {
+  function importing(): RegistryHarness {
     const harness = ownedDisk();
     harness.create('new', { importer: { node: 'a', livenessEpoch: life(1) } });
     return harness;

@@ -15,7 +15,7 @@ import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import type { RegistryChange } from '../../src/registry/state.ts';
 import { anyCommand, commandFor, intents } from './arbitrary.ts';
-import { creation, Story, snapshotOf } from './story.ts';
+import { creation, RegistryHarness, snapshotOf } from './story.ts';
 
 type Volumes = ReadonlyMap<VolumeId, VolumeRecord>;
 
@@ -215,7 +215,7 @@ describe('any sequence of commands', () => {
     const outcomes = new Map<string, number>();
     fc.assert(
       fc.property(intents, fc.integer({ min: 1, max: 20 }), (sequence, reloadEvery) => {
-        const harness = new Story();
+        const harness = new RegistryHarness();
         const watch = new Watch(harness.registry);
         const twin = new Registry();
         let restarted = new Registry();
@@ -257,7 +257,7 @@ describe('any sequence of commands', () => {
   it('with arbitrary content returns results and never throws', () => {
     fc.assert(
       fc.property(fc.array(anyCommand, { maxLength: 30 }), (commands) => {
-        const harness = new Story();
+        const harness = new RegistryHarness();
         for (const command of commands) harness.apply(command);
         expect(snapshotOf(harness.reload())).toEqual(snapshotOf(harness.registry));
       }),

@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
-import { epoch, generation, id, life, MIB, NOON, Story } from './story.ts';
+import { epoch, generation, id, life, MIB, NOON, RegistryHarness } from './story.ts';
 
-function copied(): Story {
-  const harness = new Story();
+function copied(): RegistryHarness {
+  const harness = new RegistryHarness();
   for (const node of ['a', 'b']) harness.startNode(node, { version: versionOf(LATEST_LEVEL) });
   harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   for (const name of ['left', 'owned']) harness.create(name);

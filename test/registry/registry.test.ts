@@ -4,7 +4,7 @@ import { ArchipelagoError, AssertionFailure, type ErrorCode } from '../../src/ba
 import { encodeCommand } from '../../src/registry/codec.ts';
 import type { NodeRecord } from '../../src/registry/records.ts';
 import { Registry } from '../../src/registry/registry.ts';
-import { creation, epoch, GIB, id, life, MIB, ownedDisk, Story, snapshotOf } from './story.ts';
+import { creation, epoch, GIB, id, life, MIB, ownedDisk, RegistryHarness, snapshotOf } from './story.ts';
 
 describe('queries', () => {
   it('lists volumes and snapshots together in name order, also during additions and removals', () => {
@@ -74,11 +74,11 @@ describe('queries', () => {
 });
 
 describe('load', () => {
-  const entriesOf = (harness: Story) => Array.from(harness.stored, ([key, value]) => ({ key, value }));
+  const entriesOf = (harness: RegistryHarness) => Array.from(harness.stored, ([key, value]) => ({ key, value }));
 
   it('replaces all state and sends listeners a reset', () => {
     const harness = ownedDisk();
-    const other = new Story();
+    const other = new RegistryHarness();
     other.create('old');
     other.events.length = 0;
     other.registry.load(entriesOf(harness));
@@ -94,7 +94,7 @@ describe('load', () => {
   const DISK = 'v/0000000000000001';
   const BASE = 'v/0000000000000002';
 
-  function expectRefused(harness: Story, code: ErrorCode, message: string): void {
+  function expectRefused(harness: RegistryHarness, code: ErrorCode, message: string): void {
     const before = snapshotOf(harness.registry);
     expect(() => harness.registry.load(entriesOf(harness))).toThrow(
       expect.objectContaining({ code, message: expect.stringContaining(message) }),

@@ -23,7 +23,7 @@ export const generation = (value: number) => value as Generation;
 
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
-export class Story {
+export class RegistryHarness {
   readonly registry = new Registry();
   /** The entries that Raft's storage would hold. */
   readonly stored = new Map<string, Uint8Array>();
@@ -181,8 +181,8 @@ function sortedBy<Key extends string>(values: readonly { readonly [K in Key]: st
  * Sets up nodes a and b, volume 1 `disk` owned by a in epoch 1, its snapshot 2 `base`, and generation 3 reserved for
  * another snapshot.
  */
-export function ownedDisk(): Story {
-  const harness = new Story();
+export function ownedDisk(): RegistryHarness {
+  const harness = new RegistryHarness();
   harness.startNode('a');
   harness.startNode('b');
   harness.create('disk');

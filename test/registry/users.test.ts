@@ -1,13 +1,13 @@
 /** Commands for the object gateway's users, and their errors. */
 import { expect, it } from 'vitest';
-import { hashOf, Story } from './story.ts';
+import { hashOf, RegistryHarness } from './story.ts';
 
 const anna = { account: 'demo', name: 'anna', role: 'owner', keyHash: 'hash-1', changedAtMs: 1000 } as const;
 const adding = (fields: object = {}, secret = 'first') =>
   ({ type: 'addUser', user: { ...anna, ...fields }, tokenSecret: hashOf(secret) }) as const;
 
-function atLevel3(): Story {
-  const harness = new Story();
+function atLevel3(): RegistryHarness {
+  const harness = new RegistryHarness();
   harness.startNode('a');
   harness.do({ type: 'raiseLevel', level: 3 });
   return harness;
@@ -74,7 +74,7 @@ it('rotates the token signing secret from level 4 on, if there is one', () => {
 });
 
 it('needs level 3', () => {
-  const harness = new Story();
+  const harness = new RegistryHarness();
   harness.startNode('a');
   harness.refuse(adding(), 'conflict', /needs feature level 3/);
 });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { MAX_LABELS } from '../../src/registry/names.ts';
-import { creation, epoch, GIB, generation, id, KIB, life, MIB, NOON, ownedDisk, Story } from './story.ts';
+import { creation, epoch, GIB, generation, id, KIB, life, MIB, NOON, ownedDisk, RegistryHarness } from './story.ts';
 
 const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, blocks: 256 };
 
@@ -59,7 +59,7 @@ describe('revert', () => {
 
 describe('create', () => {
   it('creates a volume without an owner', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     expect(harness.create('disk', { labels: { b: '2', a: '1' } })).toEqual({
       id: 1,
       name: 'disk',
@@ -120,7 +120,7 @@ describe('create', () => {
     ['a label without a key', { labels: { '': 'x' } }],
     ['a local time', { createdAt: '2026-01-31 12:00' }],
   ];
-  it.each(bad)('refuses %s', (_, fields) => new Story().refuse(creation('disk', fields), 'invalid-argument'));
+  it.each(bad)('refuses %s', (_, fields) => new RegistryHarness().refuse(creation('disk', fields), 'invalid-argument'));
 
   it('refuses an import whose node has restarted before the command commits', () => {
     const harness = ownedDisk();
@@ -345,9 +345,9 @@ describe('label', () => {
   });
 
   it('stores equal labels as equal bytes, regardless of their order', () => {
-    const one = new Story();
-    const other = new Story();
-    const third = new Story();
+    const one = new RegistryHarness();
+    const other = new RegistryHarness();
+    const third = new RegistryHarness();
     one.create('disk', { labels: { a: '1', b: '2' } });
     other.create('disk', { labels: { b: '2', a: '1' } });
     third.create('disk', { labels: { b: '2' } });

@@ -14,14 +14,14 @@ import { type Command, doubtLabel, LOG_IS_MISSING } from '../../src/registry/ind
 import { type Device, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../blocker/support.ts';
-import { KIB, MIB, NOON, Story } from '../registry/story.ts';
+import { KIB, MIB, NOON, RegistryHarness } from '../registry/story.ts';
 
 const BLOCK = 64 * KIB;
 
 /** One node with the volume 'disk'. */
 class Host {
   readonly directory = freshDirectory();
-  readonly story = new Story();
+  readonly story = new RegistryHarness();
   readonly id = this.story.create('disk', { sizeBytes: MIB, blockSizeBytes: BLOCK }).id;
   readonly logs = join(this.directory, 'volumes');
   volumes!: Volumes;

@@ -1,7 +1,7 @@
 /** Restores of a disk from an older copy, and the node status records by which a member detects them. */
 import { type Prng, silentLog } from '../../../src/base/index.ts';
-import { NodeNotes } from '../../../src/node/recovery/status-records/node-notes.ts';
-import type { Note } from '../../../src/node/recovery/status-records/note.ts';
+import { StatusRecorder } from '../../../src/node/recovery/status-records/node-notes.ts';
+import type { StatusRecord } from '../../../src/node/recovery/status-records/note.ts';
 import type { RecordedStart } from '../../../src/node/recovery/status-records/start-file.ts';
 import type { RaftNode } from '../../../src/raft/index.ts';
 import type { Host } from '../host.ts';
@@ -12,7 +12,7 @@ const STORE_MS = 5;
 
 /** The status records of all members, in a store that never fails or loses data. */
 export class MemberStatusRecords {
-  private readonly notes = new Map<string, Note>();
+  private readonly notes = new Map<string, StatusRecord>();
   private readonly starts = new WeakMap<Disk, RecordedStart>();
   private readonly random: Prng;
   private readonly acceptsLoss: boolean;
@@ -27,7 +27,7 @@ export class MemberStatusRecords {
     const { id } = host;
     const later = <Value>(run: () => Value) =>
       new Promise<Value>((resolve) => host.in(STORE_MS * this.random.unit(), () => resolve(run())));
-    const notes = new NodeNotes({
+    const notes = new StatusRecorder({
       node: id,
       record: {
         read: async () => {

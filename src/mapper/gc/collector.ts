@@ -55,7 +55,7 @@ import {
 } from '../../base/index.ts';
 import type { BlockStore, CollectedKind, ObjectName, VolumeLog } from '../../blocker/index.ts';
 import { logEpochOf, logOf, openGenerationsOf, pendingReservation } from '../../registry/generations.ts';
-import { type BegunCycle, expectedLog, type Freed, type VolumeRecord } from '../../registry/index.ts';
+import { expectedLog, type FreedSpace, type GcCycleStart, type VolumeRecord } from '../../registry/index.ts';
 import { decodeHeader } from '../core/header.ts';
 import { type BlockId, IdSet } from '../core/id-set.ts';
 import { visitJournalReferences } from '../core/journal-references.ts';
@@ -110,7 +110,7 @@ export interface GcOptions {
   readonly memoryBytes: number;
 }
 
-export interface GcProgress extends Freed {
+export interface GcProgress extends FreedSpace {
   readonly cycle: number;
   readonly phase: 'marking' | 'waiting' | 'sweeping';
   /** Starts at 1. */
@@ -167,7 +167,7 @@ class ReachableSet {
 }
 
 export class GcCycle {
-  private readonly begun: BegunCycle;
+  private readonly begun: GcCycleStart;
   private readonly options: GcOptions;
   private readonly rateLimiter: RateLimiter;
   private stopped = false;
@@ -184,7 +184,7 @@ export class GcCycle {
   /** Block objects and pages listed in all passes. */
   seen = 0;
 
-  constructor(begun: BegunCycle, options: GcOptions) {
+  constructor(begun: GcCycleStart, options: GcOptions) {
     this.begun = begun;
     this.options = options;
     this.rateLimiter = new RateLimiter(options.clock, options.maxOperationsPerSecond);

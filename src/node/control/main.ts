@@ -23,7 +23,7 @@ import { dieOnBugs, openLog } from '../log.ts';
 import { FileRequests } from '../objects/file-requests.ts';
 import { FILES_SOCKET } from '../objects/questions.ts';
 import type { NodeMethods, NodeStatus } from '../protocol.ts';
-import { CopyWriter } from '../recovery/registry-backup/writer.ts';
+import { BackupWriter } from '../recovery/registry-backup/writer.ts';
 import { notifyWhenReady } from '../service-manager.ts';
 import {
   DATA_PID_FILE,
@@ -125,7 +125,7 @@ class ControlProcess {
   private readonly draining: Draining;
   private readonly addresses: LastAddresses;
   private readonly gcSchedule: CollectionSchedule;
-  private readonly backup: CopyWriter;
+  private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectChild;
   private readonly askFiles: AskFiles;
@@ -172,7 +172,7 @@ class ControlProcess {
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
     this.gcSchedule = new CollectionSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
-    this.backup = new CopyWriter({
+    this.backup = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
       raft,

@@ -21,7 +21,7 @@ import {
   type DataStatistics,
   type StartData,
 } from '../protocol.ts';
-import { noteIn, type OwnNote } from '../recovery/status-records/note.ts';
+import { type StatusRecordStore, statusRecordStore } from '../recovery/status-records/note.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../runtime.ts';
 import { ControlNotices } from './control-notices.ts';
 import { CurrentNames } from './current-names.ts';
@@ -41,7 +41,7 @@ interface DataProcess extends DataServices {
   readonly meter: IoMeter;
   readonly peers: Peers;
   readonly notices: ControlNotices;
-  readonly note: OwnNote;
+  readonly note: StatusRecordStore;
   readonly mount: SharedMount;
   readonly net: NetHost;
   readonly log: Log;
@@ -130,7 +130,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));
   const notices = new ControlNotices(volumes, routes, peers, lease, disconnects, servers);
   const kept = new KeptClients({ front, servers, volumes, disconnects, clock: systemClock, log });
-  const [note, mount] = [noteIn(store, config.name), new SharedMount(config)];
+  const [note, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
   running = { ...services, meter, peers, notices, note, mount, net, log, servers, kept };
   return { addresses: net.addresses, store: await store.status() };
 }

@@ -2,13 +2,13 @@
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { WATCH_MS } from './status-records/node-notes.ts';
-import { decodeStatusRecord, type Note } from './status-records/note.ts';
+import { decodeStatusRecord, type StatusRecord } from './status-records/note.ts';
 
 /** Status records by node name. Null for a node that has never written one. */
-export type StatusRecords = ReadonlyMap<string, Note | null>;
+export type StatusRecords = ReadonlyMap<string, StatusRecord | null>;
 
 export async function readStatusRecords(store: NodeStore, nodes: readonly string[]): Promise<StatusRecords> {
-  const statusRecords = new Map<string, Note | null>();
+  const statusRecords = new Map<string, StatusRecord | null>();
   for (const node of nodes) {
     const bytes = await store.readStatusRecord(node);
     statusRecords.set(node, bytes === null ? null : decodeStatusRecord(bytes, node));
@@ -20,7 +20,7 @@ export async function readStatusRecords(store: NodeStore, nodes: readonly string
  * Rejects with `in-use` if any of the nodes is running. A paused node is not detected, but it exits when it resumes.
  */
 export async function checkAllStopped(store: NodeStore, statusRecords: StatusRecords, clock: Clock): Promise<void> {
-  const silent = [...statusRecords.values()].filter((note) => note !== null && !note.stopped) as Note[];
+  const silent = [...statusRecords.values()].filter((note) => note !== null && !note.stopped) as StatusRecord[];
   if (silent.length === 0) return;
   await pause(clock, WATCH_MS);
   const later = await readStatusRecords(

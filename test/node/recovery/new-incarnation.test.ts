@@ -11,13 +11,13 @@ import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { startIncarnation } from '../../../src/node/recovery/new-incarnation.ts';
 import { readStatusRecords } from '../../../src/node/recovery/other-nodes.ts';
-import { NodeNotes } from '../../../src/node/recovery/status-records/node-notes.ts';
-import { noteIn } from '../../../src/node/recovery/status-records/note.ts';
+import { StatusRecorder } from '../../../src/node/recovery/status-records/node-notes.ts';
+import { statusRecordStore } from '../../../src/node/recovery/status-records/note.ts';
 import { startFile } from '../../../src/node/recovery/status-records/start-file.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { doubtOf, LATEST_LEVEL, LOG_IS_MISSING, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
-import { Story } from '../../registry/story.ts';
+import { RegistryHarness } from '../../registry/story.ts';
 
 const identity = (name: string) => ({
   name,
@@ -61,7 +61,7 @@ async function recover(
 
 /** Runs the checks that a starting node makes before it participates. */
 async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
-  const statusRecords = new NodeNotes({
+  const statusRecords = new StatusRecorder({
     node: 'n1',
     record: startFile(raftDirectory),
     raft: () => ({
@@ -75,7 +75,7 @@ async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
       throw error;
     },
   });
-  await statusRecords.use(noteIn(store, 'n1'));
+  await statusRecords.use(statusRecordStore(store, 'n1'));
   await statusRecords.end();
 }
 
@@ -111,7 +111,7 @@ it.each([3, 4])('marks the volumes whose log is missing, and no other, at level 
   const root = mkdtempSync(join(tmpdir(), 'recovery-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const raftDirectory = join(root, 'raft');
-  const [harness, store] = [new Story(), openMemoryStore()];
+  const [harness, store] = [new RegistryHarness(), openMemoryStore()];
   harness.do({ type: 'raiseLevel', level });
   harness.startNode('n1');
   harness.create('unused');

@@ -16,7 +16,7 @@ import { packBackup } from '../../../src/node/recovery/registry-backup/full-back
 import { findBackups } from '../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { restore } from '../../../src/node/recovery/restore.ts';
-import { type Note, noteIn } from '../../../src/node/recovery/status-records/note.ts';
+import { type StatusRecord, statusRecordStore } from '../../../src/node/recovery/status-records/note.ts';
 import { startFile } from '../../../src/node/recovery/status-records/start-file.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, Registry, type StoredEntry } from '../../../src/registry/index.ts';
@@ -156,9 +156,9 @@ afterEach(async () => {
 const run = (file: string | null, node = config) => restore(node, file, { clock, version });
 const namesOf = (records: Iterable<{ name: string }>) => Array.from(records, ({ name }) => name).sort();
 
-function writeNote(node: string, note: Partial<Note> = {}): Promise<void> {
+function writeNote(node: string, note: Partial<StatusRecord> = {}): Promise<void> {
   const start = { starts: 1, run: '0123456789abcdef', writes: 1, stopped: false };
-  return noteIn(store, node).write({ node, ...start, term: 3, vote: 0, index: 1, indexTerm: 3, ...note });
+  return statusRecordStore(store, node).write({ node, ...start, term: 3, vote: 0, index: 1, indexTerm: 3, ...note });
 }
 
 /** The registry that the restored node starts with. */
@@ -215,7 +215,7 @@ describe('a backup', () => {
     expect(namesOf(registry.volumes())).toEqual(['disk', 'monday', 'small']);
     expect([registry.byName('disk')?.owner, registry.incarnation, await store.incarnation()]).toEqual([null, 1, 1]);
     expect(registry.collection().suspended).toBe(true);
-    expect(await noteIn(store, 'new').read()).toMatchObject({ term: 41, starts: 1, stopped: true });
+    expect(await statusRecordStore(store, 'new').read()).toMatchObject({ term: 41, starts: 1, stopped: true });
     expect(await startFile(config.raftDirectory).read()).toMatchObject({ starts: 1, incarnation: 1 });
     expect(readdirSync(config.dataDirectory).sort()).toEqual(['identity.key', 'raft']);
     await (await lockDirectory(config.dataDirectory))();
@@ -467,7 +467,10 @@ describe('the new node', () => {
     await lost.addNode('new', (await loadOrCreateIdentity(config.identityFile)).peerId);
     await writeNote('new', { starts: 5, stopped: true });
     expect(await run(await lost.backUp())).toMatchObject({ removed: ['n1', 'n2'] });
-    expect([namesOf((await restored()).nodes()), (await noteIn(store, 'new').read())?.starts]).toEqual([['new'], 6]);
+    expect([namesOf((await restored()).nodes()), (await statusRecordStore(store, 'new').read())?.starts]).toEqual([
+      ['new'],
+      6,
+    ]);
   });
 
   it('discards the log of an interrupted restore', async () => {

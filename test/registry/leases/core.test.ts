@@ -23,21 +23,21 @@ describe('the holder', () => {
   it('counts from when the heartbeat was sent', () => {
     const made = holder();
     expect(made.deadline).toBe(Number.NEGATIVE_INFINITY);
-    expect(made.answered(answer(), 1000, 10)).toBe(true);
+    expect(made.handleResponse(answer(), 1000, 10)).toBe(true);
     expect(made.deadline).toBe(3000);
   });
 
   it('keeps the latest deadline when responses are reordered or duplicated', () => {
     const made = holder();
-    made.answered(answer(), 1500, 10);
-    expect(made.answered(answer(), 1000, 10)).toBe(false);
-    expect(made.answered(answer(), 1500, 10)).toBe(false);
+    made.handleResponse(answer(), 1500, 10);
+    expect(made.handleResponse(answer(), 1000, 10)).toBe(false);
+    expect(made.handleResponse(answer(), 1500, 10)).toBe(false);
     expect(made.deadline).toBe(3500);
   });
 
   it('ignores a response until it has applied the response’s index', () => {
     const made = holder();
-    expect(made.answered(answer(12), 1000, 10)).toBe(false);
+    expect(made.handleResponse(answer(12), 1000, 10)).toBe(false);
     expect(made.applied(11)).toBe(false);
     expect(made.applied(12)).toBe(true);
     expect(made.deadline).toBe(3000);
@@ -45,16 +45,16 @@ describe('the holder', () => {
 
   it('has no lease in a liveness epoch for which none was granted', () => {
     const made = holder();
-    made.answered(answer(10), 1000, 10);
-    made.answered(answer(12), 1100, 10);
+    made.handleResponse(answer(10), 1000, 10);
+    made.handleResponse(answer(12), 1100, 10);
     made.begin(life(4));
     expect(made.deadline).toBe(Number.NEGATIVE_INFINITY);
     expect(made.applied(12)).toBe(false);
     // A late response for the previous liveness epoch.
-    expect(made.answered(answer(), 1500, 20)).toBe(false);
-    expect(made.answered(answer(20, 4), 1500, 20)).toBe(true);
+    expect(made.handleResponse(answer(), 1500, 20)).toBe(false);
+    expect(made.handleResponse(answer(20, 4), 1500, 20)).toBe(true);
     made.begin(null);
-    expect(made.answered(answer(20, 4), 1600, 20)).toBe(false);
+    expect(made.handleResponse(answer(20, 4), 1600, 20)).toBe(false);
   });
 });
 
@@ -66,7 +66,7 @@ describe('the leader', () => {
   });
   const names = (ended: { nodes: readonly { node: string }[] }) => ended.nodes.map((each) => each.node);
 
-  class Story {
+  class RegistryHarness {
     now = 0;
     readonly table = new LeaseTable(7, TIMING, 0);
     nodes = [node('a'), node('b')];
@@ -84,12 +84,12 @@ describe('the leader', () => {
     }
 
     beat(name: string, cameMs = this.now, livenessEpoch = 1) {
-      return this.table.answer(this.nodes.find((each) => each.name === name) ?? null, life(livenessEpoch), cameMs, 5);
+      return this.table.renew(this.nodes.find((each) => each.name === name) ?? null, life(livenessEpoch), cameMs, 5);
     }
   }
 
   it('grants leases, and expires an unresponsive node after the lease plus the drift allowance', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     expect(harness.beat('a')).toEqual({ livenessEpoch: 1, leaseMs: 2000, appliedIndex: 5 });
     harness.pass(1000, ['a', 'b']);
     expect(harness.pass(2100, ['b'])).toEqual([]);
@@ -97,13 +97,13 @@ describe('the leader', () => {
   });
 
   it('waits a full lease plus the drift allowance after it is elected', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     expect(harness.pass(2100)).toEqual([]);
     expect(harness.pass(2 * TICK_MS)).toEqual(['a', 'b']);
   });
 
   it('does not count time during which it was stalled', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.pass(1000, ['a', 'b']);
     harness.now += 5000;
     // The stall counts as one drift allowance.
@@ -112,7 +112,7 @@ describe('the leader', () => {
   });
 
   it('expires an unresponsive node despite repeated stalls of its own', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.pass(1000, ['a', 'b']);
     const began = harness.now;
     while (harness.pass(TICK_MS, ['b']).length === 0 && harness.now < began + 10_000) harness.now += 100;
@@ -120,7 +120,7 @@ describe('the leader', () => {
   });
 
   it('counts a heartbeat from its arrival, despite a stall before its confirmation', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.pass(1000, ['a', 'b']);
     const came = harness.now + 25;
     harness.now += 1000;
@@ -131,7 +131,7 @@ describe('the leader', () => {
   });
 
   it('never renews a lease after proposing its expiry, and repeats the proposal until it applies', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.pass(2200, ['b']);
     expect(harness.beat('a')).toBeNull();
     expect(harness.pass(500, ['a', 'b'])).toEqual(['a']);
@@ -146,7 +146,7 @@ describe('the leader', () => {
   });
 
   it('counts a late-confirmed heartbeat from its arrival, and ignores it once expiry is proposed', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.pass(1000, ['a', 'b']);
     const came = harness.now;
     harness.pass(1500, ['b']);
@@ -157,7 +157,7 @@ describe('the leader', () => {
   });
 
   it('denies a lease unless the registry has the node alive in that liveness epoch', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     expect(harness.beat('stranger')).toBeNull();
     expect(harness.beat('a', 0, 2)).toBeNull();
     harness.nodes = [node('a', 1, false)];
@@ -165,7 +165,7 @@ describe('the leader', () => {
   });
 
   it('ends a revoked ownership after one lease plus the drift allowance, despite heartbeats', () => {
-    const harness = new Story();
+    const harness = new RegistryHarness();
     harness.pass(1000, ['a', 'b']);
     const volume = { id: 4, epoch: 9 } as RevokedVolume;
     harness.revoked = [volume];

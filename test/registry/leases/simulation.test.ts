@@ -9,7 +9,7 @@ import { encodeCommand } from '../../../src/registry/codec.ts';
 import type { Command } from '../../../src/registry/commands.ts';
 import { LeaseHolder } from '../../../src/registry/leases/core/holder.ts';
 import { LeaseTable } from '../../../src/registry/leases/core/table.ts';
-import type { HeartbeatAnswer } from '../../../src/registry/leases/core/types.ts';
+import type { HeartbeatResponse } from '../../../src/registry/leases/core/types.ts';
 import { Registry } from '../../../src/registry/registry.ts';
 
 const TIMING = { leaseMs: 2000, driftMs: 100 };
@@ -318,7 +318,7 @@ class World {
       let registered = leader.registry.node(node.name);
       if (registered && this.bug === 'not bound to the liveness epoch')
         registered = { ...registered, alive: true, livenessEpoch: life };
-      const answer = table.answer(registered, life, cameMs, leader.applied);
+      const answer = table.renew(registered, life, cameMs, leader.applied);
       if (answer !== null)
         this.send(leader, node, () =>
           this.answered(node, answer, this.bug === 'counts from the answer' ? this.clock(node) : sentMs),
@@ -341,10 +341,10 @@ class World {
     }
   }
 
-  private answered(node: Member, answer: HeartbeatAnswer, sentMs: number): void {
+  private answered(node: Member, answer: HeartbeatResponse, sentMs: number): void {
     if (this.bug === 'not bound to the liveness epoch')
-      node.holder.answered({ ...answer, livenessEpoch: 1 as LivenessEpoch, appliedIndex: 0 }, sentMs, 0);
-    else node.holder.answered(answer, sentMs, node.applied);
+      node.holder.handleResponse({ ...answer, livenessEpoch: 1 as LivenessEpoch, appliedIndex: 0 }, sentMs, 0);
+    else node.holder.handleResponse(answer, sentMs, node.applied);
   }
 
   private tick(member: Member): void {

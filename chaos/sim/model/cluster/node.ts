@@ -14,7 +14,7 @@ import { CollectionSchedule } from '../../../../src/node/control/jobs/collection
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { NodeLife } from '../../../../src/node/control/leases/life.ts';
 import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
-import { CopyWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
+import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
 import type { Caller, Handlers } from '../../../../src/rpc/index.ts';
@@ -32,7 +32,7 @@ export class Node {
   readonly gateway: Gateway;
   readonly admin: LocalAdmin;
   readonly accountRemoval: AccountRemoval;
-  readonly backups: CopyWriter;
+  readonly backups: BackupWriter;
   wasDrained = false;
   private readonly cluster: Cluster;
   private readonly config: NodeConfig;
@@ -75,7 +75,7 @@ export class Node {
       request,
       propose,
     });
-    this.backups = new CopyWriter({
+    this.backups = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
       raft: () => this.raft,

@@ -1,11 +1,11 @@
 /** Planted bugs that each omit a rule of garbage collection. */
 import type { Generation } from '../../../../src/base/index.ts';
 import type { GcCycle } from '../../../../src/mapper/gc/collector.ts';
-import type { BegunCycle, VolumeRecord } from '../../../../src/registry/index.ts';
+import type { GcCycleStart, VolumeRecord } from '../../../../src/registry/index.ts';
 import type { Bug } from './bug.ts';
 
 interface Inside {
-  begun: BegunCycle;
+  begun: GcCycleStart;
   sweep(
     kind: string,
     reached: unknown,

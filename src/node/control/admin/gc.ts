@@ -4,7 +4,7 @@ import type { AdminHandlers } from '../../../api/handlers.ts';
 import { retryUntil } from '../../../base/index.ts';
 import type { AskFiles } from '../../../objects/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { rewordError, suspendedCollection } from '../../../registry/index.ts';
+import { gcSuspendedError, rewordError } from '../../../registry/index.ts';
 import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { DataMethods } from '../../protocol.ts';
@@ -28,7 +28,7 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
   const { registry, clock } = cluster;
   return {
     async collect({ query }) {
-      if (registry.collection().suspended) throw rewordError(suspendedCollection().toBody());
+      if (registry.collection().suspended) throw rewordError(gcSuspendedError().toBody());
       if (query.now && registry.table() !== null) await files('giveUpGraves', {});
       const cycle = await cluster.propose({ type: 'requestCollection' });
       // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.

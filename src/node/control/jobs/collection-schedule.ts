@@ -4,7 +4,7 @@
  */
 import { type Job, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, type Timer } from '../../../base/index.ts';
-import type { BegunCycle, Command, CommandValues, Registry } from '../../../registry/index.ts';
+import type { Command, CommandValues, GcCycleStart, Registry } from '../../../registry/index.ts';
 import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { DataMethods } from '../../protocol.ts';
@@ -126,7 +126,7 @@ export class CollectionSchedule {
     const { node, propose, request, livenessEpoch: current } = this.options;
     const livenessEpoch = current();
     if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is starting');
-    const begun: BegunCycle = await propose<'beginCollection'>({
+    const begun: GcCycleStart = await propose<'beginCollection'>({
       type: 'beginCollection',
       node,
       livenessEpoch,

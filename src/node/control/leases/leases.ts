@@ -16,7 +16,7 @@ import {
 } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import {
-  type HeartbeatAnswer,
+  type HeartbeatResponse,
   LeaseHolder,
   LeaseTable,
   type LeaseTiming,
@@ -48,7 +48,7 @@ export interface NodeLeasesOptions {
   readonly raft: RaftNode;
   readonly registry: Registry;
   /** Sends a heartbeat to the leader, if that is another node. */
-  readonly send: (leader: string, heartbeat: Heartbeat) => Promise<HeartbeatAnswer | null>;
+  readonly send: (leader: string, heartbeat: Heartbeat) => Promise<HeartbeatResponse | null>;
   /** Resolves when the data process has responded to a ping. */
   readonly askData: () => Promise<void>;
   /**
@@ -150,7 +150,8 @@ export class NodeLeases {
     const answered = leader === node ? this.answer(heartbeat) : send(leader, heartbeat);
     answered
       .then((answer) => {
-        if (answer !== null && this.holder.answered(answer, sentMs, raft.status().appliedIndex)) this.notifyDeadline();
+        if (answer !== null && this.holder.handleResponse(answer, sentMs, raft.status().appliedIndex))
+          this.notifyDeadline();
       })
       .catch((error: unknown) => this.options.log.debug({ leader, error: String(error) }, 'a heartbeat failed'))
       .finally(() => {
@@ -189,7 +190,7 @@ export class NodeLeases {
   // ---- as the leader ----
 
   /** Renews a node's lease, or returns null if it has expired. Rejects unless this node can confirm that it leads. */
-  async answer({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatAnswer | null> {
+  async answer({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatResponse | null> {
     const { clock, raft, registry, timing } = this.options;
     const cameMs = clock.nowMs();
     const table = this.currentTable();
@@ -198,7 +199,7 @@ export class NodeLeases {
     // another leader or term proves nothing.
     await raft.readBarrier({ timeoutMs: timing.leaseMs });
     if (this.currentTable() !== table) throw notLeading();
-    return table.answer(registry.node(node), livenessEpoch, cameMs, raft.status().appliedIndex);
+    return table.renew(registry.node(node), livenessEpoch, cameMs, raft.status().appliedIndex);
   }
 
   /** Returns the table of the current term. An older table lacks the leases that other leaders have granted since. */

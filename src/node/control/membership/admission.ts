@@ -7,8 +7,8 @@ import { ArchipelagoError, type Log } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { systemClock } from '../../clock.ts';
 import type { NodeConfig } from '../../config.ts';
-import { NodeNotes } from '../../recovery/status-records/node-notes.ts';
-import type { OwnNote } from '../../recovery/status-records/note.ts';
+import { StatusRecorder } from '../../recovery/status-records/node-notes.ts';
+import type { StatusRecordStore } from '../../recovery/status-records/note.ts';
 import { startFile } from '../../recovery/status-records/start-file.ts';
 import type { DataChannel } from '../data-child.ts';
 
@@ -21,7 +21,7 @@ export class Admission {
   /** Resolves when no other process can be running as this node. That is at once if its last run ended cleanly here. */
   readonly alone: Promise<void>;
   private readonly grant: () => void;
-  private readonly notes: NodeNotes;
+  private readonly notes: StatusRecorder;
   private readonly refuse: (error: ArchipelagoError) => void;
 
   /** `refuse` must end the process. */
@@ -36,7 +36,7 @@ export class Admission {
       (last) => (last === null || last.hasEnded ? undefined : promise),
       () => promise,
     );
-    this.notes = new NodeNotes({
+    this.notes = new StatusRecorder({
       node: config.name,
       record,
       raft,
@@ -53,7 +53,7 @@ export class Admission {
       read: () => channel.request('readNote', {}),
       write: (note) => channel.request('writeNote', note),
       incarnation: () => channel.request('incarnation', {}),
-    } satisfies OwnNote;
+    } satisfies StatusRecordStore;
     try {
       await this.notes.use(store);
     } catch (error) {
@@ -65,7 +65,7 @@ export class Admission {
   }
 
   get isStoreSilent(): boolean {
-    return this.notes.isStoreSilent;
+    return this.notes.isStoreUnresponsive;
   }
 
   termChanged(): void {

@@ -59,7 +59,7 @@ interface BaseBackup {
   part: number;
 }
 
-export class CopyWriter {
+export class BackupWriter {
   private readonly options: BackupWriterOptions;
   private leading = false;
   /** Null if the next write must be a full backup. */

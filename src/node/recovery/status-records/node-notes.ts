@@ -8,7 +8,7 @@
  */
 import { ArchipelagoError, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { type Note, type OwnNote, type Start, voteOf } from './note.ts';
+import { type Start, type StatusRecord, type StatusRecordStore, voteOf } from './note.ts';
 import type { KnownStart, RecordedStart, StartRecord } from './start-file.ts';
 
 /** Interval between updates of the status record. */
@@ -35,11 +35,11 @@ export interface StatusRecorderOptions {
   readonly onReplaced: (error: ArchipelagoError) => void;
 }
 
-export class NodeNotes {
+export class StatusRecorder {
   private readonly options: StatusRecorderOptions;
   private start: RecordedStart | null = null;
-  private last: Note | null = null;
-  private store: OwnNote | null = null;
+  private last: StatusRecord | null = null;
+  private store: StatusRecordStore | null = null;
   private timer: Timer | null = null;
   private writing: Promise<void> | null = null;
   private updatedMs: number;
@@ -50,7 +50,7 @@ export class NodeNotes {
   }
 
   /** True if no update has succeeded for a while. The node keeps running, but it could not restart. */
-  get isStoreSilent(): boolean {
+  get isStoreUnresponsive(): boolean {
     return this.options.clock.nowMs() - this.updatedMs > UNRESPONSIVE_MS;
   }
 
@@ -59,7 +59,7 @@ export class NodeNotes {
    * with a store error, or permanently with `corrupt` (rolled-back directory), `in-use` (the node runs elsewhere) or
    * `removed` (the cluster was recovered without it).
    */
-  async use(store: OwnNote): Promise<void> {
+  async use(store: StatusRecordStore): Promise<void> {
     this.start ??= await this.begin(store);
     this.store = store;
     this.timer ??= this.schedule();
@@ -86,7 +86,7 @@ export class NodeNotes {
     });
   }
 
-  private async begin(store: OwnNote): Promise<RecordedStart> {
+  private async begin(store: StatusRecordStore): Promise<RecordedStart> {
     const { node, record, log, clock, drawRun, raft } = this.options;
     const [found, known, newest] = [await store.read(), await record.read(), await store.incarnation()];
     if (known?.isRecovering) throw interruptedRecoveryError(node);
@@ -113,7 +113,7 @@ export class NodeNotes {
   }
 
   /** Describes what the status record has and the local disk lacks. Returns null if nothing is missing. */
-  private findMissingState(found: Note, known: KnownStart | null): string | null {
+  private findMissingState(found: StatusRecord, known: KnownStart | null): string | null {
     const raft = this.options.raft();
     const starts = known?.starts ?? 0;
     if (starts < found.starts) return `its start count is ${starts}, but the store has recorded ${found.starts}`;
@@ -127,7 +127,7 @@ export class NodeNotes {
   }
 
   /** Writes the first status record of this start. */
-  private async write(store: OwnNote, start: Start, found: Note | null): Promise<void> {
+  private async write(store: StatusRecordStore, start: Start, found: StatusRecord | null): Promise<void> {
     const { node, raft, log } = this.options;
     const place = raft().durablePlace() ?? EMPTY_POSITION;
     // The stored applied index can be up to a second old, whereas the record's index is certainly committed.
@@ -160,7 +160,7 @@ export class NodeNotes {
     this.updatedMs = this.options.clock.nowMs();
   }
 
-  private next(statusRecord: Note): Note {
+  private next(statusRecord: StatusRecord): StatusRecord {
     this.last = { ...statusRecord, writes: statusRecord.writes + 1 };
     return this.last;
   }

@@ -28,7 +28,7 @@ export interface Start {
   readonly run: string;
 }
 
-export interface Note extends Start {
+export interface StatusRecord extends Start {
   readonly node: string;
   /**
    * Incremented by each update. A reader that sees it change can conclude that the node is running, without relying on
@@ -59,7 +59,7 @@ export function encodeStatusRecord({
   index,
   indexTerm,
   stopped,
-}: Note): Uint8Array {
+}: StatusRecord): Uint8Array {
   const bytes = new Uint8Array(STATUS_RECORD_BYTES);
   const view = viewOf(bytes);
   const name = Buffer.from(node);
@@ -80,7 +80,7 @@ export function encodeStatusRecord({
 }
 
 /** Throws `corrupt` or `unsupported-version`. */
-export function decodeStatusRecord(bytes: Uint8Array, node: string): Note {
+export function decodeStatusRecord(bytes: Uint8Array, node: string): StatusRecord {
   const view = viewOf(bytes);
   if (bytes.byteLength !== STATUS_RECORD_BYTES || view.getUint32(0) !== crc32(bytes.subarray(4))) throw damaged(node);
   const version = view.getUint32(4);
@@ -114,14 +114,14 @@ function damaged(node: string): ArchipelagoError {
 }
 
 /** A node's access to its own status record. */
-export interface OwnNote {
-  read(): Promise<Note | null>;
-  write(statusRecord: Note): Promise<void>;
+export interface StatusRecordStore {
+  read(): Promise<StatusRecord | null>;
+  write(statusRecord: StatusRecord): Promise<void>;
   /** Returns the cluster's incarnation as recorded in the store. */
   incarnation(): Promise<number>;
 }
 
-export function noteIn(store: NodeStore, node: string): OwnNote {
+export function statusRecordStore(store: NodeStore, node: string): StatusRecordStore {
   return {
     incarnation: () => store.incarnation(),
     async read() {

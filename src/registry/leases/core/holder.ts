@@ -1,12 +1,12 @@
 /** The node's side of its lease: converts heartbeat responses into a deadline on the local clock. */
 import type { LivenessEpoch } from '../../../base/index.ts';
-import type { HeartbeatAnswer } from './types.ts';
+import type { HeartbeatResponse } from './types.ts';
 
 /** Maximum number of responses waiting for their index to be applied. The oldest is dropped first. */
 const MAX_WAITING = 8;
 
 interface PendingResponse {
-  readonly response: HeartbeatAnswer;
+  readonly response: HeartbeatResponse;
   readonly sentMs: number;
 }
 
@@ -26,7 +26,7 @@ export class LeaseHolder {
    * Handles the response to the heartbeat sent at `sentMs`. Responses may be late, duplicated or reordered.
    * `appliedIndex` is this node's applied index. Returns true if the deadline advanced.
    */
-  answered(response: HeartbeatAnswer, sentMs: number, appliedIndex: number): boolean {
+  handleResponse(response: HeartbeatResponse, sentMs: number, appliedIndex: number): boolean {
     this.waiting.push({ response, sentMs });
     if (this.waiting.length > MAX_WAITING) this.waiting.shift();
     return this.applied(appliedIndex);

@@ -12,7 +12,7 @@
  * allowance per tick. A wait in table time is always long enough.
  */
 import type { Epoch, LivenessEpoch, VolumeId } from '../../../base/index.ts';
-import { checkTiming, type HeartbeatAnswer, type LeaseTiming } from './types.ts';
+import { checkTiming, type HeartbeatResponse, type LeaseTiming } from './types.ts';
 
 /** A node's liveness as recorded in the registry. */
 export interface RegisteredNode {
@@ -63,12 +63,12 @@ export class LeaseTable {
    * confirm leadership for this term with a round that started after `arrivedMs`, and must read `node` from a registry
    * that has applied that round's index.
    */
-  answer(
+  renew(
     node: RegisteredNode | null,
     livenessEpoch: LivenessEpoch,
     arrivedMs: number,
     appliedIndex: number,
-  ): HeartbeatAnswer | null {
+  ): HeartbeatResponse | null {
     if (node === null || !node.alive || node.livenessEpoch !== livenessEpoch) return null;
     const lease = this.leaseOf(node);
     if (lease.ended) return null;

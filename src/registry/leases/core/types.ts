@@ -17,7 +17,7 @@ export function checkTiming({ leaseMs, driftMs }: LeaseTiming): void {
 }
 
 /** The leader's response to a heartbeat. */
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly livenessEpoch: LivenessEpoch;
   readonly leaseMs: number;
   /** The lease is valid only once the node has applied this index, and with it all earlier revocations. */

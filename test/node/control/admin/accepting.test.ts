@@ -5,13 +5,13 @@ import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
 import { acceptVolume } from '../../../../src/node/control/admin/accepting.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING } from '../../../../src/registry/index.ts';
-import { MIB, Story } from '../../../registry/story.ts';
+import { MIB, RegistryHarness } from '../../../registry/story.ts';
 import { newAccountCluster } from './account-cluster.ts';
 
 const NEW_LOG = { segment: 0, length: 8 };
 
 function doubtful(level: number, reason: string) {
-  const story = new Story();
+  const story = new RegistryHarness();
   story.do({ type: 'raiseLevel', level });
   story.startNode('a');
   const { id } = story.create('disk', { labels: doubtLabel(reason) });

@@ -5,13 +5,13 @@ import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import type { Collected } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
-import { epoch, Story } from '../../../registry/story.ts';
+import { epoch, RegistryHarness } from '../../../registry/story.ts';
 
 const INTERVAL_MS = 60_000;
 
 class ScheduledNode {
   readonly clock = new ManualClock();
-  readonly story = new Story();
+  readonly story = new RegistryHarness();
   readonly schedule: CollectionSchedule;
   /** The cycles of the data process. The test ends each one. */
   readonly cycles: { resolve: (collected: Collected) => void; reject: (error: Error) => void }[] = [];

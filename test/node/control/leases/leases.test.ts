@@ -6,7 +6,7 @@ import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { decodeFrame } from '../../../../src/raft/wire.ts';
 import { Cluster } from '../../../raft/support/cluster.ts';
-import { Story } from '../../../registry/story.ts';
+import { RegistryHarness } from '../../../registry/story.ts';
 
 const NODES = ['a', 'b', 'c'];
 /** Longer than an election among the other nodes. */
@@ -20,7 +20,7 @@ let livenessEpoch: LivenessEpoch;
 beforeEach(async () => {
   cluster = await Cluster.start(NODES);
   leader = await cluster.leader();
-  const story = new Story();
+  const story = new RegistryHarness();
   livenessEpoch = story.startNode('far');
   leases = new NodeLeases({
     node: leader,
@@ -99,7 +99,7 @@ it.each([
     clock,
     log: silentLog,
     raft: { status: () => ({ leader: 'other', role: 'follower', term: 1, appliedIndex: 0 }) } as unknown as RaftNode,
-    registry: new Story().registry,
+    registry: new RegistryHarness().registry,
     send: async () => {
       heartbeats.push(clock.nowMs());
       return null;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { NodeLife, type NodeLivenessOptions } from '../../../../src/node/control/leases/life.ts';
-import { Story } from '../../../registry/story.ts';
+import { RegistryHarness } from '../../../registry/story.ts';
 
 const START = {
   type: 'startNode',
@@ -15,8 +15,8 @@ const START = {
 } as const;
 
 /** `behind` commits further changes before this node gets the result of its start. */
-async function begin(behind: (story: Story) => void) {
-  const story = new Story();
+async function begin(behind: (story: RegistryHarness) => void) {
+  const story = new RegistryHarness();
   const told: string[] = [];
   const channel: Pick<DataChannel, 'request' | 'notify'> = {
     request: async (method) => void told.push(method) as never,
@@ -56,7 +56,7 @@ it('restarts a data process whose start was superseded before its result arrived
 });
 
 it('passes the feature level to the data process at activation and when it is raised', async () => {
-  const story = new Story();
+  const story = new RegistryHarness();
   const sent: unknown[] = [];
   const channel: Pick<DataChannel, 'request' | 'notify'> = {
     request: async (_, parameters) => void sent.push(parameters) as never,

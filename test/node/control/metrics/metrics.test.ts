@@ -8,7 +8,7 @@ import { systemClock } from '../../../../src/node/clock.ts';
 import { ControlCounts } from '../../../../src/node/control/metrics/counts.ts';
 import { type MetricSources, NodeMetrics } from '../../../../src/node/control/metrics/metrics.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
-import { Story } from '../../../registry/story.ts';
+import { RegistryHarness } from '../../../registry/story.ts';
 
 const AT = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
 
@@ -18,7 +18,7 @@ async function silence(_node: string, _method: string, _parameters: unknown, tim
   throw new ArchipelagoError('timeout', 'no answer');
 }
 
-function nodeMetrics(story: Story, sources: Partial<MetricSources> = {}): NodeMetrics {
+function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {}): NodeMetrics {
   const { registry } = story;
   return new NodeMetrics({
     version: '1.2.3',
@@ -58,7 +58,7 @@ async function values(metrics: NodeMetrics, prefix: string): Promise<Record<stri
 }
 
 it("reports the registry's current GC statistics at each scrape", async () => {
-  const story = new Story();
+  const story = new RegistryHarness();
   story.startNode('a');
   const schedule = { seen: 0 };
   const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('nobody')) };
@@ -101,7 +101,7 @@ it("reports the registry's current GC statistics at each scrape", async () => {
 });
 
 it('completes although the data process and a peer are unresponsive', async () => {
-  const metrics = nodeMetrics(new Story(), { dataStatistics: () => new Promise(() => undefined) });
+  const metrics = nodeMetrics(new RegistryHarness(), { dataStatistics: () => new Promise(() => undefined) });
   const told = await values(metrics, 'archipelago_');
   expect(told).toMatchObject({
     data_process_up: 0,
@@ -115,7 +115,7 @@ it('completes although the data process and a peer are unresponsive', async () =
 });
 
 it('counts takeovers and liveness epochs', async () => {
-  const story = new Story();
+  const story = new RegistryHarness();
   const counts = new ControlCounts('b');
   story.registry.onChange((change) => counts.registryChanged(change));
   const metrics = nodeMetrics(story, { counts });
@@ -137,7 +137,7 @@ it('counts takeovers and liveness epochs', async () => {
 });
 
 it('names the volumes that have lost writes, with the time', async () => {
-  const story = new Story();
+  const story = new RegistryHarness();
   story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   story.startNode('a');
   const { id } = story.create('disk');
@@ -161,7 +161,7 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
   });
   const accounts = { list: async () => Array.from({ length: 103 }, (_, index) => usage(index + 1)) };
   const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('no peer')) };
-  const story = new Story();
+  const story = new RegistryHarness();
   const scrape = (owner: object | null) => {
     const registry = Object.assign(Object.create(story.registry), { table: () => ({ owner }) });
     return values(nodeMetrics(story, { accounts, links, registry }), 'archipelago_account_');
@@ -179,7 +179,7 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
 it('reports the object gateway, and only that it is down while it does not respond', async () => {
   const scrape = (gatewayStatistics: MetricSources['gatewayStatistics']) =>
     values(
-      nodeMetrics(new Story(), {
+      nodeMetrics(new RegistryHarness(), {
         gatewayStatistics,
         links: { memberNames: () => ['a'], isConnected: () => false, call: silence },
       }),

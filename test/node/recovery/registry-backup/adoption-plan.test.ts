@@ -4,18 +4,18 @@ import type { VolumeId } from '../../../../src/base/index.ts';
 import { planAdoption } from '../../../../src/node/recovery/registry-backup/adoption-plan.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import { INCARNATION_RANGE } from '../../../../src/registry/recovery.ts';
-import { epoch, id, Story } from '../../../registry/story.ts';
+import { epoch, id, RegistryHarness } from '../../../registry/story.ts';
 
 /** Returns a registry with volumes 1 to `count`. */
-function cluster(count: number, incarnation = 0): Story {
-  const harness = new Story();
+function cluster(count: number, incarnation = 0): RegistryHarness {
+  const harness = new RegistryHarness();
   harness.do({ type: 'raiseLevel', level: 3 });
   for (let number = 1; number <= count; number++) harness.create(`v${number}`);
   if (incarnation > 0) harness.do({ type: 'recover', incarnation });
   return harness;
 }
 
-function planned(here: Story, backups: readonly Story[], logs: readonly number[]) {
+function planned(here: RegistryHarness, backups: readonly RegistryHarness[], logs: readonly number[]) {
   const registries: Registry[] = backups.map(({ registry }) => registry);
   const { backedUp, doubtful, unknown } = planAdoption(here.registry, registries, logs as VolumeId[]);
   return { backedUp: backedUp.map((record) => record.id), doubtful: doubtful.map((record) => record.id), unknown };

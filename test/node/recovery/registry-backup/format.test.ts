@@ -5,12 +5,12 @@ import { Prng } from '../../../../src/base/index.ts';
 import { decodeBackup } from '../../../../src/node/recovery/registry-backup/format.ts';
 import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { Registry } from '../../../../src/registry/index.ts';
-import { hashOf, Story } from '../../../registry/story.ts';
+import { hashOf, RegistryHarness } from '../../../registry/story.ts';
 
 const ORIGIN = { clusterId: 'c'.repeat(32), incarnation: 0, index: 7, term: 2, savedAt: '2026-01-31T12:00:00.000Z' };
 
-async function backup(): Promise<{ harness: Story; bytes: Buffer }> {
-  const harness = new Story();
+async function backup(): Promise<{ harness: RegistryHarness; bytes: Buffer }> {
+  const harness = new RegistryHarness();
   harness.startNode('a');
   harness.create('ä\u2028"\\', { labels: { 2: 'two', 10: '', a: '𝄞' } });
   for (let count = 0; count < 200; count++) harness.create(`v${count}`);

@@ -8,11 +8,11 @@ import { ArchipelagoError, Prng, silentLog } from '../../../../src/base/index.ts
 import { openMemoryStore, type PartName } from '../../../../src/blocker/index.ts';
 import { readCopies, removeSets } from '../../../../src/node/data/copies.ts';
 import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
-import { CopyWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
+import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { StateChange } from '../../../../src/raft/index.ts';
 import { encodeCommand } from '../../../../src/registry/codec.ts';
 import { Registry } from '../../../../src/registry/index.ts';
-import { creation, epoch, Story } from '../../../registry/story.ts';
+import { creation, epoch, RegistryHarness } from '../../../registry/story.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const NOTHING = new Uint8Array(0);
@@ -26,7 +26,7 @@ class Group {
   private readonly changes: StateChange[][] = [];
   private known = { index: 0, entries: new Map<string, Uint8Array>() };
   readonly nodes = new Map(NAMES.map((name) => [name, new Node(this, name)]));
-  readonly harness = new Story();
+  readonly harness = new RegistryHarness();
   leader: string | null = null;
   term = 1;
   /** The outcome of a store operation: whether it takes effect, and whether it is acknowledged. */
@@ -49,7 +49,7 @@ class Group {
       });
   }
 
-  commit(command: Parameters<Story['apply']>[0]): void {
+  commit(command: Parameters<RegistryHarness['apply']>[0]): void {
     this.harness.apply(command);
     this.log.push(encodeCommand(command));
     if (this.leader !== null) this.nodes.get(this.leader as 'n1')?.catchUp();
@@ -109,7 +109,7 @@ class Group {
 
 class Node {
   readonly registry = new Registry();
-  readonly writer: CopyWriter;
+  readonly writer: BackupWriter;
   private readonly group: Group;
   private applied = 0;
   private term = 0;
@@ -130,7 +130,7 @@ class Node {
       removeSets: (sets: readonly number[]) => group.operate(() => removeSets(group.store.backups, sets)),
     };
     const { clock } = group;
-    this.writer = new CopyWriter({
+    this.writer = new BackupWriter({
       node: name,
       clusterId: CLUSTER,
       registry: this.registry,

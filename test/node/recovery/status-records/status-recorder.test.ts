@@ -9,15 +9,19 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { type ArchipelagoError, Prng, silentLog } from '../../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
-import { NodeNotes } from '../../../../src/node/recovery/status-records/node-notes.ts';
-import { decodeStatusRecord, encodeStatusRecord, noteIn } from '../../../../src/node/recovery/status-records/note.ts';
+import { StatusRecorder } from '../../../../src/node/recovery/status-records/node-notes.ts';
+import {
+  decodeStatusRecord,
+  encodeStatusRecord,
+  statusRecordStore,
+} from '../../../../src/node/recovery/status-records/note.ts';
 import { startFile } from '../../../../src/node/recovery/status-records/start-file.ts';
 import { RaftNode } from '../../../../src/raft/index.ts';
 import { Registers } from '../../../raft/support/register.ts';
 
 interface Running {
   readonly raft: RaftNode;
-  readonly notes: NodeNotes;
+  readonly notes: StatusRecorder;
   readonly replaced: ArchipelagoError[];
   /** Simulates a crash: the status record is not updated. */
   kill(): Promise<void>;
@@ -74,7 +78,7 @@ async function start(directory: string): Promise<Running> {
     },
   });
   const replaced: ArchipelagoError[] = [];
-  const notes = new NodeNotes({
+  const notes = new StatusRecorder({
     node: 'n1',
     record: startFile(path),
     raft: () => raft,
@@ -90,7 +94,7 @@ async function start(directory: string): Promise<Running> {
     return raft.stop();
   };
   ended.push(kill);
-  const own = noteIn(store, 'n1');
+  const own = statusRecordStore(store, 'n1');
   await pass(
     notes.use({
       read: () => through(own.read()),

@@ -1,6 +1,6 @@
 /** Bugs in which a holder uses its lease for too long, or the leader expires it too early. */
 import type { LivenessEpoch } from '../../../../../src/base/index.ts';
-import type { HeartbeatAnswer } from '../../../../../src/registry/index.ts';
+import type { HeartbeatResponse } from '../../../../../src/registry/index.ts';
 import { wrap } from '../../bugs/bug.ts';
 import type { ControlBugTarget } from '../control-process.ts';
 import type { RandomizedBug } from './bug.ts';
@@ -20,7 +20,7 @@ interface TableInside {
 
 interface HolderInside {
   livenessEpoch: LivenessEpoch | null;
-  answered(answer: HeartbeatAnswer, sentMs: number, appliedIndex: number): boolean;
+  handleResponse(answer: HeartbeatResponse, sentMs: number, appliedIndex: number): boolean;
 }
 
 interface LeasesInside {
@@ -53,8 +53,8 @@ export const RANDOMIZED_LEASE_BUGS: readonly RandomizedBug[] = [
       const { clock } = bugTarget.host;
       wrap(
         insideLeases(bugTarget).holder,
-        'answered',
-        (answered) => (answer, _sentMs, index) => answered(answer, clock.nowMs(), index),
+        'handleResponse',
+        (handleResponse) => (answer, _sentMs, index) => handleResponse(answer, clock.nowMs(), index),
       );
     },
   },
@@ -118,8 +118,8 @@ export const RANDOMIZED_LEASE_BUGS: readonly RandomizedBug[] = [
     control: (bugTarget) =>
       wrap(
         insideLeases(bugTarget).holder,
-        'answered',
-        (answered) => (answer, sentMs) => answered(answer, sentMs, Number.MAX_SAFE_INTEGER),
+        'handleResponse',
+        (handleResponse) => (answer, sentMs) => handleResponse(answer, sentMs, Number.MAX_SAFE_INTEGER),
       ),
   },
   {
