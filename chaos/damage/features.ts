@@ -3,7 +3,7 @@
  * a new way to read.
  */
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
-import { type StatusRecord, statusRecordStore } from '../../src/node/recovery/status-records/note.ts';
+import { type StatusRecord, statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
 import type { Client } from './client.ts';
 
 /** In this order. */

@@ -4,7 +4,7 @@ import type { NodeStore } from '../../src/blocker/index.ts';
 import { readCopies } from '../../src/node/data/copies.ts';
 import { stateOfBackup } from '../../src/node/recovery/registry-backup/newest-state.ts';
 import { findBackups } from '../../src/node/recovery/registry-backup/reader.ts';
-import { statusRecordStore } from '../../src/node/recovery/status-records/note.ts';
+import { statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { read } from '../sim/ownership/io.ts';
 import { type Client, CONTAINER, fingerprint } from './client.ts';

@@ -31,7 +31,7 @@ import type {
 import type { NodeConfig } from './config.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/left-logs.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
-import type { StatusRecord } from './recovery/status-records/note.ts';
+import type { StatusRecord } from './recovery/status-records/status-record.ts';
 
 export interface StartData {
   readonly config: NodeConfig;

@@ -9,7 +9,7 @@ import { OPERATIONS } from '../../src/api/admin.ts';
 import { checkedName } from '../../src/gateway/cli/volume-names.ts';
 import type { Command } from '../../src/registry/commands.ts';
 import { parseBlockSize, parseSize } from '../../src/terminal/sizes.ts';
-import { creation, KIB, MIB, RegistryHarness } from '../registry/story.ts';
+import { creation, KIB, MIB, RegistryHarness } from '../registry/harness.ts';
 
 const PIB = 2 ** 50;
 const createBody = OPERATIONS.createVolume.body(z);

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
-import { epoch, GIB, id, life, NOON, RegistryHarness } from './story.ts';
+import { epoch, GIB, id, life, NOON, RegistryHarness } from './harness.ts';
 
 /** Two volumes and a snapshot. The cluster recovers from a backup that predates the second volume and the snapshot. */
 function lost() {

@@ -4,7 +4,7 @@ import type { Command } from '../../src/registry/commands.ts';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
-import { creation, epoch, generation, hashOf, id, life, MIB, NOON } from './story.ts';
+import { creation, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
 
 const counter = fc.nat({ max: 2 ** 31 - 1 });
 const text = fc.string({ unit: 'binary', maxLength: 20 });

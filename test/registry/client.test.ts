@@ -4,7 +4,7 @@ import { ArchipelagoError } from '../../src/base/index.ts';
 import { type Proposer, propose } from '../../src/registry/client.ts';
 import { ENDINGS } from '../../src/registry/messages.ts';
 import { Registry } from '../../src/registry/registry.ts';
-import { creation, id } from './story.ts';
+import { creation, id } from './harness.ts';
 
 /** A single-node log that applies each proposal immediately. */
 function logOf(registry: Registry): Proposer<{ timeoutMs: number }> & { options: unknown[] } {

@@ -15,7 +15,7 @@ import { decodeEntry, encodeEntry, keyOf } from '../../src/registry/entries.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
 import { MAX_ADDRESSES, MAX_LABELS } from '../../src/registry/names.ts';
 import { anyCommand } from './arbitrary.ts';
-import { creation, epoch, generation, id, life, NOON, ownedDisk, RegistryHarness } from './story.ts';
+import { creation, epoch, generation, id, life, NOON, ownedDisk, RegistryHarness } from './harness.ts';
 
 const versioned = (json: string, version = 1) => Buffer.concat([Buffer.of(version), Buffer.from(json)]);
 const coded = (code: string, message = /./) =>

@@ -1,6 +1,6 @@
 /** Ownerships that end without a clean release: expiry, revocation and store failure. */
 import { describe, expect, it } from 'vitest';
-import { epoch, id, life, ownedDisk } from './story.ts';
+import { epoch, id, life, ownedDisk } from './harness.ts';
 
 const expiry = { type: 'expireNode', node: 'a', livenessEpoch: life(1), term: 1 } as const;
 

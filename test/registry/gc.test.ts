@@ -1,7 +1,7 @@
 /** GC cycles in the registry, and the open generations of a volume. */
 import { describe, expect, it } from 'vitest';
 import { pendingReservation } from '../../src/registry/generations.ts';
-import { epoch, generation, id, life, NOON, ownedDisk, RegistryHarness } from './story.ts';
+import { epoch, generation, id, life, NOON, ownedDisk, RegistryHarness } from './harness.ts';
 
 const LATER = '2026-01-31T13:00:00.000Z';
 

@@ -1,7 +1,7 @@
 /** Open modes and locks, and the operations that each one excludes. */
 import { describe, expect, it } from 'vitest';
 import type { VolumeRecord } from '../../src/registry/records.ts';
-import { epoch, id, life, ownedDisk, type RegistryHarness } from './story.ts';
+import { epoch, id, life, ownedDisk, type RegistryHarness } from './harness.ts';
 
 function disk(): RegistryHarness {
   const harness = ownedDisk();

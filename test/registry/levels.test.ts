@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import { LATEST_LEVEL, supportsLevel, versionOf } from '../../src/registry/levels.ts';
-import { creation, id, RegistryHarness } from './story.ts';
+import { creation, id, RegistryHarness } from './harness.ts';
 
 const raise = { type: 'raiseLevel', level: 2 } as const;
 

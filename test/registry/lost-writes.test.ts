@@ -1,7 +1,7 @@
 /** The registry's record of lost writes. */
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
-import { epoch, id, NOON, ownedDisk, type RegistryHarness } from './story.ts';
+import { epoch, id, NOON, ownedDisk, type RegistryHarness } from './harness.ts';
 
 const note = { type: 'noteLoss', id: id(1), epoch: epoch(1), lostEpoch: epoch(1), noticedAt: NOON } as const;
 const told = { type: 'lossTold', id: id(1), lostEpoch: epoch(1) } as const;

@@ -1,7 +1,7 @@
 /** Membership commands and their errors: joining, removal, and the volumes of a removed node. */
 import { describe, expect, it } from 'vitest';
 import type { Command } from '../../src/registry/commands.ts';
-import { epoch, hashOf, id, life, ownedDisk, RegistryHarness } from './story.ts';
+import { epoch, hashOf, id, life, ownedDisk, RegistryHarness } from './harness.ts';
 
 const HOUR_MS = 3_600_000;
 const EXPIRES_MS = 1_000_000 + HOUR_MS;

@@ -10,7 +10,7 @@ import {
   MAX_LABELS,
   quote,
 } from '../../src/registry/names.ts';
-import { KIB, MIB } from './story.ts';
+import { KIB, MIB } from './harness.ts';
 
 /** Returns the error's message and hint, or 'fine'. */
 function verdict(check: () => void): string {

@@ -1,6 +1,6 @@
 /** Commands for the object index. */
 import { describe, expect, it } from 'vitest';
-import { epoch, GIB, generation, id, MIB, NOON, RegistryHarness } from './story.ts';
+import { epoch, GIB, generation, id, MIB, NOON, RegistryHarness } from './harness.ts';
 
 const ROOT = { generation: generation(5), sequence: 1, checksum: 7, blocks: 256 };
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import type { Command } from '../../src/registry/commands.ts';
-import { epoch, GIB, generation, id, life, MIB, NOON, ownedDisk, RegistryHarness } from './story.ts';
+import { epoch, GIB, generation, id, life, MIB, NOON, ownedDisk, RegistryHarness } from './harness.ts';
 
 const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, blocks: 256 };
 

@@ -15,7 +15,7 @@ import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import type { RegistryChange } from '../../src/registry/state.ts';
 import { anyCommand, commandFor, intents } from './arbitrary.ts';
-import { creation, RegistryHarness, snapshotOf } from './story.ts';
+import { creation, RegistryHarness, snapshotOf } from './harness.ts';
 
 type Volumes = ReadonlyMap<VolumeId, VolumeRecord>;
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
-import { epoch, generation, id, life, MIB, NOON, RegistryHarness } from './story.ts';
+import { epoch, generation, id, life, MIB, NOON, RegistryHarness } from './harness.ts';
 
 function copied(): RegistryHarness {
   const harness = new RegistryHarness();

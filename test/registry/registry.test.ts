@@ -4,7 +4,7 @@ import { ArchipelagoError, AssertionFailure, type ErrorCode } from '../../src/ba
 import { encodeCommand } from '../../src/registry/codec.ts';
 import type { NodeRecord } from '../../src/registry/records.ts';
 import { Registry } from '../../src/registry/registry.ts';
-import { creation, epoch, GIB, id, life, MIB, ownedDisk, RegistryHarness, snapshotOf } from './story.ts';
+import { creation, epoch, GIB, id, life, MIB, ownedDisk, RegistryHarness, snapshotOf } from './harness.ts';
 
 describe('queries', () => {
   it('lists volumes and snapshots together in name order, also during additions and removals', () => {

@@ -1,6 +1,6 @@
 /** Commands for the object gateway's users, and their errors. */
 import { expect, it } from 'vitest';
-import { hashOf, RegistryHarness } from './story.ts';
+import { hashOf, RegistryHarness } from './harness.ts';
 
 const anna = { account: 'demo', name: 'anna', role: 'owner', keyHash: 'hash-1', changedAtMs: 1000 } as const;
 const adding = (fields: object = {}, secret = 'first') =>

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { MAX_LABELS } from '../../src/registry/names.ts';
-import { creation, epoch, GIB, generation, id, KIB, life, MIB, NOON, ownedDisk, RegistryHarness } from './story.ts';
+import { creation, epoch, GIB, generation, id, KIB, life, MIB, NOON, ownedDisk, RegistryHarness } from './harness.ts';
 
 const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, blocks: 256 };
 

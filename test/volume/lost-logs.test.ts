@@ -14,7 +14,7 @@ import { type Command, doubtLabel, LOG_IS_MISSING } from '../../src/registry/ind
 import { type Device, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../blocker/support.ts';
-import { KIB, MIB, NOON, RegistryHarness } from '../registry/story.ts';
+import { KIB, MIB, NOON, RegistryHarness } from '../registry/harness.ts';
 
 const BLOCK = 64 * KIB;
 

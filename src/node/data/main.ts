@@ -21,7 +21,7 @@ import {
   type DataStatistics,
   type StartData,
 } from '../protocol.ts';
-import { type StatusRecordStore, statusRecordStore } from '../recovery/status-records/note.ts';
+import { type StatusRecordStore, statusRecordStore } from '../recovery/status-records/status-record.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../runtime.ts';
 import { ControlNotices } from './control-notices.ts';
 import { CurrentNames } from './current-names.ts';

@@ -22,8 +22,8 @@ import {
 import type { NodeConfig } from '../config.ts';
 import { listLogs } from '../data/left-logs.ts';
 import type { StatusRecords } from './other-nodes.ts';
-import { encodeStatusRecord, voteOf } from './status-records/note.ts';
 import { startFile } from './status-records/start-file.ts';
+import { encodeStatusRecord, voteOf } from './status-records/status-record.ts';
 
 /** The surviving node's identity. It need not have been a member. */
 export type Identity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;

@@ -1,8 +1,8 @@
 /** Reads the status records of the nodes that a recovery will remove, and checks that none is running. */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
-import { WATCH_MS } from './status-records/node-notes.ts';
-import { decodeStatusRecord, type StatusRecord } from './status-records/note.ts';
+import { decodeStatusRecord, type StatusRecord } from './status-records/status-record.ts';
+import { WATCH_MS } from './status-records/status-recorder.ts';
 
 /** Status records by node name. Null for a node that has never written one. */
 export type StatusRecords = ReadonlyMap<string, StatusRecord | null>;

@@ -4,7 +4,7 @@ import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts'
 import { GcCycle, type GcOptions } from '../../../src/mapper/gc/collector.ts';
 import { ClosedLogs, type MapChange, OpenMap, PageCache } from '../../../src/mapper/index.ts';
 import { logOf, type VolumeRecord } from '../../../src/registry/index.ts';
-import { RegistryHarness as RegistryStory } from '../../registry/story.ts';
+import { RegistryHarness as RegistryStory } from '../../registry/harness.ts';
 
 const NOON = '2026-01-31T12:00:00.000Z';
 const BLOCK_BYTES = 64 * 1024;

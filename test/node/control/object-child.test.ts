@@ -4,7 +4,7 @@ import { silentLog } from '../../../src/base/index.ts';
 import type { NodeConfig } from '../../../src/node/config.ts';
 import { ObjectChild } from '../../../src/node/control/object-child.ts';
 import { ACCOUNT_LABEL, doubtLabel } from '../../../src/registry/index.ts';
-import { MIB } from '../../registry/story.ts';
+import { MIB } from '../../registry/harness.ts';
 import { newAccountCluster } from './admin/account-cluster.ts';
 
 it('serves no doubtful snapshot as an object until it is accepted, and hides it from other accounts', async () => {

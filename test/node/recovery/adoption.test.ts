@@ -22,7 +22,7 @@ import { bareEntry, objectEntry } from '../../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { GcFixture } from '../../mapper/gc/fixture.ts';
-import { NOON, RegistryHarness } from '../../registry/story.ts';
+import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const SET = setOf(0, 'a');

@@ -11,13 +11,13 @@ import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { startIncarnation } from '../../../src/node/recovery/new-incarnation.ts';
 import { readStatusRecords } from '../../../src/node/recovery/other-nodes.ts';
-import { StatusRecorder } from '../../../src/node/recovery/status-records/node-notes.ts';
-import { statusRecordStore } from '../../../src/node/recovery/status-records/note.ts';
 import { startFile } from '../../../src/node/recovery/status-records/start-file.ts';
+import { statusRecordStore } from '../../../src/node/recovery/status-records/status-record.ts';
+import { StatusRecorder } from '../../../src/node/recovery/status-records/status-recorder.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { doubtOf, LATEST_LEVEL, LOG_IS_MISSING, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
-import { RegistryHarness } from '../../registry/story.ts';
+import { RegistryHarness } from '../../registry/harness.ts';
 
 const identity = (name: string) => ({
   name,

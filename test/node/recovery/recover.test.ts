@@ -17,7 +17,7 @@ import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
-import { id, MIB, NOON, ownedDisk } from '../../registry/story.ts';
+import { id, MIB, NOON, ownedDisk } from '../../registry/harness.ts';
 
 const clusterId = 'a'.repeat(32);
 const DISK = id(1);

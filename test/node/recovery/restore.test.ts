@@ -16,8 +16,8 @@ import { packBackup } from '../../../src/node/recovery/registry-backup/full-back
 import { findBackups } from '../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { restore } from '../../../src/node/recovery/restore.ts';
-import { type StatusRecord, statusRecordStore } from '../../../src/node/recovery/status-records/note.ts';
 import { startFile } from '../../../src/node/recovery/status-records/start-file.ts';
+import { type StatusRecord, statusRecordStore } from '../../../src/node/recovery/status-records/status-record.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, Registry, type StoredEntry } from '../../../src/registry/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';

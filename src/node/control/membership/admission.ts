@@ -7,9 +7,9 @@ import { ArchipelagoError, type Log } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { systemClock } from '../../clock.ts';
 import type { NodeConfig } from '../../config.ts';
-import { StatusRecorder } from '../../recovery/status-records/node-notes.ts';
-import type { StatusRecordStore } from '../../recovery/status-records/note.ts';
 import { startFile } from '../../recovery/status-records/start-file.ts';
+import type { StatusRecordStore } from '../../recovery/status-records/status-record.ts';
+import { StatusRecorder } from '../../recovery/status-records/status-recorder.ts';
 import type { DataChannel } from '../data-child.ts';
 
 /** The errors that a retry cannot fix. */

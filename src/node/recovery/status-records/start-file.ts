@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { bootId } from '../../boot-id.ts';
 import { writeAtomically } from '../../local/layout.ts';
-import type { Start } from './note.ts';
+import type { Start } from './status-record.ts';
 
 const FORMAT_VERSION = 1;
 

@@ -5,7 +5,7 @@ import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
 import { acceptVolume } from '../../../../src/node/control/admin/accepting.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING } from '../../../../src/registry/index.ts';
-import { MIB, RegistryHarness } from '../../../registry/story.ts';
+import { MIB, RegistryHarness } from '../../../registry/harness.ts';
 import { newAccountCluster } from './account-cluster.ts';
 
 const NEW_LOG = { segment: 0, length: 8 };

@@ -5,7 +5,7 @@ import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import type { Collected } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
-import { epoch, RegistryHarness } from '../../../registry/story.ts';
+import { epoch, RegistryHarness } from '../../../registry/harness.ts';
 
 const INTERVAL_MS = 60_000;
 

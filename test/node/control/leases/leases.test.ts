@@ -6,7 +6,7 @@ import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { decodeFrame } from '../../../../src/raft/wire.ts';
 import { Cluster } from '../../../raft/support/cluster.ts';
-import { RegistryHarness } from '../../../registry/story.ts';
+import { RegistryHarness } from '../../../registry/harness.ts';
 
 const NODES = ['a', 'b', 'c'];
 /** Longer than an election among the other nodes. */

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { NodeLife, type NodeLivenessOptions } from '../../../../src/node/control/leases/life.ts';
-import { RegistryHarness } from '../../../registry/story.ts';
+import { RegistryHarness } from '../../../registry/harness.ts';
 
 const START = {
   type: 'startNode',

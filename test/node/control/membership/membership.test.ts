@@ -9,7 +9,7 @@ import type { ClusterLinks } from '../../../../src/node/control/cluster-links.ts
 import { Membership } from '../../../../src/node/control/membership/membership.ts';
 import { type Command, propose, Registry } from '../../../../src/registry/index.ts';
 import { Cluster } from '../../../raft/support/cluster.ts';
-import { hashOf } from '../../../registry/story.ts';
+import { hashOf } from '../../../registry/harness.ts';
 
 const FIRST = ['n1', 'n2', 'n3'];
 const INVITATION = { id: 'i', secretHash: hashOf('i'), expiresAtMs: 1_000_000 };

@@ -8,7 +8,7 @@ import { systemClock } from '../../../../src/node/clock.ts';
 import { ControlCounts } from '../../../../src/node/control/metrics/counts.ts';
 import { type MetricSources, NodeMetrics } from '../../../../src/node/control/metrics/metrics.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
-import { RegistryHarness } from '../../../registry/story.ts';
+import { RegistryHarness } from '../../../registry/harness.ts';
 
 const AT = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
 

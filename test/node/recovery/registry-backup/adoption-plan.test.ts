@@ -4,7 +4,7 @@ import type { VolumeId } from '../../../../src/base/index.ts';
 import { planAdoption } from '../../../../src/node/recovery/registry-backup/adoption-plan.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import { INCARNATION_RANGE } from '../../../../src/registry/recovery.ts';
-import { epoch, id, RegistryHarness } from '../../../registry/story.ts';
+import { epoch, id, RegistryHarness } from '../../../registry/harness.ts';
 
 /** Returns a registry with volumes 1 to `count`. */
 function cluster(count: number, incarnation = 0): RegistryHarness {

@@ -7,7 +7,7 @@ import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts
 import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
-import { NOON } from '../../../registry/story.ts';
+import { NOON } from '../../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const originAt = (place: string) => {

@@ -5,7 +5,7 @@ import { Prng } from '../../../../src/base/index.ts';
 import { decodeBackup } from '../../../../src/node/recovery/registry-backup/format.ts';
 import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { Registry } from '../../../../src/registry/index.ts';
-import { hashOf, RegistryHarness } from '../../../registry/story.ts';
+import { hashOf, RegistryHarness } from '../../../registry/harness.ts';
 
 const ORIGIN = { clusterId: 'c'.repeat(32), incarnation: 0, index: 7, term: 2, savedAt: '2026-01-31T12:00:00.000Z' };
 

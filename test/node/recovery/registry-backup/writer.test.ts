@@ -12,7 +12,7 @@ import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writ
 import type { StateChange } from '../../../../src/raft/index.ts';
 import { encodeCommand } from '../../../../src/registry/codec.ts';
 import { Registry } from '../../../../src/registry/index.ts';
-import { creation, epoch, RegistryHarness } from '../../../registry/story.ts';
+import { creation, epoch, RegistryHarness } from '../../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const NOTHING = new Uint8Array(0);

@@ -8,8 +8,8 @@
  */
 import { ArchipelagoError, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { type Start, type StatusRecord, type StatusRecordStore, voteOf } from './note.ts';
 import type { KnownStart, RecordedStart, StartRecord } from './start-file.ts';
+import { type Start, type StatusRecord, type StatusRecordStore, voteOf } from './status-record.ts';
 
 /** Interval between updates of the status record. */
 const UPDATE_MS = 2_000;
