@@ -7,7 +7,7 @@ import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
 import type { GcProgress } from '../mapper/index.ts';
-import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
+import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type {
   Command,
   CommandValues,
@@ -113,7 +113,7 @@ export interface Heartbeat {
 
 /** A request to the object index. */
 export interface FileRequest {
-  readonly name: keyof FileCalls;
+  readonly name: keyof IndexCalls;
   readonly request: unknown;
 }
 

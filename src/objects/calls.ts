@@ -5,7 +5,7 @@ import type { BlockRun } from '../mapper/index.ts';
 import type { UsageCalls } from './account-usage.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
-import type { Place } from './core/keys.ts';
+import type { ObjectKey } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 
@@ -57,7 +57,7 @@ export interface PackedList {
 }
 
 /** The commit of an upload or a copy. It may be retried after a lost response, and is applied once. */
-export interface Commit extends Place {
+export interface Commit extends ObjectKey {
   /** A new, unique id. */
   readonly upload: string;
   /** The generation of the object's blocks. An object without blocks has one too. */
@@ -88,7 +88,7 @@ export interface UploadCommit extends Commit {
 }
 
 export interface CopyCommit extends Commit, MetadataChange {
-  readonly from: Place;
+  readonly from: ObjectKey;
   readonly fromConditions: Conditions;
 }
 
@@ -114,7 +114,7 @@ export interface ContainerChange {
   readonly mayCreate: boolean;
 }
 
-interface ObjectVersion extends Place {
+interface ObjectVersion extends ObjectKey {
   /**
    * Only for requests without an id: the upload that the gateway found there. Its tombstone counts as proof that the
    * request was applied.
@@ -245,7 +245,7 @@ export interface GenerationCalls {
 /** `auto` detects the image format, such as qcow2, from the content. `raw` takes the bytes as they are. */
 export type DiskReading = 'auto' | 'raw';
 
-export interface DiskQuery extends Place {
+export interface DiskQuery extends ObjectKey {
   readonly reading: DiskReading;
 }
 
@@ -286,14 +286,14 @@ export interface DiskCalls {
   layOut(request: LayOut): Promise<Refused | null>;
 }
 
-export type FileCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls;
+export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls;
 
-export type Request<Name extends keyof FileCalls> = Parameters<FileCalls[Name]>[0];
-type Reply<Name extends keyof FileCalls> = ReturnType<FileCalls[Name]>;
-export type AskFiles = <Name extends keyof FileCalls>(name: Name, request: Request<Name>) => Reply<Name>;
+export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]>[0];
+type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;
+export type IndexCaller = <Name extends keyof IndexCalls>(name: Name, request: Request<Name>) => Reply<Name>;
 
 /** Returns an `ObjectCalls` that forwards each call to `ask`. */
-export function objectCalls(ask: AskFiles): ObjectCalls {
+export function objectCalls(ask: IndexCaller): ObjectCalls {
   const names = ['look', 'containers', 'objects', ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
   const calls = names.map((name) => [name, (request: never) => ask(name, request)]);
   return Object.fromEntries(calls) as ObjectCalls;

@@ -4,11 +4,11 @@
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import {
-  type AskFiles,
   CHANGES,
   type Change,
   type Commit,
-  type FileCalls,
+  type IndexCaller,
+  type IndexCalls,
   isChange,
   type ObjectChange,
   type ObjectRemoval,
@@ -28,16 +28,16 @@ export interface IndexRequest {
 }
 
 export class IndexRequests {
-  private readonly ask: AskFiles;
+  private readonly ask: IndexCaller;
   private readonly ids: RequestIds;
 
   /** `ask` makes one attempt. `sender` must be unique to this instance. */
-  constructor(ask: AskFiles, clock: Clock, sender: string) {
+  constructor(ask: IndexCaller, clock: Clock, sender: string) {
     this.ask = ask;
     this.ids = new RequestIds(ask, clock, sender);
   }
 
-  begin(name: keyof FileCalls, request: unknown): IndexRequest {
+  begin(name: keyof IndexCalls, request: unknown): IndexRequest {
     if (!isChange(name)) return { send: () => this.ask(name, request as never), mayRetry: true };
     return new ChangeRequest(name, request, this.ask, this.ids);
   }
@@ -47,7 +47,7 @@ class ChangeRequest implements IndexRequest {
   mayRetry = true;
   private readonly name: Change;
   private readonly request: unknown;
-  private readonly ask: AskFiles;
+  private readonly ask: IndexCaller;
   private readonly ids: RequestIds;
   /**
    * Null below feature level 4. A request that began without an id never gets one, because its first attempt left no
@@ -57,7 +57,7 @@ class ChangeRequest implements IndexRequest {
   /** An earlier attempt may have been applied, or may still be. */
   private isRetry = false;
 
-  constructor(name: Change, request: unknown, ask: AskFiles, ids: RequestIds) {
+  constructor(name: Change, request: unknown, ask: IndexCaller, ids: RequestIds) {
     this.name = name;
     this.request = request;
     this.ask = ask;
@@ -102,14 +102,14 @@ class ChangeRequest implements IndexRequest {
 }
 
 class RequestIds {
-  private readonly ask: AskFiles;
+  private readonly ask: IndexCaller;
   private readonly clock: Clock;
   private readonly sender: string;
   private count = 0;
   private stamp: { readonly value: string; readonly askedAtMs: number } | null = null;
   private asking: Promise<string | null> | null = null;
 
-  constructor(ask: AskFiles, clock: Clock, sender: string) {
+  constructor(ask: IndexCaller, clock: Clock, sender: string) {
     this.ask = ask;
     this.clock = clock;
     this.sender = sender;

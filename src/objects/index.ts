@@ -4,13 +4,13 @@ export { Authentication, type Identity, REVOCATION_MS } from './auth/authenticat
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export type {
-  AskFiles,
   Committed,
   DeleteTarget,
   DiskLayout,
   DiskMap,
   DiskQuery,
-  FileCalls,
+  IndexCaller,
+  IndexCalls,
   ListedContainer,
   ListedObject,
   StatResult,
@@ -19,14 +19,14 @@ export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './
 export { snapshotTag } from './codec.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
-export type { Place } from './core/keys.ts';
+export type { ObjectKey } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
 export type { AccountRecord, Headers, ObjectRecord } from './core/records.ts';
 export type { GenerationSource } from './data/block-ids.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
 export { GatewayGenerations } from './data/gateway-generations.ts';
 export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
-export { TableOwner } from './index/index-owner.ts';
+export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export { IndexRequests } from './index-requests.ts';

@@ -8,7 +8,7 @@ import { type BlockStore, openMemoryStore, storeCall, type VolumeStore } from '.
 import { PageCache } from '../../src/mapper/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
 import type { ObjectRecord } from '../../src/objects/core/records.ts';
-import { type IndexContext, TableOwner } from '../../src/objects/index/index-owner.ts';
+import { type IndexContext, IndexOwner } from '../../src/objects/index/index-owner.ts';
 import { IndexRepairs } from '../../src/objects/repair/index-repairs.ts';
 import type { Command, CommandValues, VolumeRecord } from '../../src/registry/index.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
@@ -82,7 +82,7 @@ export class OwnerCluster {
 
 export class OwnerNode {
   readonly name: string;
-  readonly owner: TableOwner;
+  readonly owner: IndexOwner;
   readonly repairs: IndexRepairs;
   /** Store calls by method, registry commands by type, and their responses as 'TYPE response'. */
   readonly calls = new Interceptor();
@@ -117,7 +117,7 @@ export class OwnerNode {
       clock,
       log: silentLog,
     };
-    this.owner = new TableOwner(context);
+    this.owner = new IndexOwner(context);
     this.repairs = new IndexRepairs(context, this.owner);
   }
 
@@ -138,12 +138,12 @@ export class OwnerNode {
   }
 
   createContainer(container = CONTAINER.container): Promise<unknown> {
-    return this.owner.answer('changeContainer', { ...CONTAINER, container, headers: {}, mayCreate: true });
+    return this.owner.handle('changeContainer', { ...CONTAINER, container, headers: {}, mayCreate: true });
   }
 
   /** A commit request for a one-block object, under a newly opened generation. */
   async upload(name: string, fields: Partial<UploadCommit> = {}): Promise<UploadCommit> {
-    const generation = await this.owner.answer('openGeneration', {});
+    const generation = await this.owner.handle('openGeneration', {});
     const data = { size: 5, blockBytes: 4 << 20, blocks: [{ generation, first: 0, count: 1 }], etag: 'ab'.repeat(16) };
     const metadata = { contentType: 'text/plain', headers: {}, deleteAt: null };
     return {
@@ -161,13 +161,13 @@ export class OwnerNode {
   /** Stores an object, and returns its commit request. */
   async put(name: string, fields: Partial<UploadCommit> = {}): Promise<UploadCommit> {
     const request = await this.upload(name, fields);
-    const result = await this.owner.answer('commit', request);
+    const result = await this.owner.handle('commit', request);
     if ('refused' in result) throw new Error(`the upload of ${name} was refused: ${result.refused}`);
     return request;
   }
 
   async stat(name: string): Promise<ObjectRecord | null> {
-    return (await this.owner.answer('look', { ...CONTAINER, name })).object;
+    return (await this.owner.handle('look', { ...CONTAINER, name })).object;
   }
 
   private async propose(command: Command): Promise<unknown> {

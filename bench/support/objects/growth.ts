@@ -9,7 +9,7 @@ import { systemClock } from '../../../src/node/clock.ts';
 import { loadConfig } from '../../../src/node/config.ts';
 import { nodePaths } from '../../../src/node/local/layout.ts';
 import { readPidFile } from '../../../src/node/local/processes.ts';
-import { FileRequests } from '../../../src/node/objects/file-requests.ts';
+import { IndexClient } from '../../../src/node/objects/file-requests.ts';
 import { FILES_SOCKET } from '../../../src/node/objects/questions.ts';
 import { DATA_PID_FILE } from '../../../src/node/start-checks.ts';
 import type { BenchResult } from '../../main.ts';
@@ -60,7 +60,7 @@ export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
   const dataPids = directories.map((directory) => readPidFile(join(directory, DATA_PID_FILE))!.pid);
   await client.ask('PUT', `${CONTAINER}/source`, SMALL);
   let made = 0;
-  const copy = copier(new FileRequests(join(directories[0]!, FILES_SOCKET), systemClock), account);
+  const copy = copier(new IndexClient(join(directories[0]!, FILES_SOCKET), systemClock), account);
   const put = () => inParallel(PUTS, 16, () => client.ask('PUT', `${CONTAINER}/${nameOf(made++)}`, SMALL));
   const list = () =>
     inParallel(LISTS, 16, (place) => {
@@ -131,7 +131,7 @@ function nameOf(place: number): string {
   return `${(Math.imul(place, 0x9e3779b1) >>> 0).toString(16).padStart(8, '0')} a name of usual length`;
 }
 
-function copier({ ask }: FileRequests, account: string) {
+function copier({ ask }: IndexClient, account: string) {
   const from = { account, container: CONTAINER, name: 'source' };
   let copied = 0;
   let generation: Awaited<ReturnType<typeof open>> | null = null;

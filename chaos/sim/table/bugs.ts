@@ -2,10 +2,10 @@
 import type { Generation } from '../../../src/base/index.ts';
 import type { GcCycle, GcOptions } from '../../../src/mapper/gc/collector.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
-import type { FileCalls } from '../../../src/objects/calls.ts';
+import type { IndexCalls } from '../../../src/objects/calls.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 import type { IndexClock } from '../../../src/objects/index/index-clock.ts';
-import type { TableOwner } from '../../../src/objects/index/index-owner.ts';
+import type { IndexOwner } from '../../../src/objects/index/index-owner.ts';
 import type { ObjectService, ObjectServiceOptions } from '../../../src/objects/index/object-service.ts';
 import { Receipts } from '../../../src/objects/index/receipts.ts';
 import type { UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
@@ -14,7 +14,7 @@ import type { PlantedBug } from '../scenario.ts';
 import type { SimClones } from './disks.ts';
 
 export interface Hooks {
-  readonly owner?: (owner: TableOwner) => void;
+  readonly owner?: (owner: IndexOwner) => void;
   readonly collection?: (collection: GcCycle) => void;
   readonly clone?: ConstructorParameters<typeof SimClones>[1];
 }
@@ -30,7 +30,7 @@ interface Owned {
   readonly generations: UploadGenerations;
   hasDroppedUnnamed: boolean;
   maintain(): Promise<void>;
-  readonly calls: { mapDisk: FileCalls['mapDisk'] };
+  readonly calls: { mapDisk: IndexCalls['mapDisk'] };
 }
 
 interface InsideOwner {
@@ -44,7 +44,7 @@ interface InsideTable {
   readonly names: { isOrdered: boolean };
 }
 
-const insideOwner = (owner: TableOwner): InsideOwner => owner as unknown as InsideOwner;
+const insideOwner = (owner: IndexOwner): InsideOwner => owner as unknown as InsideOwner;
 const insideTable = ({ table }: Owned): InsideTable => table as unknown as InsideTable;
 
 /** Patches the open index before it serves a request. */

@@ -1,8 +1,8 @@
 /** A node's process that can own the object index. Its lease expires by its own clock. */
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
-import type { FileCalls } from '../../../src/objects/calls.ts';
-import { TableOwner } from '../../../src/objects/index/index-owner.ts';
+import type { IndexCalls } from '../../../src/objects/calls.ts';
+import { IndexOwner } from '../../../src/objects/index/index-owner.ts';
 import type { Command, VolumeRecord } from '../../../src/registry/index.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ManualClock } from '../manual-clock.ts';
@@ -18,7 +18,7 @@ export class OwnerProcess {
   readonly node: string;
   readonly store: WorldStore;
   readonly clock = new ManualClock();
-  readonly owner: TableOwner;
+  readonly owner: IndexOwner;
   /** Rejects when the process dies. */
   readonly gone: Promise<never>;
   isGone = false;
@@ -37,7 +37,7 @@ export class OwnerProcess {
     const livenessEpoch: LivenessEpoch = registry.start(node);
     const lease = new Lease(this.clock, HOLD_MS);
     lease.extend(LEASE_END_MS);
-    this.owner = new TableOwner({
+    this.owner = new IndexOwner({
       node,
       livenessEpoch: () => livenessEpoch,
       registry: { propose: (command: Command) => this.propose(command) as Promise<never> },
@@ -69,11 +69,11 @@ export class OwnerProcess {
     });
   }
 
-  answer<Name extends keyof FileCalls>(
+  answer<Name extends keyof IndexCalls>(
     name: Name,
-    request: Parameters<FileCalls[Name]>[0],
-  ): Promise<Awaited<ReturnType<FileCalls[Name]>>> {
-    return Promise.race([this.owner.answer(name, request), this.gone]);
+    request: Parameters<IndexCalls[Name]>[0],
+  ): Promise<Awaited<ReturnType<IndexCalls[Name]>>> {
+    return Promise.race([this.owner.handle(name, request), this.gone]);
   }
 
   /** Kills the process. */

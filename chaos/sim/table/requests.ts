@@ -3,7 +3,7 @@
  * late.
  */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
-import { type AskFiles, type FileCalls, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
+import { type IndexCaller, type IndexCalls, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
 import { IndexRequests } from '../../../src/objects/index-requests.ts';
 import { ManualClock } from '../manual-clock.ts';
 
@@ -18,7 +18,7 @@ export interface SimRequestsOptions {
   readonly level: number;
   readonly prng: Prng;
   /** Delivers one attempt to the present owner. */
-  readonly deliver: AskFiles;
+  readonly deliver: IndexCaller;
   readonly turn: () => Promise<void>;
   /** Fails the run if the work fails. */
   readonly guard: (work: Promise<void>) => void;
@@ -35,18 +35,18 @@ export class SimRequests {
   constructor(options: SimRequestsOptions) {
     this.options = options;
     this.requests = new IndexRequests(
-      ((name, request) => this.send(name, request as never)) as AskFiles,
+      ((name, request) => this.send(name, request as never)) as IndexCaller,
       this.clock,
       'gateway',
     );
   }
 
   /** Retries until the outcome is known, or can no longer be learned. */
-  async attempt<Name extends keyof FileCalls>(name: Name, request: Parameters<FileCalls[Name]>[0]) {
+  async attempt<Name extends keyof IndexCalls>(name: Name, request: Parameters<IndexCalls[Name]>[0]) {
     const attempts = this.requests.begin(name, request);
     while (attempts.mayRetry) {
       try {
-        return (await attempts.send()) as Awaited<ReturnType<FileCalls[Name]>>;
+        return (await attempts.send()) as Awaited<ReturnType<IndexCalls[Name]>>;
       } catch (error) {
         expectRetried(error);
       }
@@ -65,9 +65,9 @@ export class SimRequests {
       const result = await this.attempt(name, request);
       if (result !== UNKNOWN) return result;
     }
-  }) as AskFiles;
+  }) as IndexCaller;
 
-  private async send(name: keyof FileCalls, request: never): Promise<unknown> {
+  private async send(name: keyof IndexCalls, request: never): Promise<unknown> {
     const { level, prng, deliver, guard } = this.options;
     if (name === 'stamp' && level < RECEIPTS_LEVEL) return null;
     if (name !== 'once' || prng.chance(0.8)) return deliver(name, request);

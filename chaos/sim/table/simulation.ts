@@ -5,7 +5,7 @@
 import { type ArchipelagoError, Prng, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { storeCall } from '../../../src/blocker/index.ts';
 import { ClosedLogs } from '../../../src/mapper/index.ts';
-import { type AskFiles, type DiskQuery, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
+import { type DiskQuery, type IndexCaller, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
 import { snapshotTag } from '../../../src/objects/codec.ts';
 import type { ObjectRecord } from '../../../src/objects/core/records.ts';
 import { BlockIdAllocator, type BlockIdRange } from '../../../src/objects/data/block-ids.ts';
@@ -85,7 +85,7 @@ export class TableSimulation {
     races: 0,
   };
   readonly requests: SimRequests;
-  private readonly ask: AskFiles;
+  private readonly ask: IndexCaller;
   private readonly options: TableSimulationOptions;
   private readonly prng: Prng;
   private readonly ground: StorageBackend;
@@ -290,7 +290,7 @@ export class TableSimulation {
   private readonly deliver = ((name, request) => {
     const owner = this.registry.records().find(({ kind }) => kind === 'table')?.owner;
     return (this.processes.find(({ node }) => node === owner?.node) ?? this.pick(this.processes)).answer(name, request);
-  }) as AskFiles;
+  }) as IndexCaller;
 
   private async act(): Promise<void> {
     if (this.prng.chance(0.1)) return this.readOrRemoveDisk();

@@ -92,7 +92,7 @@ export class Swift implements http.ProtocolHandler {
       ':',
     );
     const key = http.headerText(firstHeader(headers, 'x-auth-key') ?? firstHeader(headers, 'x-storage-pass') ?? '');
-    const issued = await this.core.authentication.signIn(account, name, key);
+    const issued = await this.core.authentication.authenticate(account, name, key);
     if (issued === 'busy')
       return { ...text(503, 'Too many authentication requests are in flight.'), headers: { 'retry-after': 1 } };
     if (issued === null)

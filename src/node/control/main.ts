@@ -9,7 +9,7 @@ import { ArchipelagoError, type Clock, type Log, Prng, withTimeout } from '../..
 import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
-import type { AskFiles } from '../../objects/index.ts';
+import type { IndexCaller } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
@@ -20,7 +20,7 @@ import type { NodeConfig } from '../config.ts';
 import { FrontLink } from '../front/link.ts';
 import { tokenReader } from '../http-access.ts';
 import { dieOnBugs, openLog } from '../log.ts';
-import { FileRequests } from '../objects/file-requests.ts';
+import { IndexClient } from '../objects/file-requests.ts';
 import { FILES_SOCKET } from '../objects/questions.ts';
 import type { NodeMethods, NodeStatus } from '../protocol.ts';
 import { BackupWriter } from '../recovery/registry-backup/writer.ts';
@@ -128,7 +128,7 @@ class ControlProcess {
   private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectChild;
-  private readonly askFiles: AskFiles;
+  private readonly askFiles: IndexCaller;
   private readonly initialLevel: InitialLevel | null;
   /** True if the node has been drained since its start. */
   private wasDrained = false;
@@ -156,7 +156,7 @@ class ControlProcess {
       started: (channel) => this.activate(channel),
     });
     const { request } = this.child;
-    this.askFiles = new FileRequests(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
+    this.askFiles = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
     this.objectGateway = new ObjectChild({ ...shared, barrier });
     this.liveness = new NodeLife({
       ...shared,

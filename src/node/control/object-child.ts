@@ -5,7 +5,12 @@ import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { type LayoutRequest, OBJECT_GATEWAY, type ObjectOrders, type ObjectQuestions } from '../objects/questions.ts';
+import {
+  type GatewayControlMethods,
+  type GatewayMethods,
+  type LayoutRequest,
+  OBJECT_GATEWAY,
+} from '../objects/questions.ts';
 import { OBJECT_NODE_FLAGS } from '../runtime.ts';
 import { Supervisor } from './supervisor.ts';
 
@@ -18,7 +23,7 @@ export interface ObjectChildOptions {
   readonly log: Log;
 }
 
-export class ObjectChild extends Supervisor<ObjectQuestions, ObjectOrders> {
+export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethods> {
   protected readonly peer = OBJECT_GATEWAY;
   private readonly options: ObjectChildOptions;
   private isLaunched = false;
@@ -53,7 +58,7 @@ export class ObjectChild extends Supervisor<ObjectQuestions, ObjectOrders> {
   }
 
   /** Does not wait for `start`: the gateway holds back requests until it has opened the store. */
-  protected async initialize(channel: Channel<ObjectQuestions, ObjectOrders>): Promise<void> {
+  protected async initialize(channel: Channel<GatewayControlMethods, GatewayMethods>): Promise<void> {
     channel.request('start', this.options.config).then(
       () => this.resetBackoff(),
       ({ code, message, hint }: ArchipelagoError) => {
@@ -73,7 +78,7 @@ export class ObjectChild extends Supervisor<ObjectQuestions, ObjectOrders> {
     this.kill();
   }
 
-  protected readonly handlers: Handlers<ObjectQuestions> = {
+  protected readonly handlers: Handlers<GatewayControlMethods> = {
     user: async ({ account, name }) => {
       const registry = await this.current();
       const user = registry.user(account, name);

@@ -1,7 +1,7 @@
 /** Applies the notices of the control process: registry changes, the liveness epoch and the lease deadline. */
 import type { LivenessEpoch } from '../../base/index.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
-import type { TableOwner } from '../../objects/index.ts';
+import type { IndexOwner } from '../../objects/index.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../protocol.ts';
 import type { Disconnects } from './disconnects.ts';
@@ -12,7 +12,7 @@ export class ControlNotices {
   /** The cluster's feature level. It can lag behind the level of other nodes. */
   level = 0;
   private readonly volumes: Volumes;
-  private readonly files: Pick<TableOwner, 'update'>;
+  private readonly files: Pick<IndexOwner, 'update'>;
   private readonly peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
@@ -20,7 +20,7 @@ export class ControlNotices {
 
   constructor(
     volumes: Volumes,
-    files: Pick<TableOwner, 'update'>,
+    files: Pick<IndexOwner, 'update'>,
     peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,

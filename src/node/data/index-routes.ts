@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { Handler, Link } from '../../net/index.ts';
-import { RECEIPTS_LEVEL, type TableOwner } from '../../objects/index.ts';
+import { type IndexOwner, RECEIPTS_LEVEL } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { Channel, LinePort, LinkCalls, type LinkCodec, type None } from '../../rpc/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
@@ -36,7 +36,7 @@ const PROBE: FileRequest = { name: 'keepGenerations', request: { generations: []
 export interface IndexRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;
   /** The index owner in this process. */
-  readonly owner: Pick<TableOwner, 'answer' | 'update' | 'declines' | 'own'>;
+  readonly owner: Pick<IndexOwner, 'handle' | 'update' | 'declines' | 'own'>;
   readonly registry: RegistryPort;
   readonly linkTo: (node: string) => Link | null;
   /** The links to all other nodes. */
@@ -136,7 +136,7 @@ export class IndexRoutes {
   }
 
   private serveLocally({ name, request }: FileRequest): Promise<unknown> {
-    return this.options.owner.answer(name, request as never);
+    return this.options.owner.handle(name, request as never);
   }
 
   private forward(link: Link, request: FileRequest): Promise<unknown> {

@@ -5,7 +5,7 @@
 import type { NodeStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
-import { IndexRepairs, TableOwner } from '../../objects/index.ts';
+import { IndexOwner, IndexRepairs } from '../../objects/index.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
@@ -41,7 +41,7 @@ export interface DataServices {
   readonly store: NodeStore;
   readonly lease: NodeLease;
   readonly volumes: Volumes;
-  readonly files: TableOwner;
+  readonly files: IndexOwner;
   readonly repairs: IndexRepairs;
   readonly routes: IndexRoutes;
   readonly gcRuns: GcRuns;
@@ -64,7 +64,7 @@ export function createDataServices({ config, store, links, request, ...shared }:
     ioTimeoutMs: config.ioTimeoutMs,
   };
   const volumes = new Volumes(context);
-  const files = new TableOwner(context);
+  const files = new IndexOwner(context);
   const routes = new IndexRoutes({ config, owner: files, registry, linkTo, links, level, clock });
   const gcRuns = new GcRuns({
     store,

@@ -12,10 +12,10 @@ import { isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
 import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
 import { unwrapImage } from '../../images/open.ts';
 import {
-  type AskFiles,
   DiskBlocks,
   type DiskLayout,
   type DiskQuery,
+  type IndexCaller,
   type ObjectData,
   type ObjectRecord,
 } from '../../objects/index.ts';
@@ -25,7 +25,7 @@ import { unpackLimits } from './unpack-limits.ts';
 export interface DiskLayoutsOptions {
   readonly blockStore: BlockStore;
   readonly data: ObjectData;
-  readonly files: AskFiles;
+  readonly files: IndexCaller;
   readonly clock: Clock;
 }
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
-import { type AskFiles, IndexRequests, type ListQuery, listInParts } from '../../objects/index.ts';
+import { type IndexCaller, IndexRequests, type ListQuery, listInParts } from '../../objects/index.ts';
 import { Channel, LinePort, type None } from '../../rpc/index.ts';
 import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 
@@ -13,8 +13,8 @@ const RETRY_MS = 50;
 
 type DataChannel = Channel<None, IndexMethods>;
 
-export class FileRequests {
-  readonly ask: AskFiles;
+export class IndexClient {
+  readonly ask: IndexCaller;
   private readonly socketPath: string;
   private readonly clock: Clock;
   private channel: Promise<DataChannel> | null = null;
@@ -53,8 +53,8 @@ export function retrying(
   send: (request: FileRequest) => Promise<unknown>,
   clock: Clock,
   sender = randomBytes(9).toString('base64url'),
-): AskFiles {
-  const requests = new IndexRequests(((name, request) => send({ name, request })) as AskFiles, clock, sender);
+): IndexCaller {
+  const requests = new IndexRequests(((name, request) => send({ name, request })) as IndexCaller, clock, sender);
   const pass = async ({ name, request }: FileRequest): Promise<unknown> => {
     const attempts = requests.begin(name, request);
     const retryOn = ({ code }: ArchipelagoError) =>
@@ -73,7 +73,7 @@ export function retrying(
       (request as { query: ListQuery }).query,
       (query) => pass({ name, request: { ...request, query } }) as Promise<never>,
     );
-  }) as AskFiles;
+  }) as IndexCaller;
 }
 
 function noOwner(cause: unknown): ArchipelagoError {

@@ -19,8 +19,8 @@ import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import { VERSION } from '../version.ts';
 import { DiskLayouts } from './disk-layouts.ts';
-import { FileRequests } from './file-requests.ts';
-import { FILES_SOCKET, GATEWAY_CONTROL, type ObjectOrders, type ObjectQuestions } from './questions.ts';
+import { IndexClient } from './file-requests.ts';
+import { FILES_SOCKET, GATEWAY_CONTROL, type GatewayControlMethods, type GatewayMethods } from './questions.ts';
 import { SnapshotObjects } from './snapshot-objects.ts';
 
 /** The total buffer memory of all uploads. Further uploads wait. */
@@ -31,7 +31,7 @@ const disks = Promise.withResolvers<DiskLayouts>();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null } | null = null;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
-const handlers: Handlers<ObjectOrders> = {
+const handlers: Handlers<GatewayMethods> = {
   start,
   reload,
   statistics() {
@@ -42,7 +42,7 @@ const handlers: Handlers<ObjectOrders> = {
   },
   layOut: async (query) => (await disks.promise).layOut(query),
 };
-const channel = new Channel<ObjectOrders, ObjectQuestions>(process, handlers, GATEWAY_CONTROL, systemClock);
+const channel = new Channel<GatewayMethods, GatewayControlMethods>(process, handlers, GATEWAY_CONTROL, systemClock);
 
 // When CPU time is scarce, volume I/O in the data process takes precedence over object requests. On Linux each thread
 // has its own priority.
@@ -68,7 +68,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   };
   const pageCache = new PageCache();
   const virtual = new SnapshotObjects({ blockStore, pageCache, ask });
-  const files = new FileRequests(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
+  const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
   const data = new ObjectData({
     blockStore,
     pageCache,

@@ -47,8 +47,8 @@ export const OBJECT_GATEWAY = {
   },
 };
 
-export type ObjectQuestions = typeof GATEWAY_CONTROL.methods;
-export type ObjectOrders = typeof OBJECT_GATEWAY.methods;
+export type GatewayControlMethods = typeof GATEWAY_CONTROL.methods;
+export type GatewayMethods = typeof OBJECT_GATEWAY.methods;
 
 export interface GatewayStatistics {
   readonly connections: number;

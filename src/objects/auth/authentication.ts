@@ -67,7 +67,7 @@ export class Authentication {
   }
 
   /** Returns null for both an unknown user and a wrong key, and `busy` if too many checks are queued. */
-  async signIn(account: string, name: string, key: string): Promise<IssuedToken | 'busy' | null> {
+  async authenticate(account: string, name: string, key: string): Promise<IssuedToken | 'busy' | null> {
     const found = await this.users.user(account, name);
     const isValid = await this.checkKey(account, name, found?.user.keyHash ?? DUMMY_HASH, key);
     if (isValid === 'busy') return 'busy';

@@ -21,7 +21,7 @@ const SECONDS_DIGITS = 12;
 const ID_DIGITS = 16;
 
 /** The full name of an object. */
-export interface Place {
+export interface ObjectKey {
   readonly account: string;
   readonly container: string;
   readonly name: string;
@@ -35,12 +35,12 @@ export const EXPIRIES = Buffer.from('x');
 
 export const accountKey = (account: string): Uint8Array => key('a', account);
 export const containerKey = (account: string, container: string): Uint8Array => key('c', account, container);
-export const objectKey = ({ account, container, name }: Place): Uint8Array => key('o', account, container, name);
-export const tombstoneKey = ({ account, container, name }: Place, upload: string): Uint8Array =>
+export const objectKey = ({ account, container, name }: ObjectKey): Uint8Array => key('o', account, container, name);
+export const tombstoneKey = ({ account, container, name }: ObjectKey, upload: string): Uint8Array =>
   key('g', account, container, name, upload);
-export const diskKey = ({ account, container, name }: Place, upload: string, reading: string): Uint8Array =>
+export const diskKey = ({ account, container, name }: ObjectKey, upload: string, reading: string): Uint8Array =>
   key('d', account, container, name, upload, reading);
-export const expiryKey = (seconds: number, { account, container, name }: Place): Uint8Array =>
+export const expiryKey = (seconds: number, { account, container, name }: ObjectKey): Uint8Array =>
   key('x', digits(seconds), account, container, name);
 
 export const receiptKey = (id: string): Uint8Array => key('r', id);
@@ -58,14 +58,14 @@ export const objectsOf = (account: string, container: string): Uint8Array => key
 /** Returns the lowest possible expiry key of this second. */
 export const expiriesFrom = (seconds: number): Uint8Array => key('x', digits(seconds));
 
-export function parseExpiryKey(found: Uint8Array): { readonly seconds: number; readonly place: Place } {
+export function parseExpiryKey(found: Uint8Array): { readonly seconds: number; readonly place: ObjectKey } {
   const [seconds = '', account = '', container = '', name = ''] = textOf(found.subarray(EXPIRIES.byteLength)).split(
     SEPARATOR,
   );
   return { seconds: Number(seconds), place: { account, container, name } };
 }
 
-export function parseTombstoneKey(tombstone: Uint8Array): { readonly upload: string; readonly place: Place } {
+export function parseTombstoneKey(tombstone: Uint8Array): { readonly upload: string; readonly place: ObjectKey } {
   const [account = '', container = '', name = '', upload = ''] = textOf(
     tombstone.subarray(TOMBSTONES.byteLength),
   ).split(SEPARATOR);

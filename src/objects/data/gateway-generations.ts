@@ -3,7 +3,7 @@
  * those that it still needs. It reports even if there are none, so that the index always has an owner to maintain it.
  */
 import type { Clock, Generation, Log, Timer } from '../../base/index.ts';
-import type { AskFiles } from '../calls.ts';
+import type { IndexCaller } from '../calls.ts';
 import type { GenerationSource } from './block-ids.ts';
 
 /** Well below the time after which the owner considers this process dead. */
@@ -12,14 +12,14 @@ const REPORT_MS = 10_000;
 const REPORT_RELEASED_MS = 1_000;
 
 export class GatewayGenerations implements GenerationSource {
-  private readonly ask: AskFiles;
+  private readonly ask: IndexCaller;
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly needed = new Set<Generation>();
   private released: Generation[] = [];
   private timer: Timer | null = null;
 
-  constructor(ask: AskFiles, clock: Clock, log: Log) {
+  constructor(ask: IndexCaller, clock: Clock, log: Log) {
     this.ask = ask;
     this.clock = clock;
     this.log = log;

@@ -1,7 +1,7 @@
 /** Objects with an expiry time, which is in wall-clock seconds. Each has an expiry key, and those sort by time. */
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import { bareEntry } from '../codec.ts';
-import { EXPIRIES, expiriesFrom, expiryKey, type Place } from '../core/keys.ts';
+import { EXPIRIES, expiriesFrom, expiryKey, type ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 
 /** Returns null for an object that has expired but has not been removed yet. */
@@ -11,7 +11,7 @@ export function unexpired(object: ObjectRecord | null, wallMs: number): ObjectRe
 
 /** Adds to a step the changes of expiry keys when `after` replaces `before`. */
 export function updateExpiryKeys(
-  place: Place,
+  place: ObjectKey,
   [before, after]: readonly (ObjectRecord | null)[],
   step: { put: TableEntry[]; remove: Uint8Array[] },
 ): void {

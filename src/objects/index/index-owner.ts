@@ -7,7 +7,7 @@ import { ArchipelagoError, assert, type Epoch, type Log, type VolumeId } from '.
 import { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
-import { type FileCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import { type IndexCalls, RECEIPTS_LEVEL } from '../calls.ts';
 import type { ClosedIndex } from '../repair/rewrite.ts';
 import { OwnedIndex } from './owned-index.ts';
 
@@ -22,7 +22,7 @@ interface Ownership extends OwnedIndex {
   isLost: boolean;
 }
 
-export class TableOwner {
+export class IndexOwner {
   private readonly context: IndexContext;
   private readonly log: Log;
   private record: VolumeRecord | null = null;
@@ -77,10 +77,10 @@ export class TableOwner {
    * Serves a call, and first becomes the owner if there is none. Fails with `stale-epoch` if another node is the owner,
    * and with `timeout` if the request may have been applied.
    */
-  async answer<Name extends keyof FileCalls>(
+  async handle<Name extends keyof IndexCalls>(
     name: Name,
-    request: Parameters<FileCalls[Name]>[0],
-  ): Promise<Awaited<ReturnType<FileCalls[Name]>>> {
+    request: Parameters<IndexCalls[Name]>[0],
+  ): Promise<Awaited<ReturnType<IndexCalls[Name]>>> {
     if ((name === 'stamp' || name === 'once') && this.context.level() < RECEIPTS_LEVEL) {
       throw new ArchipelagoError(
         'unavailable',
@@ -91,7 +91,7 @@ export class TableOwner {
       );
     }
     const owned = await this.ensureOpen(false);
-    const call = owned.calls[name] as (request: unknown) => ReturnType<FileCalls[Name]>;
+    const call = owned.calls[name] as (request: unknown) => ReturnType<IndexCalls[Name]>;
     const result = call(request);
     const ended = Promise.allSettled([result]);
     owned.inFlight.add(ended);

@@ -25,9 +25,9 @@ import {
   accountKey,
   containerKey,
   containersOf,
+  type ObjectKey,
   objectKey,
   objectsOf,
-  type Place,
   parseExpiryKey,
   prefixEnd,
   RECEIPTS,
@@ -277,7 +277,7 @@ export class ObjectService implements ObjectCalls {
   private commitObject(
     { upload, generation, conditions, inPlace, ...place }: Commit,
     attempt: Attempt | null,
-    from: Place | null,
+    from: ObjectKey | null,
     recordOf: (modifiedAtMs: number, source: ObjectRecord | null) => ObjectRecord | Refused,
   ): Promise<Refused | Committed> {
     const sources = from === null ? [] : [objectKey(from)];
@@ -396,7 +396,7 @@ export class ObjectService implements ObjectCalls {
 
   /** Runs one atomic step on an object, together with its counts, tombstone, snapshot reference and expiry key. */
   private step<Result>(
-    place: Place,
+    place: ObjectKey,
     attempt: Attempt | null,
     more: readonly Uint8Array[],
     decide: (found: StepRecords, more: readonly (TableEntry | null)[]) => Step<Result>,
@@ -439,7 +439,7 @@ export class ObjectService implements ObjectCalls {
 }
 
 /** A request without an id is recognized by a tombstone instead of a receipt. */
-function tombstoneKeys(place: Place, upload: string, attempt: Attempt | null): Uint8Array[] {
+function tombstoneKeys(place: ObjectKey, upload: string, attempt: Attempt | null): Uint8Array[] {
   return attempt === null ? [tombstoneKey(place, upload)] : [];
 }
 

@@ -3,7 +3,7 @@ import { type Epoch, nextTurn, type Timer } from '../../base/index.ts';
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
 import { accountUsage } from '../account-usage.ts';
-import { type AskFiles, type FileCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
 import { findDisk, storeDisk } from '../stored-disks.ts';
 import { DiskMaps } from './disk-maps.ts';
 import type { IndexContext } from './index-owner.ts';
@@ -23,7 +23,7 @@ export class OwnedIndex {
   readonly epoch: Epoch;
   readonly table: OpenTable;
   readonly generations: UploadGenerations;
-  readonly calls: FileCalls;
+  readonly calls: IndexCalls;
   /** The requests in flight. These promises never reject. */
   readonly inFlight = new Set<Promise<unknown>>();
   private readonly context: IndexContext;
@@ -59,7 +59,7 @@ export class OwnedIndex {
     [this.generations, this.space, this.service] = [generations, space, service];
     this.checkpointedAtMs = clock.nowMs();
     this.calls = {
-      ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as AskFiles),
+      ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as IndexCaller),
       accountUsage: (request) => accountUsage(table, request),
       stamp: async () => service.stamp(),
       once: (request) => service.once(request),

@@ -4,7 +4,7 @@ import { LISTED_AT_ONCE } from '../calls.ts';
 import { tombstoneEntry, tombstoneOf } from '../codec.ts';
 import {
   diskKey,
-  type Place,
+  type ObjectKey,
   parseTombstoneKey,
   prefixEnd,
   snapshotKey,
@@ -32,7 +32,7 @@ export class Tombstones {
     this.indexClock = indexClock;
   }
 
-  entryFor(place: Place, { upload, etag, modifiedAtMs, blocks, snapshot }: ObjectRecord): TableEntry {
+  entryFor(place: ObjectKey, { upload, etag, modifiedAtMs, blocks, snapshot }: ObjectRecord): TableEntry {
     const tombstone = { ...this.indexClock.now(), snapshot: snapshot?.id ?? null, etag, modifiedAtMs };
     return tombstoneEntry(tombstoneKey(place, upload), tombstone, blocks);
   }

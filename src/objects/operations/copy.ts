@@ -4,7 +4,7 @@ import type { Committed, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
-import type { Place } from '../core/keys.ts';
+import type { ObjectKey } from '../core/keys.ts';
 import { isVirtual, openOther } from './context.ts';
 import { checkTarget, getObject, type ObjectContext, tenantOf } from './objects.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
@@ -23,7 +23,7 @@ export interface CopyOptions extends MetadataChange {
 /** One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. */
 export async function copyObject(
   context: ObjectContext,
-  { from, to }: { from: Place; to: Place },
+  { from, to }: { from: ObjectKey; to: ObjectKey },
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -41,7 +41,7 @@ export async function copyObject(
 /** Returns null, without changing anything, if the source changed after it was read. The copy must then start again. */
 async function copy(
   target: ObjectContext,
-  from: Place,
+  from: ObjectKey,
   source: StoredObject,
   { range, ...options }: CopyOptions,
 ): Promise<Refused | Committed | null> {

@@ -3,7 +3,7 @@ import type { Committed } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
-import type { Place } from '../core/keys.ts';
+import type { ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { enforce, isVirtual, NOT_LOOKED_UP, type RequestContext, whileAuthorized } from './context.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
@@ -11,7 +11,7 @@ import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
 export const MAX_NAME_BYTES = 1024;
 
-export type ObjectContext = RequestContext<Place>;
+export type ObjectContext = RequestContext<ObjectKey>;
 
 /** Returns the object's attributes. No data is read before `read` is called, so this also serves as stat. */
 export async function getObject(context: ObjectContext): Promise<StoredObject> {

@@ -1,7 +1,7 @@
 /** Runs the checks and repairs of the object index at one node, one at a time. */
 import { OneAtATime } from '../../base/index.ts';
 import { DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
-import type { IndexContext, TableOwner } from '../index/index-owner.ts';
+import type { IndexContext, IndexOwner } from '../index/index-owner.ts';
 import { checkIndex } from './check.ts';
 import type { IndexReport } from './findings.ts';
 import { rewriteIndex } from './rewrite.ts';
@@ -11,10 +11,10 @@ export class IndexRepairs {
   /** Null while no check or repair runs. */
   progress: IndexProgress | null = null;
   private readonly context: IndexContext;
-  private readonly owner: Pick<TableOwner, 'whileClosed'>;
+  private readonly owner: Pick<IndexOwner, 'whileClosed'>;
   private readonly turns = new OneAtATime();
 
-  constructor(context: IndexContext, owner: Pick<TableOwner, 'whileClosed'>) {
+  constructor(context: IndexContext, owner: Pick<IndexOwner, 'whileClosed'>) {
     this.context = context;
     this.owner = owner;
   }

@@ -1,6 +1,6 @@
 /** Server-side copies: conditions, ranges and metadata, for each of the three ways in which the handler copies. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { type AskFiles, IndexRequests, ObjectService } from '../../../src/objects/index.ts';
+import { type IndexCaller, IndexRequests, ObjectService } from '../../../src/objects/index.ts';
 import type { RequestHeaders } from './client.ts';
 import { contentOf, newTenants, SNAPSHOT_CONTENT, type Tenants } from './tenants.ts';
 
@@ -171,7 +171,7 @@ describe.each([
         expect(sent).not.toHaveProperty('inPlace');
         return name === 'stamp' ? null : original.call(this, sent);
       };
-      return new IndexRequests(ask as AskFiles, tenants.clock, 'gateway').begin(call, request).send() as never;
+      return new IndexRequests(ask as IndexCaller, tenants.clock, 'gateway').begin(call, request).send() as never;
     });
     onTestFinished(() => spy.mockRestore());
     expect(await copyInPlace()).toBe(201);

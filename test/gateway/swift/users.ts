@@ -53,7 +53,7 @@ export class Users implements UserDirectory {
   async add(user: string, role: UserRecord['role']): Promise<RequestHeaders> {
     this.set(user, role);
     const [account = '', name = ''] = user.split(':');
-    const issued = await this.authentication.signIn(account, name, 'key');
+    const issued = await this.authentication.authenticate(account, name, 'key');
     if (issued === null || issued === 'busy') throw new Error(`${user} could not authenticate`);
     return { 'x-auth-token': issued.token };
   }

@@ -35,7 +35,7 @@ export async function signedIn(): Promise<Record<string, string>> {
   const tokens: Record<string, string> = {};
   const add = async (account: string, name: string, role: UserRecord['role']) => {
     users.push({ account, name, role, keyHash: await hashKey('key'), changedAtMs: 0 });
-    const issued = await authentication.signIn(account, name, 'key');
+    const issued = await authentication.authenticate(account, name, 'key');
     tokens[name] = (issued as { token: string }).token;
   };
   await Promise.all([add('demo', 'anna', 'owner'), add('demo', 'carl', 'member'), add('other', 'bob', 'owner')]);

@@ -6,9 +6,9 @@ import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
-import { FileRequests } from '../../../src/node/objects/file-requests.ts';
+import { IndexClient } from '../../../src/node/objects/file-requests.ts';
 import { FILES_SOCKET } from '../../../src/node/objects/questions.ts';
-import type { FileCalls } from '../../../src/objects/index.ts';
+import type { IndexCalls } from '../../../src/objects/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';
 
@@ -25,7 +25,7 @@ const ROWS = Array.from({ length: 500 }, (_, place) => ({
 afterEach(stopAll);
 
 /** Two nodes with their routes. `answer` serves the requests that a node handles locally. */
-async function twoNodes(answer: (node: string, name: keyof FileCalls) => Promise<unknown>) {
+async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promise<unknown>) {
   const members = await startMembers(2, { traffic: ['bulk'] });
   introduce(members);
   const [first, second] = members as [(typeof members)[number], (typeof members)[number]];
@@ -37,7 +37,7 @@ async function twoNodes(answer: (node: string, name: keyof FileCalls) => Promise
       config: { name, dataDirectory },
       owner: {
         update: () => undefined,
-        answer: (call) => answer(name, call) as Promise<never>,
+        handle: (call) => answer(name, call) as Promise<never>,
         declines: false,
         own: () => Promise.reject(new Error('not drained')),
       },
@@ -48,7 +48,7 @@ async function twoNodes(answer: (node: string, name: keyof FileCalls) => Promise
       clock: systemClock,
     });
     member.host.handle('bulk', routes.beside(echo));
-    return { routes, ask: new FileRequests(join(dataDirectory, FILES_SOCKET), systemClock).ask };
+    return { routes, ask: new IndexClient(join(dataDirectory, FILES_SOCKET), systemClock).ask };
   });
   await linkBetween(first, second).waitUp(20_000);
   return nodes as [(typeof nodes)[number], (typeof nodes)[number]];

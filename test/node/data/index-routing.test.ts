@@ -86,7 +86,7 @@ it.each([false, true])(
     const [{ node }, { ask }] = nodes;
     const request = await node.upload('', { headers: { 'content-disposition': 'x'.repeat(30_000) } });
     const names = Array.from({ length: 510 }, (_, at) => `${1000 + at}${at % 63 === 62 ? '/' : ''}`);
-    await Promise.all(names.map((name) => node.owner.answer('commit', { ...request, name, upload: name })));
+    await Promise.all(names.map((name) => node.owner.handle('commit', { ...request, name, upload: name })));
     const query = { limit: 500, prefix: '', delimiter: '/', marker: '', endMarker: '', reverse };
     const rows = objectsIn(await ask('objects', { ...CONTAINER, query }));
     expect(rows.map((row) => ('subdir' in row ? row.subdir : row.name))).toEqual(

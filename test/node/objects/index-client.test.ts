@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { FileRequests, retrying } from '../../../src/node/objects/file-requests.ts';
+import { IndexClient, retrying } from '../../../src/node/objects/file-requests.ts';
 import type { FileRequest, IndexMethods } from '../../../src/node/protocol.ts';
 import { Channel, LinePort, type None } from '../../../src/rpc/index.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';
@@ -43,7 +43,7 @@ it.each([
       server.close();
     });
     await once(server, 'listening');
-    const outcome = await new FileRequests(path, systemClock)
+    const outcome = await new IndexClient(path, systemClock)
       .ask(name, {} as never)
       .catch((error: ArchipelagoError) => error.code);
     expect([outcome, received]).toEqual([attempts === 1 ? code : 'done', attempts]);

@@ -67,7 +67,9 @@ it('queues unknown accounts and wrong generated keys together, and a right gener
   const attempts = ['invented:key', 'other:key', 'generated:wrong', 'generated:key', 'chosen:key'].map((attempt) =>
     attempt.split(':'),
   );
-  const tokens = await Promise.all(attempts.map(([account, key]) => authentication.signIn(account!, 'anna', key!)));
+  const tokens = await Promise.all(
+    attempts.map(([account, key]) => authentication.authenticate(account!, 'anna', key!)),
+  );
   expect(tokens.map((token) => token !== null)).toEqual([false, false, false, true, true]);
   expect(queued.mock.calls.map(([queue]) => queue)).toEqual(['', '', '', 'chosen']);
 });

@@ -4,7 +4,7 @@
  */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
-import type { AskFiles } from '../../../src/objects/calls.ts';
+import type { IndexCaller } from '../../../src/objects/calls.ts';
 import { GatewayGenerations } from '../../../src/objects/data/gateway-generations.ts';
 import { Interceptor, settle, TestClock } from '../support.ts';
 
@@ -23,7 +23,7 @@ beforeEach(() => {
     if (name === 'keepGenerations') reports.push(request);
     return calls.run(name, () => (name === 'openGeneration' ? ++last : null));
   };
-  names = new GatewayGenerations(ask as AskFiles, clock, silentLog);
+  names = new GatewayGenerations(ask as IndexCaller, clock, silentLog);
 });
 
 async function reportsWithin(ms: number): Promise<unknown[]> {

@@ -6,9 +6,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
 import {
-  type AskFiles,
   type Change,
-  type FileCalls,
+  type IndexCaller,
+  type IndexCalls,
   RECEIPTS_LEVEL,
   type UploadCommit,
 } from '../../../src/objects/calls.ts';
@@ -37,16 +37,16 @@ beforeEach(async () => {
   nodes = [cluster.start('a'), cluster.start('b')];
   owner = nodes[0]!;
   [fate, sent] = ['delivered', []];
-  requests = new IndexRequests(send as AskFiles, cluster.clock, 'gateway');
+  requests = new IndexRequests(send as IndexCaller, cluster.clock, 'gateway');
   await owner.createContainer();
 });
 
-async function send(name: keyof FileCalls, request: never): Promise<unknown> {
-  if (name === 'stamp') return owner.level < RECEIPTS_LEVEL ? null : owner.owner.answer(name, request);
+async function send(name: keyof IndexCalls, request: never): Promise<unknown> {
+  if (name === 'stamp') return owner.level < RECEIPTS_LEVEL ? null : owner.owner.handle(name, request);
   sent.push(name);
   const planned = fate;
   fate = 'delivered';
-  const deliver = () => owner.owner.answer(name, request);
+  const deliver = () => owner.owner.handle(name, request);
   if (planned === 'delivered') return deliver();
   if (planned === 'delayed') delayed = deliver;
   else await deliver();
@@ -71,7 +71,7 @@ async function takeOver(): Promise<void> {
 const table = () => (owner.owner as unknown as { present: { table: OpenTable } }).present.table;
 const stored = async (from: Uint8Array) => (await table().scan({ from, to: prefixEnd(from), limit: 500 })).entries;
 const removal = ({ upload }: UploadCommit, conditions = {}) => ({ ...X, upload, conditions });
-const removeX = () => owner.owner.answer('removeAll', { account: X.account, doomed: [X] });
+const removeX = () => owner.owner.handle('removeAll', { account: X.account, doomed: [X] });
 
 describe('a retry after a lost response and a takeover', () => {
   const copy = { from: { ...X, name: 'source' }, fromConditions: {}, isFresh: false, contentType: null };
@@ -117,11 +117,11 @@ describe('a retry after a lost response and a takeover', () => {
     });
     const removed = await timedOut('response lost', 'removeContainer', other);
     const change = await timedOut('response lost', 'changeAccount', { account: X.account, headers: { a: 'first' } });
-    await owner.owner.answer('changeContainer', { ...other, headers: { a: 'later' }, mayCreate: true });
-    await owner.owner.answer('changeAccount', { account: X.account, headers: { a: 'later' } });
+    await owner.owner.handle('changeContainer', { ...other, headers: { a: 'later' }, mayCreate: true });
+    await owner.owner.handle('changeAccount', { account: X.account, headers: { a: 'later' } });
     await takeOver();
     expect([await creation.send(), await removed.send(), await change.send()]).toEqual([{ isNew: true }, null, null]);
-    const found = await owner.owner.answer('look', { ...other, name: null });
+    const found = await owner.owner.handle('look', { ...other, name: null });
     expect([found.account?.headers, found.container?.headers]).toEqual([{ a: 'later' }, { a: 'later' }]);
   });
 });
@@ -179,7 +179,7 @@ describe('receipts', () => {
   });
 
   it('get a new stamp when a gateway with a stalled clock has used an expired one', async () => {
-    requests = new IndexRequests(send as AskFiles, new OwnerCluster().clock, 'suspended');
+    requests = new IndexRequests(send as IndexCaller, new OwnerCluster().clock, 'suspended');
     await requests.begin('changeAccount', { account: X.account, headers: {} }).send();
     await cluster.run(RECEIPT_MS + MINUTE_MS);
     const attempts = requests.begin('remove', removal(await owner.put('x')));
@@ -247,7 +247,7 @@ describe('raising the level', () => {
     const attempts = await timedOut('delayed', 'remove', removal(await owner.put('x')));
     owner.level = 3;
     await expect(attempts.send()).rejects.toMatchObject({ code: 'unavailable' });
-    await expect(owner.owner.answer('stamp', {})).rejects.toMatchObject({ code: 'unavailable' });
+    await expect(owner.owner.handle('stamp', {})).rejects.toMatchObject({ code: 'unavailable' });
     expect(await owner.stat('x')).not.toBeNull();
   });
 });

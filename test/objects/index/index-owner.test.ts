@@ -148,9 +148,9 @@ describe('an expired lease', () => {
     cluster.clock.advance(LEASE_MS);
     const requests = [
       a.stat('x'),
-      a.owner.answer('objects', { ...CONTAINER, query }),
-      a.owner.answer('removeContainer', CONTAINER),
-      a.owner.answer('mapDisk', { ...CONTAINER, name: 'missing', reading: 'raw' }),
+      a.owner.handle('objects', { ...CONTAINER, query }),
+      a.owner.handle('removeContainer', CONTAINER),
+      a.owner.handle('mapDisk', { ...CONTAINER, name: 'missing', reading: 'raw' }),
     ];
     expect(await Promise.all(requests.map(stateOf))).toEqual(Array(4).fill('pending'));
     cluster.clock.advance(LEASE_WAIT_MS);
@@ -237,7 +237,7 @@ describe('loss of ownership', () => {
     a.isPartitioned = true;
     cluster.expire(a);
     const current = await b.put('x');
-    expect(await stateOf(a.owner.answer('commit', stale))).toMatch(/^(stale-epoch|unavailable|timeout)$/);
+    expect(await stateOf(a.owner.handle('commit', stale))).toMatch(/^(stale-epoch|unavailable|timeout)$/);
     expect([a.owner.owned(), a.openLogs]).toEqual([[], 0]);
     expect(cluster.record.owner, 'the previous owner cannot release the new ownership').toEqual({
       node: 'b',
@@ -290,18 +290,18 @@ describe('a response', () => {
     contentType: 'a/b',
   });
   const changes: Record<string, () => Promise<unknown>> = {
-    changeAccount: () => a.owner.answer('changeAccount', { account, headers: { 'x-account-meta-a': '1' } }),
+    changeAccount: () => a.owner.handle('changeAccount', { account, headers: { 'x-account-meta-a': '1' } }),
     changeContainer: () => a.createContainer('new'),
-    removeContainer: () => a.owner.answer('removeContainer', { account, container: 'empty' }),
+    removeContainer: () => a.owner.handle('removeContainer', { account, container: 'empty' }),
     commit: () => a.put('y'),
     copy: () =>
-      a.owner.answer('copy', { ...copy(), from: { ...CONTAINER, name: 'x' }, fromConditions: {}, isFresh: false }),
-    copySnapshot: () => a.owner.answer('copySnapshot', { ...copy(), snapshotId: cluster.snapshot() }),
+      a.owner.handle('copy', { ...copy(), from: { ...CONTAINER, name: 'x' }, fromConditions: {}, isFresh: false }),
+    copySnapshot: () => a.owner.handle('copySnapshot', { ...copy(), snapshotId: cluster.snapshot() }),
     changeObject: () =>
-      a.owner.answer('changeObject', { ...target(), headers: {}, contentType: 'a/b', deleteAt: null }),
-    remove: () => a.owner.answer('remove', target()),
-    removeAll: () => a.owner.answer('removeAll', { account, doomed: [{ container: 'box', name: 'x' }] }),
-    layOut: () => a.owner.answer('layOut', { ...target(), reading: 'raw', disk: null }),
+      a.owner.handle('changeObject', { ...target(), headers: {}, contentType: 'a/b', deleteAt: null }),
+    remove: () => a.owner.handle('remove', target()),
+    removeAll: () => a.owner.handle('removeAll', { account, doomed: [{ container: 'box', name: 'x' }] }),
+    layOut: () => a.owner.handle('layOut', { ...target(), reading: 'raw', disk: null }),
   };
 
   it.each(Object.keys(changes))('to %s waits until the journal is synced', async (name) => {
@@ -323,14 +323,14 @@ describe('a response', () => {
   it('does not reveal a change that is not durable yet', async () => {
     const [first, second] = [await a.upload('y'), await a.upload('y', { conditions: { noneMatch: ['*'] } })];
     const resume = a.calls.hold('sync');
-    const changed = Promise.all([a.owner.answer('commit', first), a.createContainer('new')]);
+    const changed = Promise.all([a.owner.handle('commit', first), a.createContainer('new')]);
     await settle();
     const [read, objects, containers, retry, conflict] = [
       a.stat('y'),
-      a.owner.answer('objects', { ...CONTAINER, query }),
-      a.owner.answer('containers', { account, query }),
-      a.owner.answer('commit', first),
-      a.owner.answer('commit', second),
+      a.owner.handle('objects', { ...CONTAINER, query }),
+      a.owner.handle('containers', { account, query }),
+      a.owner.handle('commit', first),
+      a.owner.handle('commit', second),
     ];
     expect(await Promise.all([read, objects, containers, retry, conflict].map(stateOf))).toEqual(
       Array(5).fill('pending'),
@@ -429,7 +429,7 @@ describe('a release', () => {
   it('waits for requests in flight, also for those that have not reached the journal', async () => {
     await storeAtA();
     const resume = a.calls.hold('keepSnapshot');
-    const copy = a.owner.answer('copySnapshot', { ...(await a.upload('copy')), snapshotId: cluster.snapshot() });
+    const copy = a.owner.handle('copySnapshot', { ...(await a.upload('copy')), snapshotId: cluster.snapshot() });
     const released = a.owner.release();
     expect(await stateOf(released)).toBe('pending');
     expect(cluster.record.owner).not.toBeNull();

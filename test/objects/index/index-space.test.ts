@@ -23,7 +23,7 @@ async function setUp(journalLimitBytes = Number.POSITIVE_INFINITY) {
   await node.createContainer();
   /** The call that `gc run --now` sends to the owner. */
   const purge = async ({ owner } = node) => {
-    const purged = owner.answer('giveUpGraves', {});
+    const purged = owner.handle('giveUpGraves', {});
     // The caller gets the outcome below.
     purged.catch(() => undefined);
     await settle();
@@ -38,7 +38,7 @@ it('refuses changes that make the index grow, and accepts all others', async () 
   const { owner } = node;
   const stored = await node.put('one', { headers: LARGE });
   await node.put('two');
-  await owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '.r:*' }, mayCreate: false });
+  await owner.handle('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '.r:*' }, mayCreate: false });
   space.spareBytes = -1;
   const change = {
     ...CONTAINER,
@@ -50,26 +50,26 @@ it('refuses changes that make the index grow, and accepts all others', async () 
   };
   const next = await node.upload('new', { size: 0, blocks: [] });
   for (const refused of [
-    () => owner.answer('commit', next),
-    () => owner.answer('copy', { ...next, from: { ...CONTAINER, name: 'one' }, fromConditions: {}, isFresh: false }),
-    () => owner.answer('copySnapshot', { ...next, snapshotId: cluster.snapshot() }),
-    () => owner.answer('changeObject', { ...change, headers: { ...LARGE, 'x-object-meta-more': 'x' } }),
+    () => owner.handle('commit', next),
+    () => owner.handle('copy', { ...next, from: { ...CONTAINER, name: 'one' }, fromConditions: {}, isFresh: false }),
+    () => owner.handle('copySnapshot', { ...next, snapshotId: cluster.snapshot() }),
+    () => owner.handle('changeObject', { ...change, headers: { ...LARGE, 'x-object-meta-more': 'x' } }),
     () =>
-      owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-meta-more': 'x' }, mayCreate: false }),
-    () => owner.answer('changeAccount', { account: CONTAINER.account, headers: { 'x-account-meta-more': 'x' } }),
+      owner.handle('changeContainer', { ...CONTAINER, headers: { 'x-container-meta-more': 'x' }, mayCreate: false }),
+    () => owner.handle('changeAccount', { account: CONTAINER.account, headers: { 'x-account-meta-more': 'x' } }),
     () => node.createContainer('other'),
   ]) {
     await expect(refused()).rejects.toMatchObject({ code: 'no-space' });
   }
   expect([await node.stat('new'), cluster.keptSnapshots()]).toEqual([null, []]);
 
-  expect(await owner.answer('commit', stored), 'a retry of what was stored').toMatchObject({ etag: stored.etag });
-  expect(await owner.answer('changeObject', { ...change, headers: {} })).toMatchObject({ etag: stored.etag });
+  expect(await owner.handle('commit', stored), 'a retry of what was stored').toMatchObject({ etag: stored.etag });
+  expect(await owner.handle('changeObject', { ...change, headers: {} })).toMatchObject({ etag: stored.etag });
   expect(
-    await owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '' }, mayCreate: true }),
+    await owner.handle('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '' }, mayCreate: true }),
   ).toEqual({ isNew: false });
   const doomed = ['one', 'two', null].map((name) => ({ container: CONTAINER.container, name }));
-  expect(await owner.answer('removeAll', { account: CONTAINER.account, doomed })).toEqual([null, null, null]);
+  expect(await owner.handle('removeAll', { account: CONTAINER.account, doomed })).toEqual([null, null, null]);
 });
 
 it('checkpoints a long journal early, requests garbage collection, and reserves space for the pages', async () => {
@@ -103,11 +103,11 @@ it('does not wait a minute for the generations of a dead owner', async () => {
   cluster.expire(node);
   const next = cluster.start('b');
   expect(await purge(next)).toBe('unavailable');
-  await next.owner.answer('keepGenerations', { generations: [living.generation], released: [] });
+  await next.owner.handle('keepGenerations', { generations: [living.generation], released: [] });
   await cluster.run(10_000);
   expect(await purge(next)).toBe('resolved');
-  expect(await next.owner.answer('commit', dead)).toEqual({ refused: 'closed' });
-  expect(await next.owner.answer('commit', living)).toMatchObject({ etag: living.etag });
+  expect(await next.owner.handle('commit', dead)).toEqual({ refused: 'closed' });
+  expect(await next.owner.handle('commit', living)).toMatchObject({ etag: living.etag });
 });
 
 it('releases the shared generation of small uploads as soon as space is scarce', async () => {

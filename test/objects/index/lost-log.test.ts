@@ -64,8 +64,8 @@ it('records the end of the journal before GC may examine the blocks of an upload
   const { cluster, node, last } = await withObjects();
   const before = cluster.record.logEnd!;
   const resume = node.calls.hold('closeGenerations');
-  await node.owner.answer('keepGenerations', { generations: [], released: [last.generation] });
-  const purged = node.owner.answer('giveUpGraves', {});
+  await node.owner.handle('keepGenerations', { generations: [], released: [last.generation] });
+  const purged = node.owner.handle('giveUpGraves', {});
   await settle();
   const segment = (await cluster.store.readLog(cluster.record.id))!.segments.at(-1);
   expect(before.length).toBeLessThan(segment!.bytes.byteLength);

@@ -26,16 +26,16 @@ beforeEach(async () => {
 
 const isOpen = (generation: Generation) => cluster.record.uploads?.includes(generation);
 const keep = (node: OwnerNode, generations: Generation[], released: Generation[] = []) =>
-  node.owner.answer('keepGenerations', { generations, released });
+  node.owner.handle('keepGenerations', { generations, released });
 const remove = ({ name, upload }: UploadCommit) =>
-  a.owner.answer('remove', { ...CONTAINER, name, upload, conditions: {} });
+  a.owner.handle('remove', { ...CONTAINER, name, upload, conditions: {} });
 const objectCount = async (node: OwnerNode) =>
-  (await node.owner.answer('look', { ...CONTAINER, name: null })).container?.objects;
+  (await node.owner.handle('look', { ...CONTAINER, name: null })).container?.objects;
 const inSeconds = (seconds: number) => cluster.clock.wallMs() / 1000 + seconds;
 
 async function copySnapshot(name: string): Promise<UploadCommit> {
   const request = await a.upload(name);
-  await a.owner.answer('copySnapshot', { ...request, snapshotId: cluster.snapshot() });
+  await a.owner.handle('copySnapshot', { ...request, snapshotId: cluster.snapshot() });
   return request;
 }
 
@@ -47,14 +47,14 @@ describe('upload generations', () => {
     expect([kept.generation, abandoned.generation].map(isOpen)).toEqual([true, true]);
     await cluster.run(MAINTENANCE_MS);
     expect([kept.generation, abandoned.generation].map(isOpen)).toEqual([true, false]);
-    expect(await a.owner.answer('commit', abandoned)).toEqual({ refused: 'closed' });
-    expect(await a.owner.answer('commit', kept)).toMatchObject({ etag: kept.etag });
+    expect(await a.owner.handle('commit', abandoned)).toEqual({ refused: 'closed' });
+    expect(await a.owner.handle('commit', kept)).toMatchObject({ etag: kept.etag });
   });
 
   it('are closed in the registry only after their commits are durable', async () => {
     const request = await a.upload('x');
     const resume = a.calls.hold('sync');
-    const committed = a.owner.answer('commit', request);
+    const committed = a.owner.handle('commit', request);
     await settle();
     await keep(a, [], [request.generation]);
     await cluster.run(MAINTENANCE_MS);
@@ -71,10 +71,10 @@ describe('upload generations', () => {
     cluster.expire(a);
     await b.owner.own();
     await cluster.run(MINUTE_MS - MAINTENANCE_MS);
-    expect(await b.owner.answer('commit', continued)).toMatchObject({ etag: continued.etag });
+    expect(await b.owner.handle('commit', continued)).toMatchObject({ etag: continued.etag });
     await cluster.run(MAINTENANCE_MS);
     expect(cluster.record.uploads).toEqual([]);
-    expect(await b.owner.answer('commit', abandoned)).toEqual({ refused: 'closed' });
+    expect(await b.owner.handle('commit', abandoned)).toEqual({ refused: 'closed' });
   });
 
   it('do not include the page generation of a previous owner, which the next owner closes', async () => {
@@ -83,7 +83,7 @@ describe('upload generations', () => {
     await b.owner.own();
     const [, current] = cluster.record.openGenerations;
     for (const generation of [previous!, current!])
-      expect(await b.owner.answer('commit', await b.upload('x', { generation, blocks: [] }))).toEqual({
+      expect(await b.owner.handle('commit', await b.upload('x', { generation, blocks: [] }))).toEqual({
         refused: 'closed',
       });
     await cluster.run(MAINTENANCE_MS);
@@ -95,7 +95,7 @@ describe('background maintenance', () => {
   it('removes all expired objects in one run, also more than one batch of them', async () => {
     const request = await a.upload('x', { deleteAt: inSeconds(5) });
     await Promise.all(
-      Array.from({ length: 250 }, (_, at) => a.owner.answer('commit', { ...request, name: `${at}`, upload: `${at}` })),
+      Array.from({ length: 250 }, (_, at) => a.owner.handle('commit', { ...request, name: `${at}`, upload: `${at}` })),
     );
     await a.put('later', { deleteAt: inSeconds(15) });
     await cluster.run(MAINTENANCE_MS);
@@ -179,7 +179,7 @@ describe('background maintenance', () => {
 
   it('finishes a checkpoint before a release marks the index clean', async () => {
     const resumeCopy = a.calls.hold('keepSnapshot');
-    await a.owner.answer('giveUpGraves', {});
+    await a.owner.handle('giveUpGraves', {});
     await cluster.run(10 * MINUTE_MS - MAINTENANCE_MS);
     await a.put('x', { deleteAt: inSeconds(5) });
     const copied = copySnapshot('copy');
@@ -231,7 +231,7 @@ describe('the snapshot of an object', () => {
 
 describe('the block map of an object', () => {
   const disk = { ...CONTAINER, name: 'image', reading: 'raw' } as const;
-  const mapDisk = () => a.owner.answer('mapDisk', disk) as Promise<DiskMap>;
+  const mapDisk = () => a.owner.handle('mapDisk', disk) as Promise<DiskMap>;
   const clone = ({ generation, root, blockBytes }: DiskMap) => {
     const sizes = { sizeBytes: blockBytes, blockSizeBytes: blockBytes };
     return cluster.apply<'cloneFile'>({
@@ -249,7 +249,7 @@ describe('the block map of an object', () => {
     const image = await a.put('image');
     await cluster.store.writeBlock(image.generation, 0, Buffer.from('hello'));
     expect(await mapDisk(), 'no layout is stored yet').toBeNull();
-    await a.owner.answer('layOut', { ...disk, upload: image.upload, disk: null });
+    await a.owner.handle('layOut', { ...disk, upload: image.upload, disk: null });
     return image;
   }
 
@@ -283,7 +283,7 @@ describe('the block map of an object', () => {
     const { id } = cluster.registry.create(8 << 20, 1 << 20);
     cluster.registry.acquire(id);
     const snapshotId = cluster.registry.snapshot(id, cluster.registry.reserve(id), root);
-    await a.owner.answer('copySnapshot', { ...(await a.upload('image')), snapshotId });
+    await a.owner.handle('copySnapshot', { ...(await a.upload('image')), snapshotId });
     expect(await mapDisk()).toMatchObject({ size: 8 << 20, blockBytes: 1 << 20, root });
     expect(a.calls.count('writePage')).toBe(0);
   });
@@ -301,7 +301,7 @@ describe('the block map of an object', () => {
     await remove(await copySnapshot('copy'));
     cluster.clock.advance(1);
     const resume = a.calls.hold('closeGenerations');
-    const purged = a.owner.answer('giveUpGraves', {});
+    const purged = a.owner.handle('giveUpGraves', {});
     await settle();
     expect(cluster.keptSnapshots()).toHaveLength(1);
     resume();
@@ -334,11 +334,11 @@ describe('an immediate purge', () => {
     await remove(await a.put('x'));
     cluster.clock.advance(1);
     const resume = a.calls.hold('writeHeader');
-    const purged = a.owner.answer('giveUpGraves', {});
+    const purged = a.owner.handle('giveUpGraves', {});
     expect(await stateOf(purged)).toBe('pending');
     resume();
     expect(await purged).toBeNull();
-    await a.owner.answer('giveUpGraves', {});
+    await a.owner.handle('giveUpGraves', {});
     expect(a.calls.count('writeHeader'), 'an unchanged index needs no checkpoint').toBe(1);
   });
 
@@ -346,7 +346,7 @@ describe('an immediate purge', () => {
     const copy = await copySnapshot('copy');
     await keep(a, [], [copy.generation]);
     const resume = a.calls.hold('closeGenerations');
-    const purged = a.owner.answer('giveUpGraves', {});
+    const purged = a.owner.handle('giveUpGraves', {});
     await settle();
     await remove(copy);
     cluster.clock.advance(1);
@@ -360,10 +360,10 @@ describe('an immediate purge', () => {
     cluster.expire(a);
     await b.owner.own();
     await cluster.run(MAINTENANCE_MS);
-    expect(await stateOf(b.owner.answer('giveUpGraves', {}))).toBe('unavailable');
+    expect(await stateOf(b.owner.handle('giveUpGraves', {}))).toBe('unavailable');
     expect(cluster.keptSnapshots()).toHaveLength(1);
     await cluster.run(MINUTE_MS);
-    await b.owner.answer('giveUpGraves', {});
+    await b.owner.handle('giveUpGraves', {});
     expect(cluster.keptSnapshots()).toEqual([]);
   });
 });

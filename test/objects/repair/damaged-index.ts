@@ -37,12 +37,12 @@ export class DamagedIndex {
   /** A public container with `count` objects, of which every tenth expires. All records are in pages. */
   static async create(count: number): Promise<DamagedIndex> {
     const index = new DamagedIndex();
-    await index.node.owner.answer('changeContainer', { ...CONTAINER, headers: PUBLIC, mayCreate: true });
+    await index.node.owner.handle('changeContainer', { ...CONTAINER, headers: PUBLIC, mayCreate: true });
     const upload = await index.node.upload('');
     for (let number = 0; number < count; number++) index.names.push(nameOf(number));
     await Promise.all(
       index.names.map((name, place) =>
-        index.node.owner.answer('commit', {
+        index.node.owner.handle('commit', {
           ...upload,
           name,
           upload: `u${place}`,
@@ -59,7 +59,7 @@ export class DamagedIndex {
   }
 
   checkpoint(): Promise<null> {
-    return this.node.owner.answer('giveUpGraves', {});
+    return this.node.owner.handle('giveUpGraves', {});
   }
 
   /** Kills the node, and starts another. */
@@ -113,13 +113,13 @@ export class DamagedIndex {
   async expectObjects(names: readonly string[]): Promise<void> {
     expect(await this.check()).toMatchObject({ ok: true, problems: [], objects: names.length });
     const query = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false, limit: 500 };
-    const listed = objectsIn(await this.node.owner.answer('objects', { ...CONTAINER, query }));
+    const listed = objectsIn(await this.node.owner.handle('objects', { ...CONTAINER, query }));
     expect(listed.map((row) => ('name' in row ? row.name : ''))).toEqual(names.toSorted());
     const counts = {
       objects: names.length,
       bytes: listed.reduce((sum, row) => sum + ('bytes' in row ? row.bytes : 0), 0),
     };
-    const found = await this.node.owner.answer('look', { ...CONTAINER, name: null });
+    const found = await this.node.owner.handle('look', { ...CONTAINER, name: null });
     if (names.length > 0) expect(found).toMatchObject({ account: { containers: 1, ...counts }, container: counts });
   }
 }

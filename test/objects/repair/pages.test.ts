@@ -9,7 +9,7 @@ import { DamagedIndex, isReportedLost, nameOf, objectKeyOf, PUBLIC } from './dam
 const DEEP = 130;
 const SMALL = 40;
 const headersOf = async ({ node }: DamagedIndex) =>
-  (await node.owner.answer('look', { ...CONTAINER, name: null })).container?.headers;
+  (await node.owner.handle('look', { ...CONTAINER, name: null })).container?.headers;
 
 async function withMissingLeaf() {
   const index = await DamagedIndex.create(SMALL);
@@ -106,7 +106,7 @@ it.each(['openUploads', 'writePage', 'sync', 'writeHeader', 'closeGenerations', 
       deleteAt: null,
       contentType: 'a/b',
     };
-    for (const name of ['!kept', '~lost']) await node.owner.answer('copySnapshot', { ...copy, name, upload: name });
+    for (const name of ['!kept', '~lost']) await node.owner.handle('copySnapshot', { ...copy, name, upload: name });
     await index.checkpoint();
     const kept = (await node.stat('!kept'))!.snapshot!.id;
     const leaf = index.leafWith('s');

@@ -24,13 +24,13 @@ async function withAllKinds() {
   const { node, cluster } = index;
   for (const account of ['dem', 'demo-2']) {
     for (const container of ['a', 'a-b', 'empty'])
-      await node.owner.answer('changeContainer', { account, container, headers: {}, mayCreate: true });
+      await node.owner.handle('changeContainer', { account, container, headers: {}, mayCreate: true });
     for (const container of ['a', 'a-b']) await node.put('größe', { account, container, deleteAt: LATER });
   }
   const { upload, generation } = await node.put('expiring', { deleteAt: LATER });
-  await node.owner.answer('layOut', { ...placeOf('expiring'), upload, reading: 'raw', disk: null });
+  await node.owner.handle('layOut', { ...placeOf('expiring'), upload, reading: 'raw', disk: null });
   const replaced = await node.put('replaced');
-  await node.owner.answer('layOut', { ...placeOf('replaced'), upload: replaced.upload, reading: 'raw', disk: null });
+  await node.owner.handle('layOut', { ...placeOf('replaced'), upload: replaced.upload, reading: 'raw', disk: null });
   await node.put('replaced');
   const copy = {
     ...placeOf('copy'),
@@ -41,7 +41,7 @@ async function withAllKinds() {
     deleteAt: null,
     contentType: 'a/b',
   };
-  for (const each of ['in a tombstone', 'current']) await node.owner.answer('copySnapshot', { ...copy, upload: each });
+  for (const each of ['in a tombstone', 'current']) await node.owner.handle('copySnapshot', { ...copy, upload: each });
   expect(await index.check()).toMatchObject({ ok: true, objects: 7 });
   return index;
 }
@@ -86,7 +86,7 @@ async function entriesOf({ cluster }: DamagedIndex): Promise<TableEntry[]> {
 it('finds each disagreement, and restores the records exactly', async () => {
   const index = await withAllKinds();
   const before = await entriesOf(index);
-  const { account, container } = await index.node.owner.answer('look', {
+  const { account, container } = await index.node.owner.handle('look', {
     account: 'dem',
     container: 'empty',
     name: null,

@@ -9,13 +9,13 @@ import type { NodeConfig } from '../../../../src/node/config.ts';
 import { ObjectChild } from '../../../../src/node/control/object-child.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { retrying } from '../../../../src/node/objects/file-requests.ts';
-import type { ObjectQuestions } from '../../../../src/node/objects/questions.ts';
+import type { GatewayControlMethods } from '../../../../src/node/objects/questions.ts';
 import { SnapshotObjects } from '../../../../src/node/objects/snapshot-objects.ts';
 import type { FileRequest } from '../../../../src/node/protocol.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
-import { type AskFiles, GatewayGenerations, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
+import { GatewayGenerations, type IndexCaller, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
 import { VERSION } from './config.ts';
@@ -65,7 +65,7 @@ export interface Interruption {
 }
 
 export class Gateway {
-  readonly ask: AskFiles;
+  readonly ask: IndexCaller;
   readonly disks: DiskLayouts;
   /** Hits the next request that changes an object. */
   interruption: Interruption | null = null;
@@ -79,7 +79,7 @@ export class Gateway {
     const answers = new ObjectChild({ config, registry, barrier: async () => undefined, clock, log: silentLog })[
       'handlers'
     ];
-    const ask = (async (method, parameters) => answers[method](parameters as never)) as Caller<ObjectQuestions>;
+    const ask = (async (method, parameters) => answers[method](parameters as never)) as Caller<GatewayControlMethods>;
     const pageCache = new PageCache();
     const data = new ObjectData({
       blockStore,

@@ -7,9 +7,9 @@ import type { PurgeView } from '../../../api/admin.ts';
 import { ArchipelagoError, pause, retryUntil } from '../../../base/index.ts';
 import {
   type AccountRecord,
-  type AskFiles,
   containersIn,
   type Headers,
+  type IndexCaller,
   LISTED_AT_ONCE,
   type ListedContainer,
   objectsIn,
@@ -27,9 +27,9 @@ const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
 
 export class AccountRemoval {
   private readonly cluster: ClusterAccess;
-  private readonly files: AskFiles;
+  private readonly files: IndexCaller;
 
-  constructor(cluster: ClusterAccess, files: AskFiles) {
+  constructor(cluster: ClusterAccess, files: IndexCaller) {
     this.cluster = cluster;
     this.files = files;
   }

@@ -6,7 +6,7 @@
 import type { AccountView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type Clock, withTimeout } from '../../../base/index.ts';
-import { ACCOUNT_USAGE_LEVEL, type AskFiles } from '../../../objects/index.ts';
+import { ACCOUNT_USAGE_LEVEL, type IndexCaller } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { AccountRemoval } from './account-removal.ts';
@@ -24,7 +24,7 @@ type Usage = Pick<AccountView, keyof typeof NO_USAGE>;
 
 export interface AccountOptions {
   readonly config: NodeConfig;
-  readonly files: AskFiles;
+  readonly files: IndexCaller;
 }
 
 export function accountHandlers(cluster: ClusterAccess, { config, files }: AccountOptions) {
@@ -42,7 +42,7 @@ export function accountHandlers(cluster: ClusterAccess, { config, files }: Accou
 
 export interface AccountListOptions {
   readonly registry: Pick<Registry, 'level' | 'table' | 'users' | 'volumes'>;
-  readonly files: AskFiles;
+  readonly files: IndexCaller;
   readonly clock: Clock;
 }
 

@@ -8,7 +8,7 @@ import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { startJob } from '../../../api/job.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../../base/index.ts';
 import { formatByName } from '../../../images/formats.ts';
-import type { AskFiles, DiskMap, DiskQuery, Place } from '../../../objects/index.ts';
+import type { DiskMap, DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
 import { isReadableByOthers } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest } from '../../objects/questions.ts';
@@ -21,7 +21,7 @@ const ATOMIC_ACCOUNT_LEVEL = 4;
 const MAX_LAYOUTS = 5;
 
 export interface CloneOptions {
-  readonly files: AskFiles;
+  readonly files: IndexCaller;
   readonly layOut: (request: LayoutRequest) => Promise<void>;
 }
 
@@ -135,7 +135,7 @@ async function mapOf(
   }
 }
 
-function parseObjectPath(file: string): Place {
+function parseObjectPath(file: string): ObjectKey {
   const [, account, container, name] = /^\/([^/]+)\/([^/]+)\/(.+)$/s.exec(file) ?? [];
   if (account !== undefined && container !== undefined && name !== undefined) return { account, container, name };
   throw new ArchipelagoError('invalid-argument', `'${file}' is not an object path`, {

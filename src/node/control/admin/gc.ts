@@ -2,7 +2,7 @@
 import type { CollectionView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { retryUntil } from '../../../base/index.ts';
-import type { AskFiles } from '../../../objects/index.ts';
+import type { IndexCaller } from '../../../objects/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { gcSuspendedError, rewordError } from '../../../registry/index.ts';
 import type { Caller } from '../../../rpc/index.ts';
@@ -21,7 +21,7 @@ export interface GcOptions {
   /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
   /** Calls the owner of the object index. */
-  readonly files: AskFiles;
+  readonly files: IndexCaller;
 }
 
 export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files }: GcOptions) {

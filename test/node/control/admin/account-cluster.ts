@@ -11,7 +11,7 @@ import { type AdminOptions, adminHandlers } from '../../../../src/node/control/a
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { accountUsage } from '../../../../src/objects/account-usage.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
-import { type AskFiles, type DiskQuery, ObjectData } from '../../../../src/objects/index.ts';
+import { type DiskQuery, type IndexCaller, ObjectData } from '../../../../src/objects/index.ts';
 import { findDisk, storeDisk } from '../../../../src/objects/stored-disks.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
@@ -91,7 +91,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
       return disk && { ...disk, root: null, generation: await openGeneration() };
     },
   });
-  const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as AskFiles;
+  const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as IndexCaller;
   const data = new ObjectData({ blockStore, names, clock, uploadBytes: 8 << 20, pageCache: new PageCache() });
   const layouts = new DiskLayouts({ blockStore, data, files, clock });
   const access = fakeClusterAccess({
@@ -129,7 +129,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
         ...fields,
       },
     });
-    const issued = await authentication.signIn(account, user, key);
+    const issued = await authentication.authenticate(account, user, key);
     if (issued === null || issued === 'busy')
       throw new ArchipelagoError('forbidden', `${fullName} could not authenticate`);
     return { 'x-auth-token': issued.token };
