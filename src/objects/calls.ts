@@ -2,12 +2,12 @@
 
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
-import type { UsageCalls } from './account-usage.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { ObjectKey } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
+import type { UsageCalls } from './index/account-usage.ts';
 
 /** The reason why the owner changed nothing. */
 export type Refusal =

@@ -1,4 +1,3 @@
-export { ACCOUNT_USAGE_LEVEL } from './account-usage.ts';
 export { isReadableByOthers, normalizeAcl } from './auth/acl.ts';
 export { Authentication, type Identity, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
@@ -26,6 +25,7 @@ export type { GenerationSource } from './data/block-ids.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
 export { GatewayGenerations } from './data/gateway-generations.ts';
 export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
+export { ACCOUNT_USAGE_LEVEL } from './index/account-usage.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';

@@ -8,8 +8,8 @@ import type { IndexClock } from '../../../src/objects/index/index-clock.ts';
 import type { IndexOwner } from '../../../src/objects/index/index-owner.ts';
 import type { ObjectService, ObjectServiceOptions } from '../../../src/objects/index/object-service.ts';
 import { Receipts } from '../../../src/objects/index/receipts.ts';
+import { findDisk } from '../../../src/objects/index/stored-disks.ts';
 import type { UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
-import { findDisk } from '../../../src/objects/stored-disks.ts';
 import type { PlantedBug } from '../scenario.ts';
 import type { SimClones } from './disks.ts';
 

@@ -10,7 +10,7 @@ import {
   type GatewayMethods,
   type LayoutRequest,
   OBJECT_GATEWAY,
-} from '../objects/questions.ts';
+} from '../objects/methods.ts';
 import { OBJECT_NODE_FLAGS } from '../runtime.ts';
 import { Supervisor } from './supervisor.ts';
 

@@ -11,7 +11,7 @@ import type { VolumeRecord } from '../../registry/index.ts';
 import { Channel, LinePort, LinkCalls, type LinkCodec, type None } from '../../rpc/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { FILES_SOCKET } from '../objects/questions.ts';
+import { FILES_SOCKET } from '../objects/methods.ts';
 import { listenForOwner } from '../own-socket.ts';
 import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 

@@ -19,7 +19,7 @@ import {
   type ObjectData,
   type ObjectRecord,
 } from '../../objects/index.ts';
-import type { LayoutRequest } from './questions.ts';
+import type { LayoutRequest } from './methods.ts';
 import { unpackLimits } from './unpack-limits.ts';
 
 export interface DiskLayoutsOptions {

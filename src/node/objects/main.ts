@@ -19,8 +19,8 @@ import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import { VERSION } from '../version.ts';
 import { DiskLayouts } from './disk-layouts.ts';
-import { IndexClient } from './file-requests.ts';
-import { FILES_SOCKET, GATEWAY_CONTROL, type GatewayControlMethods, type GatewayMethods } from './questions.ts';
+import { IndexClient } from './index-client.ts';
+import { FILES_SOCKET, GATEWAY_CONTROL, type GatewayControlMethods, type GatewayMethods } from './methods.ts';
 import { SnapshotObjects } from './snapshot-objects.ts';
 
 /** The total buffer memory of all uploads. Further uploads wait. */

@@ -9,7 +9,7 @@ import type { Identity, StoredObject, VirtualContainers } from '../../objects/in
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
-import type { GatewayControlMethods, SnapshotRow } from './questions.ts';
+import type { GatewayControlMethods, SnapshotRow } from './methods.ts';
 
 const CONTAINER = 'snapshots';
 const CONTENT_TYPE = 'application/octet-stream';

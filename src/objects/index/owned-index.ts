@@ -2,14 +2,14 @@
 import { type Epoch, nextTurn, type Timer } from '../../base/index.ts';
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
-import { accountUsage } from '../account-usage.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
-import { findDisk, storeDisk } from '../stored-disks.ts';
+import { accountUsage } from './account-usage.ts';
 import { DiskMaps } from './disk-maps.ts';
 import type { IndexContext } from './index-owner.ts';
 import { IndexSpace } from './index-space.ts';
 import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
 import { ObjectService } from './object-service.ts';
+import { findDisk, storeDisk } from './stored-disks.ts';
 import { UploadGenerations } from './upload-generations.ts';
 
 /** The interval at which expired tombstones and objects are removed, and unneeded generations closed. */

@@ -5,7 +5,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
 import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
-import { retrying } from '../../../src/node/objects/file-requests.ts';
+import { retrying } from '../../../src/node/objects/index-client.ts';
 import type { FileRequest } from '../../../src/node/protocol.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';

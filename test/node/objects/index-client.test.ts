@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { IndexClient, retrying } from '../../../src/node/objects/file-requests.ts';
+import { IndexClient, retrying } from '../../../src/node/objects/index-client.ts';
 import type { FileRequest, IndexMethods } from '../../../src/node/protocol.ts';
 import { Channel, LinePort, type None } from '../../../src/rpc/index.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';

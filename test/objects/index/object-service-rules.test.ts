@@ -5,8 +5,8 @@ import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } fr
 import type { CopyCommit, ObjectChange, SnapshotCopy, UploadCommit } from '../../../src/objects/calls.ts';
 import { dropUnnamedSnapshots, type KeptSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
 import { ObjectService } from '../../../src/objects/index/object-service.ts';
+import { storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
-import { storeDisk } from '../../../src/objects/stored-disks.ts';
 import { SnapshotsInMemory } from '../kept-snapshots.ts';
 import { SortedTable } from '../sorted-table.ts';
 import { Interceptor, settle, stateOf, TestClock } from '../support.ts';

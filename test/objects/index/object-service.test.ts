@@ -8,8 +8,8 @@ import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { EXPIRIES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
 import { dropUnnamedSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
 import { ObjectService } from '../../../src/objects/index/object-service.ts';
+import { findDisk, storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
-import { findDisk, storeDisk } from '../../../src/objects/stored-disks.ts';
 import { SnapshotsInMemory } from '../kept-snapshots.ts';
 import { SortedTable } from '../sorted-table.ts';
 

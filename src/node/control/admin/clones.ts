@@ -11,7 +11,7 @@ import { formatByName } from '../../../images/formats.ts';
 import type { DiskMap, DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
 import { isReadableByOthers } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
-import type { LayoutRequest } from '../../objects/questions.ts';
+import type { LayoutRequest } from '../../objects/methods.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { createIfMissing } from './if-missing.ts';
 

@@ -9,10 +9,10 @@ import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
-import { accountUsage } from '../../../../src/objects/account-usage.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
+import { accountUsage } from '../../../../src/objects/index/account-usage.ts';
+import { findDisk, storeDisk } from '../../../../src/objects/index/stored-disks.ts';
 import { type DiskQuery, type IndexCaller, ObjectData } from '../../../../src/objects/index.ts';
-import { findDisk, storeDisk } from '../../../../src/objects/stored-disks.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';

@@ -1,10 +1,10 @@
 /** The disk layouts of objects, which the object index keeps for clones. */
-import { ArchipelagoError } from '../base/index.ts';
-import type { DiskLayout, DiskQuery, LayOut, Refused, SnapshotDisk } from './calls.ts';
-import { diskEntry, diskOf, objectOf } from './codec.ts';
-import { diskKey, objectKey } from './core/keys.ts';
-import { unexpired } from './index/expiry.ts';
-import type { ObjectService } from './index/object-service.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { DiskLayout, DiskQuery, LayOut, Refused, SnapshotDisk } from '../calls.ts';
+import { diskEntry, diskOf, objectOf } from '../codec.ts';
+import { diskKey, objectKey } from '../core/keys.ts';
+import { unexpired } from './expiry.ts';
+import type { ObjectService } from './object-service.ts';
 
 /** Returns null if the disk in the object has not been laid out yet. */
 export async function findDisk(
