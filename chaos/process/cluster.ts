@@ -15,7 +15,7 @@ import { connect } from '../../src/api/locate.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { loadConfig } from '../../src/node/config.ts';
-import { frontAnswers } from '../../src/node/front/link.ts';
+import { hasFront } from '../../src/node/front/link.ts';
 import { startDaemon } from '../../src/node/local/daemons.ts';
 import { nodePaths } from '../../src/node/local/layout.ts';
 import {
@@ -183,7 +183,7 @@ export class Cluster {
     });
     child.unref();
     close();
-    await eventually(`the front of node ${name} responds`, () => frontAnswers(directory));
+    await eventually(`the front of node ${name} responds`, () => hasFront(directory));
   }
 
   /** Resolves when the named nodes, or all nodes, respond, have a leader and hold a lease. */

@@ -1,7 +1,7 @@
 /** Helpers that serialize, coalesce or bound concurrent work. */
 
 /** A serial queue: each task starts when the previous one has settled. */
-export class OneAtATime {
+export class SerialQueue {
   /** Resolves when all tasks queued so far have settled. Never rejects. */
   end: Promise<unknown> = Promise.resolve();
 
@@ -14,7 +14,7 @@ export class OneAtATime {
 }
 
 /** Coalesces calls into shared runs. Each caller gets a run that started after its call. */
-export class SharedRounds {
+export class CoalescedRuns {
   private readonly work: () => Promise<void>;
   private running: Promise<void> | null = null;
   private next: Promise<void> | null = null;
@@ -24,7 +24,7 @@ export class SharedRounds {
   }
 
   /** The most recently requested run, until it has ended. */
-  get underWay(): Promise<void> | null {
+  get inFlight(): Promise<void> | null {
     return this.next ?? this.running;
   }
 

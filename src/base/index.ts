@@ -13,7 +13,7 @@ export {
 } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
-export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency.ts';
+export { CoalescedRuns, forEachBounded, SerialQueue, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export {
   frontUnitOf,
@@ -62,6 +62,6 @@ export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML } from './text.ts';
-export { TIMING_BOUNDS_MS, type TimingFigures, Timings } from './timings.ts';
+export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';
 export { pause, retryUntil, withTimeout } from './waiting.ts';

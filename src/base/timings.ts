@@ -6,7 +6,7 @@ export const TIMING_BOUNDS_MS = [
 ] as const;
 
 /** One histogram, as JSON. */
-export interface TimingFigures {
+export interface TimingStatistics {
   /** The non-cumulative count of each bucket. The last one counts the samples above all bounds. */
   readonly counts: readonly number[];
   readonly sumMs: number;
@@ -28,7 +28,7 @@ export class Timings {
     this.sumsMs[row]! += elapsedMs;
   }
 
-  figures(): TimingFigures[] {
+  statistics(): TimingStatistics[] {
     const width = TIMING_BOUNDS_MS.length + 1;
     return Array.from(this.sumsMs, (sumMs, row) => ({
       counts: [...this.counts.subarray(row * width, (row + 1) * width)],

@@ -2,7 +2,7 @@
  * Admission control for uploads, based on free space. Uploads stop while there is still space for guests: a refused
  * upload can be retried, but a refused write pauses a VM. Each process has its own gate.
  */
-import { ArchipelagoError, type Clock, SharedRounds, withTimeout } from '../base/index.ts';
+import { ArchipelagoError, type Clock, CoalescedRuns, withTimeout } from '../base/index.ts';
 
 const GIB = 2 ** 30;
 /** With less spare space than this, each decision uses the newest measurement that the store can give. */
@@ -46,7 +46,7 @@ export function storeFull(cause?: unknown, hint = FULL_HINT): ArchipelagoError {
 
 export class UploadGate {
   private readonly options: UploadGateOptions;
-  private readonly measurements = new SharedRounds(() => this.measure());
+  private readonly measurements = new CoalescedRuns(() => this.measure());
   private latest: SpaceMeasurement = { usedBytes: Number.POSITIVE_INFINITY, spareBytes: Number.POSITIVE_INFINITY };
   private measuredAtMs = Number.NEGATIVE_INFINITY;
   private isUnresponsive = false;
@@ -75,7 +75,7 @@ export class UploadGate {
     const { clock, lagMs } = this.options;
     const isFresh = clock.nowMs() - this.measuredAtMs < MEASUREMENT_LIFE_MS;
     if (isFresh && (lagMs > 0 || !this.isScarce)) return;
-    const measured = (lagMs > 0 ? this.measurements.underWay : null) ?? this.measurements.run();
+    const measured = (lagMs > 0 ? this.measurements.inFlight : null) ?? this.measurements.run();
     if (this.isUnresponsive) return;
     await withTimeout(measured, MEASUREMENT_WAIT_MS, clock).catch(() => {
       this.isUnresponsive = true;
@@ -126,7 +126,7 @@ export class UploadGate {
 
   /** Resolves when no measurement is in flight. */
   async idle(): Promise<void> {
-    await this.measurements.underWay;
+    await this.measurements.inFlight;
   }
 
   private async measure(): Promise<void> {

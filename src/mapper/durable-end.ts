@@ -2,7 +2,7 @@
  * Records the durable end of a log in the registry, so that the next owner and garbage collection detect a missing or
  * truncated log.
  */
-import { type Clock, type Log, OneAtATime, type Timer } from '../base/index.ts';
+import { type Clock, type Log, SerialQueue, type Timer } from '../base/index.ts';
 import type { LogEnd } from '../registry/index.ts';
 
 export interface EndRecorder {
@@ -19,7 +19,7 @@ export const NOTE_END_MS = 10_000;
 export class DurableEnd {
   private readonly recorder: EndRecorder | null;
   private readonly log: Log;
-  private readonly turns = new OneAtATime();
+  private readonly turns = new SerialQueue();
   private durable: LogEnd | null = null;
   private noted: LogEnd | null = null;
   private announcedSegment = -1;

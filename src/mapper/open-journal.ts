@@ -5,7 +5,7 @@
  * The code between two awaits is atomic. A change is applied only after its frame was appended, so memory never shows a
  * change that a crash of this process would undo.
  */
-import { ArchipelagoError, assert, EMPTY, SharedRounds } from '../base/index.ts';
+import { ArchipelagoError, assert, CoalescedRuns, EMPTY } from '../base/index.ts';
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
 import { FrameWriter, type JournalTail } from './core/journal.ts';
 import { changesGenerations, type GenerationChange } from './core/types.ts';
@@ -44,7 +44,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   private readonly store: VolumeStore;
   private readonly rules: JournalRules;
   private readonly user: JournalUser<Change | GenerationChange>;
-  private readonly flushes = new SharedRounds(() => this.flushNow());
+  private readonly flushes = new CoalescedRuns(() => this.flushNow());
 
   private readonly older: OlderSegments;
   private writer: FrameWriter;
@@ -116,7 +116,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   get isIdle(): boolean {
-    return this.appending === null && !this.scheduled && this.flushes.underWay === null;
+    return this.appending === null && !this.scheduled && this.flushes.inFlight === null;
   }
 
   /**
@@ -392,7 +392,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   /** Waits for requested flushes and for appends. */
   async drain(): Promise<void> {
     // The caller of `flush` gets the error; only completion matters here.
-    await this.flushes.underWay?.catch(() => undefined);
+    await this.flushes.inFlight?.catch(() => undefined);
     while (this.appending || this.scheduled) await this.boundary();
   }
 }

@@ -5,7 +5,7 @@
  *
  * The code between two awaits is atomic.
  */
-import { ArchipelagoError, assert, type Epoch, type Generation, OneAtATime, type PageRef } from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Generation, type PageRef, SerialQueue } from '../base/index.ts';
 import type { VolumeStore } from '../blocker/index.ts';
 import type { CheckpointPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
@@ -56,7 +56,7 @@ export class OpenLog<Change extends ContentChange> {
   private readonly durableEnd: DurableEnd;
   private live: LiveState;
   /** Serializes checkpoints and snapshot points. */
-  private readonly maintenance = new OneAtATime();
+  private readonly maintenance = new SerialQueue();
   /** A checkpoint whose pages or header are not written yet. The next attempt finishes it first. */
   private unfinishedCheckpoint: UnfinishedCheckpoint | null = null;
   /** The stored header needs no segments below this one. */

@@ -92,7 +92,7 @@ const joinedSchema = z.object({
 });
 
 export type Standing = z.output<typeof standingSchema>;
-export type Joined = z.output<typeof joinedSchema>;
+export type JoinResponse = z.output<typeof joinedSchema>;
 
 /** Sends a request to a member, and resolves to its response. */
 export type SendRequest = (question: Uint8Array) => Promise<Uint8Array>;
@@ -105,7 +105,7 @@ export async function queryStanding(ask: SendRequest, cluster: string): Promise<
   );
 }
 
-export async function askToJoin(ask: SendRequest, question: JoinRequest): Promise<Joined> {
+export async function sendJoinRequest(ask: SendRequest, question: JoinRequest): Promise<JoinResponse> {
   return parseJson(joinedSchema, await ask(encodeJson(question)), badResponse);
 }
 

@@ -77,7 +77,7 @@ export interface LivenessNotice {
 }
 
 /** The result of a GC cycle. With an error the cycle was aborted, but the freed space still counts. */
-export interface Collected extends FreedSpace {
+export interface GcResult extends FreedSpace {
   /** The number of objects and pages that were examined. */
   readonly seen: number;
   readonly error: ErrorBody | null;
@@ -112,7 +112,7 @@ export interface Heartbeat {
 }
 
 /** A request to the object index. */
-export interface FileRequest {
+export interface IndexCall {
   readonly name: keyof IndexCalls;
   readonly request: unknown;
 }
@@ -170,7 +170,7 @@ const STORE_METHODS = {
   epochOf: method<ById, Epoch>(ESSENTIAL),
   blocksOf: method<MapSource, MapReport>(ESSENTIAL),
   keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
-  collect: method<GcCycleStart, Collected>(ESSENTIAL),
+  collect: method<GcCycleStart, GcResult>(ESSENTIAL),
   stopCollecting: method<None>(ESSENTIAL),
   /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
   lookAtShared: method<{ id: string }>(ESSENTIAL),
@@ -256,7 +256,7 @@ export const CONTROL_PROCESS = {
 export const OBJECT_INDEX = {
   name: DATA_PROCESS.name,
   /** A forwarded request has a timeout. `IndexRequests` decides whether a request may be retried. */
-  methods: { files: method<FileRequest, unknown>({ timeoutMs: Number.POSITIVE_INFINITY }) },
+  methods: { files: method<IndexCall, unknown>({ timeoutMs: Number.POSITIVE_INFINITY }) },
 };
 
 export type VolumeMethods = typeof VOLUME_METHODS;

@@ -1,5 +1,5 @@
 /** Collects statistics of client I/O and store latency in this process, without allocating per request. */
-import { type Clock, type ErrorCode, type TimingFigures, Timings } from '../base/index.ts';
+import { type Clock, type ErrorCode, type TimingStatistics, Timings } from '../base/index.ts';
 import type { IoKind, VolumeIo } from './device.ts';
 
 /** Indexed by I/O kind. */
@@ -17,7 +17,7 @@ export const FAILURES = [
 
 /** The arrays are indexed by kind, as in `IO_NAMES`. */
 export interface IoStatistics {
-  readonly io: readonly TimingFigures[];
+  readonly io: readonly TimingStatistics[];
   readonly bytes: readonly number[];
   /** Indexed by kind, then by code as in `FAILURES`. */
   readonly failures: readonly (readonly number[])[];
@@ -26,7 +26,7 @@ export interface IoStatistics {
   /** The age of the oldest request in flight. */
   readonly oldestMs: number;
   /** Store latency only. A flush here includes all work that makes a client's flush durable. */
-  readonly store: readonly TimingFigures[];
+  readonly store: readonly TimingStatistics[];
 }
 
 /** The start time that marks a free slot. */
@@ -88,14 +88,14 @@ export class IoMeter {
   figures(): IoStatistics {
     const oldest = this.beganMs.reduce((oldestMs, beganMs) => Math.min(oldestMs, beganMs), FREE);
     return {
-      io: this.io.figures(),
+      io: this.io.statistics(),
       bytes: [...this.bytes],
       failures: IO_NAMES.map((_, kind) => [
         ...this.failures.subarray(kind * FAILURES.length, (kind + 1) * FAILURES.length),
       ]),
       waiting: this.beganMs.length - this.freeSlots,
       oldestMs: oldest === FREE ? 0 : this.clock.nowMs() - oldest,
-      store: this.store.figures(),
+      store: this.store.statistics(),
     };
   }
 

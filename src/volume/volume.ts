@@ -3,7 +3,7 @@
  * I/O in between. Events (a new registry record, a client, an ended session) only flag a change. One step at a time
  * then reconciles this process with the record, so that no two transitions interleave.
  */
-import { ArchipelagoError, assert, type Epoch, type Log, OneAtATime } from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, SerialQueue } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
@@ -61,7 +61,7 @@ export class Volume {
   /** A maintenance operation controls admission, so steps must not touch the served volume. */
   private suspended = false;
   private wanted = 0;
-  private readonly operations = new OneAtATime();
+  private readonly operations = new SerialQueue();
   private readonly signal: ChangeSignal;
 
   constructor(context: VolumeContext, record: VolumeRecord) {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { forEachBounded, nextTurn, OneAtATime, SharedRounds } from '../../src/base/index.ts';
+import { CoalescedRuns, forEachBounded, nextTurn, SerialQueue } from '../../src/base/index.ts';
 
 /** Work that the test completes explicitly. */
 function steered() {
@@ -13,7 +13,7 @@ function steered() {
 
 it('starts a task when the previous one has settled, even if it failed', async () => {
   const { runs, work } = steered();
-  const line = new OneAtATime();
+  const line = new SerialQueue();
   const [first, second] = [line.run(work), line.run(work)];
   await nextTurn();
   expect(runs).toHaveLength(1);
@@ -26,14 +26,14 @@ it('starts a task when the previous one has settled, even if it failed', async (
 
 it('gives all callers during a run the next run and its outcome', async () => {
   const { runs, work } = steered();
-  const rounds = new SharedRounds(work);
+  const rounds = new CoalescedRuns(work);
   const outcomes = Promise.allSettled([rounds.run(), rounds.run(), rounds.run()]);
   runs[0]!.resolve();
   await nextTurn();
-  expect(rounds.underWay).not.toBeNull();
+  expect(rounds.inFlight).not.toBeNull();
   runs[1]!.reject(new Error('second'));
   expect((await outcomes).map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'rejected']);
-  expect([runs.length, rounds.underWay]).toEqual([2, null]);
+  expect([runs.length, rounds.inFlight]).toEqual([2, null]);
 });
 
 it('throws a failure after the calls in flight have ended, and starts no more', async () => {

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { silentLog } from '../../src/base/index.ts';
 import { tlsServer } from '../../src/gateway/sockets/certificates.ts';
 import { loadConfig } from '../../src/node/config.ts';
-import { frontAnswers } from '../../src/node/front/link.ts';
+import { hasFront } from '../../src/node/front/link.ts';
 import { checkTokenFile } from '../../src/node/http-access.ts';
 import { selfSignedCertificate } from '../gateway/sockets/certificate.ts';
 import { requireTools } from '../support/tools.ts';
@@ -140,7 +140,7 @@ requireTools(['python3'])('a terminal hangup', () => {
     expect(await hangUp(['node', 'start', ...config], () => cluster.ready('n1').then(() => true))).toBe('0');
     expect(cluster.dataPid('n1')).toBeNull();
     expect(await hangUp(['node', 'front', ...config], (output) => output.includes('"ready"'))).toBe('0');
-    expect(await frontAnswers(directory)).toBe(false);
+    expect(await hasFront(directory)).toBe(false);
     // Its exit status only reports that the output has gone.
     await hangUp(['up', '--data', cluster.directory], (output) => output.includes('is up in'));
     expect([cluster.nodes, cluster.dataPid('n1')]).toEqual([[], null]);

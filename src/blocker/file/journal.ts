@@ -1,6 +1,6 @@
 /** The journal of one volume under one epoch. Each segment is a file that is appended to in place. */
 import { constants } from 'node:fs';
-import { type ArchipelagoError, assert, SharedRounds } from '../../base/index.ts';
+import { type ArchipelagoError, assert, CoalescedRuns } from '../../base/index.ts';
 import { refuse } from '../errors.ts';
 import type { StoreWaiter } from '../store.ts';
 import { Descriptor } from './descriptors.ts';
@@ -51,7 +51,7 @@ export class Journal {
   private appending = false;
   /** True while the directory entry of a new segment may not be durable. */
   private entriesAdded = false;
-  private readonly rounds = new SharedRounds(() => this.syncRound());
+  private readonly rounds = new CoalescedRuns(() => this.syncRound());
 
   constructor(owner: JournalOwner, lengths: Iterable<readonly [segment: number, length: number]>) {
     this.owner = owner;

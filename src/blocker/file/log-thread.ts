@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { ArchipelagoError, assert, type Epoch, type ErrorBody, OneAtATime, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type ErrorBody, SerialQueue, type VolumeId } from '../../base/index.ts';
 import { storeClosed } from '../errors.ts';
 import type { LogParts } from './parts.ts';
 import type { TakenLog } from './takeover.ts';
@@ -28,7 +28,7 @@ export class LogThread {
   /** Responses arrive in request order. */
   private readonly waiting: PromiseWithResolvers<unknown>[] = [];
   /** Serializes removals, so that a takeover waits for at most one. */
-  private readonly removals = new OneAtATime();
+  private readonly removals = new SerialQueue();
   private hasEnded = false;
 
   /** From here on the worker has no error listener: its errors are bugs and end the process. */

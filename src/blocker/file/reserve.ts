@@ -9,7 +9,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { type Clock, type Log, OneAtATime, SharedRounds, type Timer, withTimeout } from '../../base/index.ts';
+import { type Clock, CoalescedRuns, type Log, SerialQueue, type Timer, withTimeout } from '../../base/index.ts';
 import type { IndexReserve } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import { RESERVE } from './layout.ts';
@@ -69,9 +69,9 @@ export class Reserve implements IndexReserve {
   private readonly clock: Clock;
   private readonly log: Log;
   private state: ReserveState | null = null;
-  private readonly measurements = new SharedRounds(() => this.measureNow());
-  private readonly restores = new SharedRounds(() => this.restoreNow());
-  private readonly fences = new OneAtATime();
+  private readonly measurements = new CoalescedRuns(() => this.measureNow());
+  private readonly restores = new CoalescedRuns(() => this.restoreNow());
+  private readonly fences = new SerialQueue();
   private timer: Timer | null = null;
   private freedBytes = 0;
   private isMaintained = false;
@@ -95,7 +95,7 @@ export class Reserve implements IndexReserve {
   async close(): Promise<void> {
     this.isMaintained = false;
     this.timer?.cancel();
-    await this.restores.underWay;
+    await this.restores.inFlight;
   }
 
   /** Returns false if no piece is left for that use. */

@@ -9,10 +9,10 @@ import {
   ArchipelagoError,
   assert,
   type Clock,
+  CoalescedRuns,
   type Epoch,
   type Generation,
   type Log,
-  SharedRounds,
   silentLog,
   Turns,
   type VolumeId,
@@ -171,7 +171,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   private readonly takingOver = new Set<Promise<Takeover>>();
   /** The background settling of takeovers, which continues after the volume store has been closed. */
   private readonly settling = new Set<Promise<unknown>>();
-  private readonly removalSyncs = new SharedRounds(() =>
+  private readonly removalSyncs = new CoalescedRuns(() =>
     syncDirectory(this.parts.files, `${this.parts.directory}/${VOLUMES}`),
   );
   private isClosing = false;

@@ -9,7 +9,7 @@
  * All state is in file names, because file contents are what is being lost. Before a process relies on its own sync, it
  * waits for the outcome of all concurrent ones, any of which may have received the error instead.
  */
-import { ArchipelagoError, type Clock, hex16, pause, SharedRounds } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, CoalescedRuns, hex16, pause } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
 
@@ -46,7 +46,7 @@ export function failedSyncs({ files, directory }: Pick<FileSystemSyncsOptions, '
 export class FileSystemSyncs {
   private readonly options: FileSystemSyncsOptions;
   private readonly directory: string;
-  private readonly rounds = new SharedRounds(() => this.round());
+  private readonly rounds = new CoalescedRuns(() => this.round());
   private begun = 0;
   /** The error of this process's last failed sync, for messages. */
   private reason: unknown = null;

@@ -4,12 +4,12 @@ import { dirname } from 'node:path';
 import {
   ArchipelagoError,
   assert,
+  CoalescedRuns,
   type Epoch,
   forEachBounded,
   type Generation,
   hex16,
-  OneAtATime,
-  SharedRounds,
+  SerialQueue,
   type VolumeId,
 } from '../../base/index.ts';
 import { storeClosed, volumeText } from '../errors.ts';
@@ -61,7 +61,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   syncFailure: ArchipelagoError | null = null;
   private readonly objects: ObjectTable;
   private readonly journal: Journal;
-  private readonly rounds: SharedRounds;
+  private readonly rounds: CoalescedRuns;
   private readonly observer: VolumeStoreObserver;
   private pending = new PendingSync();
   /** The batch of the running sync, which counts as unsynced until that sync completes. */
@@ -89,7 +89,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   /** The generation whose page directory is known to exist. */
   private pagesOf: Generation | null = null;
   /** Header writes are serialized, because they share a temporary name. */
-  private readonly headerWrites = new OneAtATime();
+  private readonly headerWrites = new SerialQueue();
   private closing: Promise<void> | null = null;
   private inFlight = 0;
   private whenIdle: (() => void) | null = null;
@@ -110,7 +110,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       this,
       log.segments.map(({ number, bytes }) => [number, bytes.byteLength]),
     );
-    this.rounds = new SharedRounds(() => this.syncRound());
+    this.rounds = new CoalescedRuns(() => this.syncRound());
     this.hasUnsyncedMarker = log.unsynced;
     this.knownFailures = log.knownFailures;
     this.lost = log.lost;

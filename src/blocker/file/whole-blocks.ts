@@ -1,7 +1,7 @@
 /** Immutable block objects, which are written once, in full, and are durable when the write completes. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, forEachBounded, type Generation, isPageAligned, SharedRounds } from '../../base/index.ts';
+import { ArchipelagoError, CoalescedRuns, forEachBounded, type Generation, isPageAligned } from '../../base/index.ts';
 import { objectExists } from '../errors.ts';
 import { closeFile, openFile, syncDirectory } from './durability.ts';
 import { BLOCKS, objectPath, unfinishedPath } from './layout.ts';
@@ -19,7 +19,7 @@ export class WholeBlocks {
   private directories = new Set<string>();
   /** The directories whose own entries are durable. GC never removes one that may still receive objects. */
   private readonly durableDirectories = new Set<string>();
-  private readonly rounds = new SharedRounds(() => this.syncDirectories());
+  private readonly rounds = new CoalescedRuns(() => this.syncDirectories());
 
   constructor(parts: FileStoreParts) {
     this.parts = parts;

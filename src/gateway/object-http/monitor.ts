@@ -1,5 +1,5 @@
 /** Counts the requests of the object gateway for the node's `/metrics`, and passes them to the access log. */
-import { type Clock, type TimingFigures, Timings } from '../../base/index.ts';
+import { type Clock, type TimingStatistics, Timings } from '../../base/index.ts';
 import type { AccessLog } from './access-log.ts';
 
 /** One request. The server updates it until the response has ended. */
@@ -26,7 +26,7 @@ export interface OperationStatistics {
   readonly operation: string;
   /** The requests that have ended, by HTTP status or as `aborted`. */
   readonly requests: Record<string, number>;
-  readonly latency: TimingFigures;
+  readonly latency: TimingStatistics;
   readonly inFlight: number;
   /** These include the requests in flight, so that a long transfer shows as a steady rate. */
   readonly receivedBytes: number;
@@ -75,7 +75,7 @@ export class RequestMonitor {
       return {
         operation,
         requests: { ...requests },
-        latency: latency.figures()[0]!,
+        latency: latency.statistics()[0]!,
         inFlight: records.length,
         receivedBytes: records.reduce((total, record) => total + record.receivedBytes, receivedBytes),
         sentBytes: records.reduce((total, record) => total + record.sentBytes, sentBytes),

@@ -44,7 +44,7 @@ import { raiseDiskPriority } from './disk-priority.ts';
 import { CollectionSchedule } from './jobs/collection-schedule.ts';
 import { Draining } from './jobs/draining.ts';
 import { NodeLeases } from './leases/leases.ts';
-import { NodeLife, type NodeLivenessOptions } from './leases/life.ts';
+import { NodeLiveness, type NodeLivenessOptions } from './leases/life.ts';
 import { Admission } from './membership/admission.ts';
 import { InitialLevel } from './membership/initial-level.ts';
 import { Invitations } from './membership/invitations.ts';
@@ -118,7 +118,7 @@ class ControlProcess {
   private http!: HttpServer;
   private front!: FrontLink;
   private leases: NodeLeases | null = null;
-  private readonly liveness: NodeLife;
+  private readonly liveness: NodeLiveness;
   private readonly space = new StoreSpace(systemClock, () => this.child.request('storeStatus', {}));
   private readonly counts: ControlCounts;
   private readonly diagnostics: Diagnostics;
@@ -158,7 +158,7 @@ class ControlProcess {
     const { request } = this.child;
     this.askFiles = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
     this.objectGateway = new ObjectChild({ ...shared, barrier });
-    this.liveness = new NodeLife({
+    this.liveness = new NodeLiveness({
       ...shared,
       leases: () => this.leases,
       propose,
@@ -387,9 +387,9 @@ class ControlProcess {
       renewMs,
       raft: this.raft,
       send: (leader, heartbeat) => this.links.call(leader, 'heartbeat', heartbeat, durationMs),
-      askData: () => this.liveness.askData(),
+      pingData: () => this.liveness.pingData(),
       isDataStopped: () => this.child.isStopped,
-      onDeadline: (livenessEpoch, deadlineMs) => this.liveness.tellDeadline(livenessEpoch, deadlineMs),
+      onDeadline: (livenessEpoch, deadlineMs) => this.liveness.notifyDeadline(livenessEpoch, deadlineMs),
     });
   }
 
@@ -463,7 +463,7 @@ class ControlProcess {
         reaches: ({ node }) => this.links.isConnected(node),
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
         collectNow: () => this.gcSchedule.collectNow(),
-        heartbeat: (heartbeat) => this.leases?.answer(heartbeat) ?? null,
+        heartbeat: (heartbeat) => this.leases?.renew(heartbeat) ?? null,
       },
     });
   }

@@ -5,7 +5,7 @@ import { ClosedLogs, GcCycle, type GcProgress } from '../../mapper/index.ts';
 import type { GcCycleStart } from '../../registry/index.ts';
 import type { Volumes } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
-import type { Collected } from '../protocol.ts';
+import type { GcResult } from '../protocol.ts';
 
 export interface GcRunsOptions {
   readonly store: BlockStore;
@@ -31,7 +31,7 @@ export class GcRuns {
   }
 
   /** Resolves when the cycle has ended, even if it failed. */
-  async collect(begun: GcCycleStart): Promise<Collected> {
+  async collect(begun: GcCycleStart): Promise<GcResult> {
     if (this.current) throw new ArchipelagoError('in-use', 'a GC cycle is already running on this node');
     const { store, bootId, volumes, barrier, copied: mayRemove, clock, log } = this.options;
     const { maxOperationsPerSecond, memoryBytes } = this.options.config;

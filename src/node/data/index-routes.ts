@@ -13,7 +13,7 @@ import type { RegistryPort } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import { listenForOwner } from '../own-socket.ts';
-import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
+import { type IndexCall, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 
 export const INDEX_CODEC: LinkCodec = {
   // `src/volume/forwarding/wire.ts` has the other frame types of bulk links.
@@ -31,7 +31,7 @@ export const INDEX_CODEC: LinkCodec = {
 const TIMEOUT_MS = 10_000;
 
 /** Changes nothing. Like every request, it makes a node acquire an index that has no owner. */
-const PROBE: FileRequest = { name: 'keepGenerations', request: { generations: [], released: [] } };
+const PROBE: IndexCall = { name: 'keepGenerations', request: { generations: [], released: [] } };
 
 export interface IndexRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;
@@ -54,7 +54,7 @@ export class IndexRoutes {
 
   constructor(options: IndexRoutesOptions) {
     this.options = options;
-    const files = (request: FileRequest) => this.serveLocally(request);
+    const files = (request: IndexCall) => this.serveLocally(request);
     this.calls = new LinkCalls(INDEX_CODEC, OBJECT_INDEX.methods, { files }, options.clock);
   }
 
@@ -67,7 +67,7 @@ export class IndexRoutes {
   /** Listens for the object gateway and the control process. */
   async begin(): Promise<void> {
     const { config, clock } = this.options;
-    const handlers = { files: (request: FileRequest) => this.answer(request) };
+    const handlers = { files: (request: IndexCall) => this.route(request) };
     const client = { name: 'the client', methods: {} };
     const server = createServer(
       (socket) => new Channel<IndexMethods, None>(new LinePort(socket), handlers, client, clock),
@@ -76,7 +76,7 @@ export class IndexRoutes {
   }
 
   /** Fails with `unavailable` or `stale-epoch` if nothing was done, and with `timeout` if the outcome is unknown. */
-  async answer(request: FileRequest): Promise<unknown> {
+  async route(request: IndexCall): Promise<unknown> {
     if (request.name === 'stamp' && this.options.level() < RECEIPTS_LEVEL) return null;
     if (this.record === null) await this.createTable();
     const link = this.options.owner.declines ? await this.place() : this.linkToOwner();
@@ -135,16 +135,16 @@ export class IndexRoutes {
     return registry.propose<'createTable'>({ type: 'createTable', createdAt: new Date(clock.wallMs()).toISOString() });
   }
 
-  private serveLocally({ name, request }: FileRequest): Promise<unknown> {
+  private serveLocally({ name, request }: IndexCall): Promise<unknown> {
     return this.options.owner.handle(name, request as never);
   }
 
-  private forward(link: Link, request: FileRequest): Promise<unknown> {
+  private forward(link: Link, request: IndexCall): Promise<unknown> {
     return this.calls.over(link)('files', request, TIMEOUT_MS);
   }
 
   /** Returns a handler that serves index requests from other nodes, and passes all other frames to `others`. */
-  beside(others: Handler): Handler {
+  withFallback(others: Handler): Handler {
     return {
       message: (link, type, metadata, payload) => others.message(link, type, metadata, payload),
       request: (link, type, metadata, payload, responder) => {

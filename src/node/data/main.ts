@@ -124,7 +124,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     meter,
   });
   const { volumes, routes, lease } = services;
-  net.handle('bulk', routes.beside(volumes.sessions));
+  net.handle('bulk', routes.withFallback(volumes.sessions));
   const names = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
   const servers = await serveNbd(config, names, log);
   const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));

@@ -60,13 +60,13 @@ export class FrontLink {
 }
 
 /** Returns true if the node has a front, either separate or inside its control process. */
-export function frontAnswers(dataDirectory: string): Promise<boolean> {
+export function hasFront(dataDirectory: string): Promise<boolean> {
   return isListening(join(dataDirectory, FRONT_SOCKET));
 }
 
 /** Stops the front of a stopped node. Resolves to its pid, or to null if there is no front. */
 export async function endFront(dataDirectory: string): Promise<number | null> {
-  if (!(await frontAnswers(dataDirectory))) return null;
+  if (!(await hasFront(dataDirectory))) return null;
   const { pid, port } = await sendRequest(join(dataDirectory, FRONT_SOCKET), { end: true });
   port.close();
   return pid;

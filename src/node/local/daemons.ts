@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, rmSync, statSync } from 'node:fs';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
-import { endFront, frontAnswers } from '../front/link.ts';
+import { endFront, hasFront } from '../front/link.ts';
 import { type DirectoryFile, type NodePaths, presentNodes } from './layout.ts';
 import { isFree, listeners } from './ports.ts';
 import * as processes from './processes.ts';
@@ -73,10 +73,10 @@ export async function startDaemon(
   const { paths, config } = node;
   const ranBefore = await clearLeftovers(node, environment);
   // A running front already holds the NBD sockets.
-  const hasFront = await frontAnswers(config.dataDirectory);
-  await checkPorts(node, environment.clock, ranBefore ? PORTS_FREE_MS : 0, hasFront);
+  const isFrontRunning = await hasFront(config.dataDirectory);
+  await checkPorts(node, environment.clock, ranBefore ? PORTS_FREE_MS : 0, isFrontRunning);
   // A socket outside the data directory may belong to another node. The daemon checks that when it starts.
-  const own = [config.http.socket, ...(hasFront ? [] : [config.nbd.socket])].filter((socket) =>
+  const own = [config.http.socket, ...(isFrontRunning ? [] : [config.nbd.socket])].filter((socket) =>
     socket.startsWith(`${config.dataDirectory}/`),
   );
   for (const socket of own) rmSync(socket, { force: true });

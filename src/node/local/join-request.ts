@@ -2,7 +2,7 @@
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { type Identity, requestAsNonMember } from '../../net/index.ts';
 import type { FirstMember } from '../config.ts';
-import { askToJoin, type Joined, type Token } from '../joining.ts';
+import { type JoinResponse, sendJoinRequest, type Token } from '../joining.ts';
 
 const REQUEST_TIMEOUT_MS = 15_000;
 /** Long enough for the members to elect a leader. */
@@ -23,7 +23,7 @@ export async function requestJoin(
   identity: Identity,
   self: FirstMember,
   { clock, version }: JoinEnvironment,
-): Promise<Joined> {
+): Promise<JoinResponse> {
   const { cluster, invitation, secret, members } = token;
   const { name, control, data } = self;
   const question = { ask: 'join', cluster, invitation, secret, name, control, data, version } as const;
@@ -39,7 +39,7 @@ export async function requestJoin(
             { peerId, addresses, body: bytes, timeoutMs: REQUEST_TIMEOUT_MS },
             clock,
           );
-        return await askToJoin(ask, question);
+        return await sendJoinRequest(ask, question);
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'joining');
         if (FINAL_CODES.includes(failure.code) || failure.code === 'internal') throw failure;

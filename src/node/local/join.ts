@@ -39,7 +39,7 @@ import {
 } from '../host/service.ts';
 import { requireServiceHost } from '../host/systemd.ts';
 import { giveDirectory, isRoot, ROOT, type SystemUser } from '../host/users.ts';
-import { decodeToken, type Joined, type Token } from '../joining.ts';
+import { decodeToken, type JoinResponse, type Token } from '../joining.ts';
 import { lackingKey } from '../shared-key.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { nextPort, parseListenAddress } from './addresses.ts';
@@ -73,7 +73,7 @@ interface Plan {
   readonly paths: NodePaths;
   /** Validated before joining, so that the cluster never gains a member that cannot start. */
   readonly config: NodeConfig;
-  toml(joined: Joined): string;
+  toml(joined: JoinResponse): string;
 }
 
 export async function joinCommand(
@@ -136,7 +136,7 @@ async function planNode(options: JoinOptions, token: Token, directory: string): 
     store: inside ? { ...store, directory: relative(paths.directory, store.directory) } : store,
     ...objectsTable(options.objects),
   };
-  const toml = ({ raft, lease, members }: Joined) =>
+  const toml = ({ raft, lease, members }: JoinResponse) =>
     '# Written by `archipelago cluster join`; all keys are explained in docs/reference/configuration.md.\n\n' +
     `${stringify({ ...own, raft, lease, join: { members } })}`;
   const config = parseConfig(

@@ -5,7 +5,7 @@ import { createConnection } from 'node:net';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { type IndexCaller, IndexRequests, type ListQuery, listInParts } from '../../objects/index.ts';
 import { Channel, LinePort, type None } from '../../rpc/index.ts';
-import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
+import { type IndexCall, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 
 /** Well above the time that a failover of the owner takes. */
 const TIMEOUT_MS = 30_000;
@@ -25,7 +25,7 @@ export class IndexClient {
     this.ask = retrying((request) => this.send(request), clock);
   }
 
-  private async send(request: FileRequest): Promise<unknown> {
+  private async send(request: IndexCall): Promise<unknown> {
     this.channel ??= this.connect();
     return (await this.channel).request('files', request);
   }
@@ -50,12 +50,12 @@ export class IndexClient {
 
 /** Retries each request while no owner responds. `sender` makes the request ids unique. */
 export function retrying(
-  send: (request: FileRequest) => Promise<unknown>,
+  send: (request: IndexCall) => Promise<unknown>,
   clock: Clock,
   sender = randomBytes(9).toString('base64url'),
 ): IndexCaller {
   const requests = new IndexRequests(((name, request) => send({ name, request })) as IndexCaller, clock, sender);
-  const pass = async ({ name, request }: FileRequest): Promise<unknown> => {
+  const pass = async ({ name, request }: IndexCall): Promise<unknown> => {
     const attempts = requests.begin(name, request);
     const retryOn = ({ code }: ArchipelagoError) =>
       attempts.mayRetry && (code === 'stale-epoch' || code === 'unavailable' || code === 'timeout');

@@ -1,5 +1,5 @@
 /** Runs the checks and repairs of the object index at one node, one at a time. */
-import { OneAtATime } from '../../base/index.ts';
+import { SerialQueue } from '../../base/index.ts';
 import { DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
 import type { IndexContext, IndexOwner } from '../index/index-owner.ts';
 import { checkIndex } from './check.ts';
@@ -12,7 +12,7 @@ export class IndexRepairs {
   progress: IndexProgress | null = null;
   private readonly context: IndexContext;
   private readonly owner: Pick<IndexOwner, 'whileClosed'>;
-  private readonly turns = new OneAtATime();
+  private readonly turns = new SerialQueue();
 
   constructor(context: IndexContext, owner: Pick<IndexOwner, 'whileClosed'>) {
     this.context = context;

@@ -47,7 +47,7 @@ async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promis
       level: () => 3,
       clock: systemClock,
     });
-    member.host.handle('bulk', routes.beside(echo));
+    member.host.handle('bulk', routes.withFallback(echo));
     return { routes, ask: new IndexClient(join(dataDirectory, FILES_SOCKET), systemClock).ask };
   });
   await linkBetween(first, second).waitUp(20_000);

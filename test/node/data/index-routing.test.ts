@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
 import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
 import { retrying } from '../../../src/node/objects/index-client.ts';
-import type { FileRequest } from '../../../src/node/protocol.ts';
+import type { IndexCall } from '../../../src/node/protocol.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';
 import { CONTAINER, OwnerCluster } from '../../objects/owner-cluster.ts';
@@ -33,10 +33,10 @@ async function threeNodes() {
       level: () => node.level,
       clock: systemClock,
     });
-    member.host.handle('bulk', routes.beside(echo));
-    const send = (request: FileRequest) => {
+    member.host.handle('bulk', routes.withFallback(echo));
+    const send = (request: IndexCall) => {
       routes.update(cluster.record);
-      return routes.answer(request);
+      return routes.route(request);
     };
     const drain = () => node.owner.stopAcquiring().then(() => node.owner.release());
     return { node, member, links, routes, drain, ask: retrying(send, systemClock) };

@@ -7,7 +7,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { IndexClient, retrying } from '../../../src/node/objects/index-client.ts';
-import type { FileRequest, IndexMethods } from '../../../src/node/protocol.ts';
+import type { IndexCall, IndexMethods } from '../../../src/node/protocol.ts';
 import { Channel, LinePort, type None } from '../../../src/rpc/index.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';
 
@@ -22,7 +22,7 @@ it.each([
   'at level $level, $name that fails with $code is sent $attempts times',
   async ({ level, name, code, attempts }) => {
     let received = 0;
-    const files = async (request: FileRequest) => {
+    const files = async (request: IndexCall) => {
       if (request.name === 'stamp') return level === 4 ? 'stamp' : null;
       if (++received === 1) throw new ArchipelagoError(code, 'planted');
       return request.name === 'once' ? { result: 'done' } : 'done';

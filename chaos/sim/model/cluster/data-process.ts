@@ -84,7 +84,7 @@ export class DataProcess {
     if (link === undefined) {
       const { routes, volumes } = this.services;
       link = new SimLink(node, this.clock);
-      link.handler = routes.beside(volumes.sessions);
+      link.handler = routes.withFallback(volumes.sessions);
       volumes.watchLink(link);
       this.links.set(node, link);
     }

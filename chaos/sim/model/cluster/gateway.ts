@@ -11,7 +11,7 @@ import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { retrying } from '../../../../src/node/objects/index-client.ts';
 import type { GatewayControlMethods } from '../../../../src/node/objects/methods.ts';
 import { SnapshotObjects } from '../../../../src/node/objects/snapshot-objects.ts';
-import type { FileRequest } from '../../../../src/node/protocol.ts';
+import type { IndexCall } from '../../../../src/node/protocol.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
@@ -45,7 +45,7 @@ export interface GatewayOptions {
   /** Unique to this start of the gateway. */
   readonly sender: string;
   /** Passes a request to the node's data process. */
-  readonly route: (request: FileRequest) => Promise<unknown>;
+  readonly route: (request: IndexCall) => Promise<unknown>;
 }
 
 export interface SwiftResponse {
@@ -115,7 +115,7 @@ export class Gateway {
     return { status, headers: answer.headers, body: Buffer.concat(pieces) };
   }
 
-  private async send(request: FileRequest): Promise<unknown> {
+  private async send(request: IndexCall): Promise<unknown> {
     const { interruption } = this;
     const pass = async () => JSON.parse(JSON.stringify(await this.options.route(JSON.parse(JSON.stringify(request)))));
     if (interruption === null || !(request.name === 'once' || isChange(request.name))) return pass();

@@ -12,7 +12,7 @@ import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
-import { NodeLife } from '../../../../src/node/control/leases/life.ts';
+import { NodeLiveness } from '../../../../src/node/control/leases/life.ts';
 import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
 import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
@@ -38,7 +38,7 @@ export class Node {
   private readonly config: NodeConfig;
   private readonly host: Host;
   private readonly registry: Registry;
-  private readonly life: NodeLife;
+  private readonly life: NodeLiveness;
   private readonly schedule: CollectionSchedule;
   private readonly draining: Draining;
 
@@ -65,9 +65,9 @@ export class Node {
       clock,
       registry,
       sender: `${name}-${cluster.log.last.position}`,
-      route: (fileRequest) => this.data.services.routes.answer(fileRequest),
+      route: (fileRequest) => this.data.services.routes.route(fileRequest),
     });
-    this.life = new NodeLife({ ...shared, propose, leases: () => null, restartData: () => undefined });
+    this.life = new NodeLiveness({ ...shared, propose, leases: () => null, restartData: () => undefined });
     this.schedule = new CollectionSchedule({
       ...shared,
       config: config.gc,
@@ -121,7 +121,7 @@ export class Node {
       dataAddresses: [],
       version: VERSION,
     } satisfies Command;
-    life.tellDeadline(await life.begin(this.data.channel, start), Number.MAX_SAFE_INTEGER);
+    life.notifyDeadline(await life.begin(this.data.channel, start), Number.MAX_SAFE_INTEGER);
   }
 
   kill(): void {

@@ -6,7 +6,7 @@ import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { type DrainResult, drain } from '../../../../src/node/control/jobs/drain.ts';
 import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
-import { NodeLife } from '../../../../src/node/control/leases/life.ts';
+import { NodeLiveness } from '../../../../src/node/control/leases/life.ts';
 import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
 import {
   type ControlMethods,
@@ -88,7 +88,7 @@ export class ControlProcess implements ControlBugTarget {
   readonly host: Host;
   raft!: RaftNode;
   leases!: NodeLeases;
-  private readonly life: NodeLife;
+  private readonly life: NodeLiveness;
   private access!: ClusterAccess;
   private locks!: LocalAdmin;
   private channel: DataChannel | null = null;
@@ -101,7 +101,7 @@ export class ControlProcess implements ControlBugTarget {
     this.options = options;
     this.name = options.name;
     this.host = options.host;
-    this.life = new NodeLife({
+    this.life = new NodeLiveness({
       node: options.name,
       registry: this.registry,
       log: silentLog,
@@ -165,9 +165,9 @@ export class ControlProcess implements ControlBugTarget {
       raft: this.raft,
       registry: this.registry,
       send: (leader, heartbeat) => this.call(leader, 'heartbeat', heartbeat, setting.timing.leaseMs),
-      askData: () => this.life.askData(),
+      pingData: () => this.life.pingData(),
       isDataStopped: this.options.isDataStopped,
-      onDeadline: (livenessEpoch, deadlineMs) => this.life.tellDeadline(livenessEpoch, deadlineMs),
+      onDeadline: (livenessEpoch, deadlineMs) => this.life.notifyDeadline(livenessEpoch, deadlineMs),
     });
   }
 
@@ -284,7 +284,7 @@ export class ControlProcess implements ControlBugTarget {
   }
 
   private readonly methods: Handlers<Methods> = {
-    heartbeat: (heartbeat) => this.leases.answer(heartbeat),
+    heartbeat: (heartbeat) => this.leases.renew(heartbeat),
     settle: async () => {
       await this.raft.readBarrier({ timeoutMs: BARRIER_MS });
       await this.toData('ping', {});

@@ -50,7 +50,7 @@ export interface NodeLeasesOptions {
   /** Sends a heartbeat to the leader, if that is another node. */
   readonly send: (leader: string, heartbeat: Heartbeat) => Promise<HeartbeatResponse | null>;
   /** Resolves when the data process has responded to a ping. */
-  readonly askData: () => Promise<void>;
+  readonly pingData: () => Promise<void>;
   /**
    * True if a signal or a debugger has stopped the data process, or it has exited. Called only while it is
    * unresponsive.
@@ -138,7 +138,7 @@ export class NodeLeases {
 
   private beat(): void {
     const { clock, raft, node, send } = this.options;
-    this.askData();
+    this.pingData();
     const { livenessEpoch } = this;
     if (livenessEpoch === null || this.stopped || this.beats >= MAX_BEATS) return;
     if (this.isDataUnresponsive()) return;
@@ -147,7 +147,7 @@ export class NodeLeases {
     const heartbeat = { node, livenessEpoch };
     const sentMs = clock.nowMs();
     this.beats++;
-    const answered = leader === node ? this.answer(heartbeat) : send(leader, heartbeat);
+    const answered = leader === node ? this.renew(heartbeat) : send(leader, heartbeat);
     answered
       .then((answer) => {
         if (answer !== null && this.holder.handleResponse(answer, sentMs, raft.status().appliedIndex))
@@ -165,11 +165,11 @@ export class NodeLeases {
     return leases > BUSY_LEASES || (leases > STOPPED_LEASES && isDataStopped());
   }
 
-  private askData(): void {
+  private pingData(): void {
     if (this.pinging || this.livenessEpoch === null) return;
     this.pinging = true;
-    const { askData, clock, timing } = this.options;
-    askData()
+    const { pingData, clock, timing } = this.options;
+    pingData()
       .then(() => {
         const silentMs = clock.nowMs() - this.dataRespondedMs;
         this.dataRespondedMs = clock.nowMs();
@@ -190,7 +190,7 @@ export class NodeLeases {
   // ---- as the leader ----
 
   /** Renews a node's lease, or returns null if it has expired. Rejects unless this node can confirm that it leads. */
-  async answer({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatResponse | null> {
+  async renew({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatResponse | null> {
     const { clock, raft, registry, timing } = this.options;
     const cameMs = clock.nowMs();
     const table = this.currentTable();

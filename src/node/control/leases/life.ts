@@ -21,7 +21,7 @@ export interface NodeLivenessOptions {
   readonly restartData: () => void;
 }
 
-export class NodeLife {
+export class NodeLiveness {
   /** The number of leases that expired while the processes were running. */
   expirations = 0;
   private readonly options: NodeLivenessOptions;
@@ -66,11 +66,11 @@ export class NodeLife {
   }
 
   /** Resolves when the data process has responded, and has therefore applied all earlier notices. */
-  async askData(): Promise<void> {
+  async pingData(): Promise<void> {
     await this.channel?.request('ping', {});
   }
 
-  tellDeadline(livenessEpoch: LivenessEpoch, deadlineMs: number): void {
+  notifyDeadline(livenessEpoch: LivenessEpoch, deadlineMs: number): void {
     this.channel?.notify('lease', { livenessEpoch, deadlineMs });
   }
 
@@ -147,7 +147,7 @@ export class NodeLife {
     log.warn({ livenessEpoch }, 'the lease of this node has expired, and its volumes have failed over');
     leases()?.begin(null);
     try {
-      await this.askData();
+      await this.pingData();
       await propose<'reviveNode'>({ type: 'reviveNode', node, livenessEpoch });
     } catch (error) {
       // The data process has died or was restarted. Its successor's start assigns a new liveness epoch too.

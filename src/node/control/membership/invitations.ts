@@ -11,8 +11,8 @@ import {
   decodePeerRequest,
   encodeJson,
   encodeToken,
-  type Joined,
   type JoinRequest,
+  type JoinResponse,
   type Standing,
 } from '../../joining.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
@@ -130,7 +130,7 @@ export class Invitations implements NonMemberService {
     return { removed: removed !== undefined && (this.options.membership()?.hasLeft(removed.name) ?? false) };
   }
 
-  private async join(peerId: string, question: JoinRequest): Promise<Joined> {
+  private async join(peerId: string, question: JoinRequest): Promise<JoinResponse> {
     const { registry, clock } = this.options;
     const raft = this.raft();
     // Another node may have just created or redeemed the invitation.

@@ -1,6 +1,6 @@
 /** Converts values that are collected elsewhere into metric families for prom-client. */
 import type { Metric } from 'prom-client';
-import { TIMING_BOUNDS_MS, type TimingFigures } from '../../../base/index.ts';
+import { TIMING_BOUNDS_MS, type TimingStatistics } from '../../../base/index.ts';
 
 export interface Sample {
   readonly value: number;
@@ -28,7 +28,7 @@ function family(type: MetricFamily['type'], name: string, help: string, values: 
 
 interface HistogramRow {
   readonly labels?: Readonly<Record<string, string>>;
-  readonly statistics: TimingFigures;
+  readonly statistics: TimingStatistics;
 }
 
 export function histogram(name: string, help: string, rows: readonly HistogramRow[]): MetricFamily {

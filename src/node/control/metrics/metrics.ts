@@ -13,7 +13,7 @@ import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { CollectionSchedule } from '../jobs/collection-schedule.ts';
-import type { NodeLife } from '../leases/life.ts';
+import type { NodeLiveness } from '../leases/life.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
@@ -37,7 +37,7 @@ export interface MetricSources {
   readonly raft: Pick<RaftNode, 'status'>;
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'call'>;
   readonly counts: ControlCounts;
-  readonly life: Pick<NodeLife, 'expirations'>;
+  readonly life: Pick<NodeLiveness, 'expirations'>;
   /** True if this node has a lease and serves I/O. */
   readonly isReady: () => boolean;
   readonly store: () => Promise<NodeStatus['store']>;
@@ -158,7 +158,7 @@ export class NodeMetrics {
       counter('raft_leader_changes_total', 'Leader changes that this node has seen.', counts.leaderChanges),
       gauge('raft_applied_index', 'The index of the last Raft log entry that this node has applied.', appliedIndex),
       histogram('raft_log_sync_seconds', 'The fsync latency of the Raft log.', [
-        { labels: {}, statistics: counts.syncs.figures()[0]! },
+        { labels: {}, statistics: counts.syncs.statistics()[0]! },
       ]),
       gauge('cluster_voters', 'Voting members of the cluster.', voters.length),
       gauge(

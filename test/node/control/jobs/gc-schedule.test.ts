@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
-import type { Collected } from '../../../../src/node/protocol.ts';
+import type { GcResult } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
 import { epoch, RegistryHarness } from '../../../registry/harness.ts';
 
@@ -14,7 +14,7 @@ class ScheduledNode {
   readonly story = new RegistryHarness();
   readonly schedule: CollectionSchedule;
   /** The cycles of the data process. The test ends each one. */
-  readonly cycles: { resolve: (collected: Collected) => void; reject: (error: Error) => void }[] = [];
+  readonly cycles: { resolve: (collected: GcResult) => void; reject: (error: Error) => void }[] = [];
   stops = 0;
   private alive = true;
 
@@ -56,7 +56,7 @@ class ScheduledNode {
     return this.cycles.length;
   }
 
-  async end(freedObjects: number, error: Collected['error'] = null): Promise<void> {
+  async end(freedObjects: number, error: GcResult['error'] = null): Promise<void> {
     this.cycles.at(-1)?.resolve({ freedObjects, freedBytes: 512 * freedObjects, seen: 2 * freedObjects, error });
     await this.pass(0);
   }

@@ -31,7 +31,7 @@ beforeEach(async () => {
     raft: cluster.node(leader),
     registry: story.registry,
     send: () => Promise.resolve(null),
-    askData: () => Promise.resolve(),
+    pingData: () => Promise.resolve(),
     isDataStopped: () => false,
     onDeadline: () => undefined,
   });
@@ -42,7 +42,7 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-const renew = () => leases.answer({ node: 'far', livenessEpoch });
+const renew = () => leases.renew({ node: 'far', livenessEpoch });
 
 /** The other nodes elect a leader while the old one runs its read barrier. */
 async function replaceLeader(): Promise<void> {
@@ -105,7 +105,7 @@ it.each([
       return null;
     },
     // The data process responds only once.
-    askData: () => (clock.nowMs() === 0 ? Promise.resolve() : new Promise(() => undefined)),
+    pingData: () => (clock.nowMs() === 0 ? Promise.resolve() : new Promise(() => undefined)),
     isDataStopped: () => isStopped,
     onDeadline: () => undefined,
   });

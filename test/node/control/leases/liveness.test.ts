@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { NodeLife, type NodeLivenessOptions } from '../../../../src/node/control/leases/life.ts';
+import { NodeLiveness, type NodeLivenessOptions } from '../../../../src/node/control/leases/life.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 const START = {
@@ -22,7 +22,7 @@ async function begin(behind: (story: RegistryHarness) => void) {
     request: async (method) => void told.push(method) as never,
     notify: (method) => void told.push(method),
   };
-  const life: NodeLife = new NodeLife({
+  const life: NodeLiveness = new NodeLiveness({
     node: 'a',
     registry: story.registry,
     log: silentLog,
@@ -63,7 +63,7 @@ it('passes the feature level to the data process at activation and when it is ra
     notify: (_, parameters) => void sent.push(parameters),
   };
   const propose = (async (command) => story.do(command)) as NodeLivenessOptions['propose'];
-  const life = new NodeLife({
+  const life = new NodeLiveness({
     node: 'a',
     registry: story.registry,
     log: silentLog,
