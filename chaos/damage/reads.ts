@@ -1,7 +1,7 @@
 /** Reads everything, in each way that a client or a recovery can. */
 import { SECTOR_BYTES } from '../../src/base/index.ts';
 import type { NodeStore } from '../../src/blocker/index.ts';
-import { readCopies } from '../../src/node/data/copies.ts';
+import { readCopies } from '../../src/node/data/registry-backups.ts';
 import { stateOfBackup } from '../../src/node/recovery/registry-backup/newest-state.ts';
 import { findBackups } from '../../src/node/recovery/registry-backup/reader.ts';
 import { statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';

@@ -29,7 +29,7 @@ import type {
   VolumeStats,
 } from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
-import type { KeptSnapshotQuery, MapReport, MapSource } from './data/left-logs.ts';
+import type { KeptSnapshotQuery, MapReport, MapSource } from './data/log-inspection.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
 import type { StatusRecord } from './recovery/status-records/status-record.ts';
 

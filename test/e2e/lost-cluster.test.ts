@@ -8,7 +8,7 @@ import type { AdoptionView } from '../../src/api/admin.ts';
 import { silentLog } from '../../src/base/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { loadConfig } from '../../src/node/config.ts';
-import { readCopies } from '../../src/node/data/copies.ts';
+import { readCopies } from '../../src/node/data/registry-backups.ts';
 import { openStore } from '../../src/node/open-store.ts';
 import { requireTools } from '../support/tools.ts';
 import { checksum, qemuIo } from './support/clients.ts';

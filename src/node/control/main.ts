@@ -44,7 +44,7 @@ import { raiseDiskPriority } from './disk-priority.ts';
 import { CollectionSchedule } from './jobs/collection-schedule.ts';
 import { Draining } from './jobs/draining.ts';
 import { NodeLeases } from './leases/leases.ts';
-import { NodeLiveness, type NodeLivenessOptions } from './leases/life.ts';
+import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
 import { Admission } from './membership/admission.ts';
 import { InitialLevel } from './membership/initial-level.ts';
 import { Invitations } from './membership/invitations.ts';

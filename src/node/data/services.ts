@@ -18,11 +18,11 @@ import {
 import type { NodeConfig } from '../config.ts';
 import type { ControlMethods, DataMethods } from '../protocol.ts';
 import type { ControlNotices } from './control-notices.ts';
-import { readCopies, removeSets } from './copies.ts';
 import { GcRuns } from './gc-runs.ts';
 import { IndexRoutes } from './index-routes.ts';
-import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from './left-logs.ts';
+import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from './log-inspection.ts';
 import type { Peers } from './peers.ts';
+import { readCopies, removeSets } from './registry-backups.ts';
 
 export interface DataServicesOptions
   extends Pick<

@@ -21,7 +21,7 @@ import {
   type VolumeRecord,
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
-import type { MapReport } from '../data/left-logs.ts';
+import type { MapReport } from '../data/log-inspection.ts';
 import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
 import { planAdoption } from './registry-backup/adoption-plan.ts';

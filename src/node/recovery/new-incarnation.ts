@@ -20,7 +20,7 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { listLogs } from '../data/left-logs.ts';
+import { listLogs } from '../data/log-inspection.ts';
 import type { StatusRecords } from './other-nodes.ts';
 import { startFile } from './status-records/start-file.ts';
 import { encodeStatusRecord, voteOf } from './status-records/status-record.ts';

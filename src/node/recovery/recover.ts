@@ -10,7 +10,7 @@ import type { Recovery } from '../../gateway/cli/recover.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { type NodeRecord, Registry, withMember } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { readCopies } from '../data/copies.ts';
+import { readCopies } from '../data/registry-backups.ts';
 import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { type OtherNode, startIncarnation } from './new-incarnation.ts';

@@ -12,7 +12,7 @@ import { loadOrCreateIdentity } from '../../net/index.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { Registry } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { readCopies } from '../data/copies.ts';
+import { readCopies } from '../data/registry-backups.ts';
 import { lockDirectory } from '../local/lock.ts';
 import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';

@@ -3,7 +3,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { OpenTable, PageCache, type TableEntry } from '../../../src/mapper/index.ts';
-import { readCopies } from '../../../src/node/data/copies.ts';
 import {
   blocksOf,
   epochOf,
@@ -11,7 +10,8 @@ import {
   keptSnapshotsOf,
   listLogs,
   type MapSource,
-} from '../../../src/node/data/left-logs.ts';
+} from '../../../src/node/data/log-inspection.ts';
+import { readCopies } from '../../../src/node/data/registry-backups.ts';
 import { adopt } from '../../../src/node/recovery/adoption.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
 import { storeBase } from '../../../src/node/recovery/registry-backup/base.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Clock, silentLog } from '../../../src/base/index.ts';
 import { parseConfig } from '../../../src/node/config.ts';
-import { readCopies } from '../../../src/node/data/copies.ts';
+import { readCopies } from '../../../src/node/data/registry-backups.ts';
 import { openStore } from '../../../src/node/open-store.ts';
 import { recover } from '../../../src/node/recovery/recover.ts';
 import { packBackup } from '../../../src/node/recovery/registry-backup/full-backup.ts';

@@ -8,7 +8,7 @@ import { type Clock, type ErrorCode, silentLog } from '../../../src/base/index.t
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { type NodeConfig, parseConfig } from '../../../src/node/config.ts';
-import { readCopies } from '../../../src/node/data/copies.ts';
+import { readCopies } from '../../../src/node/data/registry-backups.ts';
 import { lockDirectory } from '../../../src/node/local/lock.ts';
 import { openStore } from '../../../src/node/open-store.ts';
 import type { BackupOrigin } from '../../../src/node/recovery/registry-backup/format.ts';

@@ -12,7 +12,7 @@ import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
-import { NodeLiveness } from '../../../../src/node/control/leases/life.ts';
+import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
 import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
 import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';

@@ -6,7 +6,7 @@ import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { type DrainResult, drain } from '../../../../src/node/control/jobs/drain.ts';
 import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
-import { NodeLiveness } from '../../../../src/node/control/leases/life.ts';
+import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
 import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
 import {
   type ControlMethods,

@@ -13,7 +13,7 @@ import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { CollectionSchedule } from '../jobs/collection-schedule.ts';
-import type { NodeLiveness } from '../leases/life.ts';
+import type { NodeLiveness } from '../leases/liveness.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';

@@ -5,7 +5,7 @@
  */
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { BackupParts } from '../../../blocker/index.ts';
-import { readCopies, removeSets } from '../../data/copies.ts';
+import { readCopies, removeSets } from '../../data/registry-backups.ts';
 import type { RegistryBackup } from './format.ts';
 import { packBackup } from './full-backup.ts';
 import { findBackups } from './reader.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { NodeLiveness, type NodeLivenessOptions } from '../../../../src/node/control/leases/life.ts';
+import { NodeLiveness, type NodeLivenessOptions } from '../../../../src/node/control/leases/liveness.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 const START = {

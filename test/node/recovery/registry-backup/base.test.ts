@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { openMemoryStore } from '../../../../src/blocker/index.ts';
-import { readCopies } from '../../../../src/node/data/copies.ts';
+import { readCopies } from '../../../../src/node/data/registry-backups.ts';
 import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
 import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';

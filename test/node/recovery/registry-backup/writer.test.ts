@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, Prng, silentLog } from '../../../../src/base/index.ts';
 import { openMemoryStore, type PartName } from '../../../../src/blocker/index.ts';
-import { readCopies, removeSets } from '../../../../src/node/data/copies.ts';
+import { readCopies, removeSets } from '../../../../src/node/data/registry-backups.ts';
 import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { StateChange } from '../../../../src/raft/index.ts';
