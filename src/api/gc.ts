@@ -5,7 +5,7 @@ import type { Infer, Operations, Zod } from './operation.ts';
 const freed = (z: Zod) => ({ freedBytes: z.number(), freedObjects: z.number() });
 const cycle = (z: Zod) => ({ cycle: z.number(), node: z.string(), startedAt: timestamp(z) });
 
-export type CollectionView = Infer<typeof gcView>;
+export type GcView = Infer<typeof gcView>;
 const gcView = (z: Zod) =>
   z.object({
     running: z

@@ -20,14 +20,14 @@ interface Candidate {
   socketPath: string;
 }
 
-export interface Surroundings {
+export interface LocateContext {
   env: Readonly<Record<string, string | undefined>>;
   cwd: string;
   /** The directories of the systemd-managed nodes on this host. */
   host?: HostPaths | null;
 }
 
-export function surroundings(): Surroundings {
+export function currentContext(): LocateContext {
   let cwd = '.';
   try {
     cwd = process.cwd();
@@ -37,7 +37,7 @@ export function surroundings(): Surroundings {
   return { env: process.env, cwd, host: hostPaths() };
 }
 
-export async function connect(options: LocateOptions, clock: Clock, context: Surroundings): Promise<AdminClient> {
+export async function connect(options: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
   const candidates = locate(options, context);
   const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
   // With a single candidate, the error of the real request is more informative than a probe.
@@ -50,7 +50,7 @@ export async function connect(options: LocateOptions, clock: Clock, context: Sur
 }
 
 /** Returns the candidate nodes, at least one. */
-export function locate({ socket, node }: LocateOptions, context: Surroundings): Candidate[] {
+export function locate({ socket, node }: LocateOptions, context: LocateContext): Candidate[] {
   const { env, cwd, host = null } = context;
   const given = socket ?? (env['ARCHIPELAGO_SOCKET'] || undefined);
   if (given !== undefined) {
@@ -70,7 +70,7 @@ export function locate({ socket, node }: LocateOptions, context: Surroundings): 
 }
 
 /** Returns the directories in which commands search for nodes, in order. */
-export function dataDirectories({ env, cwd, host }: Surroundings): string[] {
+export function dataDirectories({ env, cwd, host }: LocateContext): string[] {
   return [join(cwd, DEFAULT_DIRECTORY), env['ARCHIPELAGO_RUN_DIR'] || SYSTEM_DIRECTORY, ...(host ? [host.data] : [])];
 }
 

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { connect, dataDirectories, type LocateOptions, locate, surroundings } from '../../src/api/locate.ts';
+import { connect, currentContext, dataDirectories, type LocateOptions, locate } from '../../src/api/locate.ts';
 import { startHint } from '../../src/base/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { type Served, serve } from '../gateway/admin/serve.ts';
@@ -136,7 +136,7 @@ describe('on a host with a service node', () => {
   });
 
   it("tests do not see this machine's nodes", () =>
-    expect(dataDirectories(surroundings()).slice(1)).toEqual([process.env['ARCHIPELAGO_RUN_DIR']]));
+    expect(dataDirectories(currentContext()).slice(1)).toEqual([process.env['ARCHIPELAGO_RUN_DIR']]));
 });
 
 describe('with several nodes', () => {

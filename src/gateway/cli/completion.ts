@@ -5,7 +5,7 @@
 import type { Argument, Command } from 'commander';
 import type { AdminRequest } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, type LocateOptions, surroundings } from '../../api/locate.ts';
+import { connect, currentContext, type LocateOptions } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
@@ -138,7 +138,7 @@ async function nodeNames(options: LocateOptions, session: CliSession): Promise<s
 }
 
 function apiFor({ socket }: LocateOptions, { clock }: CliSession): AdminRequest {
-  return lazyRequest(() => connect({ socket }, clock, surroundings()), { timeoutMs: 1_000 });
+  return lazyRequest(() => connect({ socket }, clock, currentContext()), { timeoutMs: 1_000 });
 }
 
 /** Completion must not print an error in the middle of the command line. */

@@ -1,6 +1,6 @@
 /** `archipelago gc …`: garbage collection of unreferenced objects in the store. */
 import { type Command, Option } from 'commander';
-import type { AdoptionView, CollectionView } from '../../api/admin.ts';
+import type { AdoptionView, GcView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
@@ -118,7 +118,7 @@ async function waitForCycle(
   clock: Clock,
   quiet: boolean,
   signal: AbortSignal,
-): Promise<NonNullable<CollectionView['last']>> {
+): Promise<NonNullable<GcView['last']>> {
   const { cycle } = await api('collect', { query: { now } });
   const progress = progressOf('Collecting', clock, quiet ? 'none' : 'bar');
   try {
@@ -141,7 +141,7 @@ function freedText({ freedBytes, freedObjects }: { freedBytes: number; freedObje
   return `${formatSize(freedBytes)} in ${freedObjects} object${freedObjects === 1 ? '' : 's'}`;
 }
 
-function gcReport({ running, last, cycles, freedBytes, freedObjects }: CollectionView): string {
+function gcReport({ running, last, cycles, freedBytes, freedObjects }: GcView): string {
   const now =
     running === null
       ? 'nothing'

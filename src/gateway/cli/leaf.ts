@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { AdminClient, AdminRequest } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, surroundings } from '../../api/locate.ts';
+import { connect, currentContext } from '../../api/locate.ts';
 import type { Clock } from '../../base/index.ts';
 import { printResult, type Result } from '../../terminal/output.ts';
 
@@ -88,7 +88,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
     const last = given.at(-1);
     const { node, ...anyNode } = options;
     const client = () =>
-      connect(leaf.nodeIsParameter === true ? anyNode : { ...anyNode, node }, session.clock, surroundings());
+      connect(leaf.nodeIsParameter === true ? anyNode : { ...anyNode, node }, session.clock, currentContext());
     const result = await leaf.run({
       args: given.filter((arg): arg is string => typeof arg === 'string'),
       rest: Array.isArray(last) ? (last as string[]) : [],

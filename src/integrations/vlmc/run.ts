@@ -4,7 +4,7 @@
  */
 
 import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, surroundings } from '../../api/locate.ts';
+import { connect, currentContext } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
@@ -18,7 +18,7 @@ const FAILED = 255;
 export async function runVlmc(words: readonly string[], clock: Clock): Promise<number> {
   const allPrinted = watchOutput();
   const args = parseArguments(words);
-  const api = lazyRequest(() => connect({}, clock, surroundings()));
+  const api = lazyRequest(() => connect({}, clock, currentContext()));
   const tools: Tools = {
     api,
     devices: openHostDevices({ api, clock }),

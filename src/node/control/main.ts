@@ -41,7 +41,7 @@ import { adminHandlers } from './admin/handlers.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
-import { CollectionSchedule } from './jobs/collection-schedule.ts';
+import { GcSchedule } from './jobs/collection-schedule.ts';
 import { Draining } from './jobs/draining.ts';
 import { NodeLeases } from './leases/leases.ts';
 import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
@@ -124,7 +124,7 @@ class ControlProcess {
   private readonly diagnostics: Diagnostics;
   private readonly draining: Draining;
   private readonly addresses: LastAddresses;
-  private readonly gcSchedule: CollectionSchedule;
+  private readonly gcSchedule: GcSchedule;
   private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectChild;
@@ -171,7 +171,7 @@ class ControlProcess {
       stateOf: (name) => this.links.call(name, 'drainState', {}),
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
-    this.gcSchedule = new CollectionSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
+    this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
     this.backup = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
@@ -504,7 +504,7 @@ class ControlProcess {
   private async drain() {
     this.wasDrained = true;
     await this.child.request('avoidIndex', {});
-    return { node: this.config.name, ...(await this.draining.drainPart()) };
+    return { node: this.config.name, ...(await this.draining.drainBatch()) };
   }
 
   /** Stops cleanly. Given a quorum, the node owns nothing afterwards. */

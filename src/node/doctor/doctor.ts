@@ -3,7 +3,7 @@
  * reported as a finding.
  */
 
-import { type Surroundings, surroundings } from '../../api/locate.ts';
+import { currentContext, type LocateContext } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
 import { MEASURE_LEVEL } from '../control/admin/diagnostics.ts';
@@ -27,7 +27,7 @@ interface DoctorEnvironment {
 export async function diagnose(
   options: DoctorOptions,
   environment: DoctorEnvironment,
-  around = surroundings(),
+  around = currentContext(),
 ): Promise<Finding[]> {
   const groups = await Promise.all([
     checkNodes(options, environment, around),
@@ -61,7 +61,7 @@ async function attempt(
 async function checkNodes(
   options: DoctorOptions,
   environment: DoctorEnvironment,
-  around: Surroundings,
+  around: LocateContext,
 ): Promise<Finding[]> {
   const { clock } = environment;
   let found: HostNode[];

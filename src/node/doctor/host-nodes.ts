@@ -1,7 +1,7 @@
 /** Finds the nodes of this host that `doctor` examines, running or not. */
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { dataDirectories, locate, type Surroundings } from '../../api/locate.ts';
+import { dataDirectories, type LocateContext, locate } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DoctorOptions } from '../../gateway/cli/doctor.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
@@ -16,7 +16,7 @@ export interface HostNode {
 }
 
 /** Returns at least one node, or throws as `locate` does. */
-export function findHostNodes(options: DoctorOptions, around: Surroundings): HostNode[] {
+export function findHostNodes(options: DoctorOptions, around: LocateContext): HostNode[] {
   if (options.config !== undefined) return [nodeOf(resolve(around.cwd, options.config))];
   const isNamed = options.socket !== undefined || Boolean(around.env['ARCHIPELAGO_SOCKET']);
   // Look for configuration files first: `locate` finds sockets, and a node that is down has none.

@@ -10,7 +10,7 @@ import type { NodeConfig } from '../../../../src/node/config.ts';
 import { AccountRemoval } from '../../../../src/node/control/admin/account-removal.ts';
 import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
-import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
+import { GcSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
 import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
@@ -39,7 +39,7 @@ export class Node {
   private readonly host: Host;
   private readonly registry: Registry;
   private readonly life: NodeLiveness;
-  private readonly schedule: CollectionSchedule;
+  private readonly schedule: GcSchedule;
   private readonly draining: Draining;
 
   constructor(cluster: Cluster, name: string) {
@@ -68,7 +68,7 @@ export class Node {
       route: (fileRequest) => this.data.services.routes.route(fileRequest),
     });
     this.life = new NodeLiveness({ ...shared, propose, leases: () => null, restartData: () => undefined });
-    this.schedule = new CollectionSchedule({
+    this.schedule = new GcSchedule({
       ...shared,
       config: config.gc,
       livenessEpoch: () => this.life.livenessEpoch,
@@ -170,7 +170,7 @@ export class Node {
     drain: async () => {
       this.wasDrained = true;
       await this.request('avoidIndex', {});
-      return { node: this.name, ...(await this.draining.drainPart()) };
+      return { node: this.name, ...(await this.draining.drainBatch()) };
     },
     drainState: () => this.draining.state,
     collectNow: () => this.schedule.collectNow(),

@@ -1,5 +1,5 @@
 /** The handlers for garbage collection. The cycles themselves are run by the leader's schedule. */
-import type { CollectionView } from '../../../api/admin.ts';
+import type { GcView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { retryUntil } from '../../../base/index.ts';
 import type { IndexCaller } from '../../../objects/index.ts';
@@ -50,7 +50,7 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
   } satisfies Partial<AdminHandlers>;
 }
 
-async function gcStatus(cluster: ClusterAccess): Promise<CollectionView> {
+async function gcStatus(cluster: ClusterAccess): Promise<GcView> {
   await cluster.barrier();
   const { running, last, totals } = cluster.registry.collection();
   const reported = running && (await cluster.tryNode(running.node, 'collection', {}));

@@ -27,7 +27,7 @@ export interface GcScheduleOptions {
   readonly log: Log;
 }
 
-export class CollectionSchedule {
+export class GcSchedule {
   private readonly options: GcScheduleOptions;
   /** The number of block objects and pages that cycles on this node have examined. */
   seen = 0;

@@ -33,7 +33,7 @@ export class Draining {
    * Drains one batch; the caller requests the next one immediately. A draining node accepts no volumes, because
    * otherwise two nodes would hand the same volumes back and forth.
    */
-  async drainPart(): Promise<DrainResult> {
+  async drainBatch(): Promise<DrainResult> {
     if (this.isStopping) return this.drain(false);
     this.state = 'draining';
     const batch = ++this.batches;

@@ -12,7 +12,7 @@ import type { GatewayStatistics } from '../../objects/methods.ts';
 import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
-import type { CollectionSchedule } from '../jobs/collection-schedule.ts';
+import type { GcSchedule } from '../jobs/collection-schedule.ts';
 import type { NodeLiveness } from '../leases/liveness.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
@@ -33,7 +33,7 @@ export interface MetricSources {
   readonly clock: Clock;
   readonly registry: Pick<Registry, 'collection' | 'nodes' | 'table' | 'volumes'>;
   readonly accounts: Pick<AccountList, 'list'>;
-  readonly schedule: Pick<CollectionSchedule, 'seen'>;
+  readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'call'>;
   readonly counts: ControlCounts;

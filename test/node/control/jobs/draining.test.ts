@@ -38,7 +38,7 @@ function cluster(volumes: Readonly<Record<string, number>>) {
     nodes.set(name, new Draining({ child: { request: request as never }, others, stateOf, clock, log: silentLog }));
   }
   const drainAll = (name: string) =>
-    drainCompletely(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainPart()) }));
+    drainCompletely(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainBatch()) }));
   return { owned, nodes, drainAll };
 }
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
-import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
+import { GcSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import type { GcResult } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
 import { epoch, RegistryHarness } from '../../../registry/harness.ts';
@@ -12,7 +12,7 @@ const INTERVAL_MS = 60_000;
 class ScheduledNode {
   readonly clock = new ManualClock();
   readonly story = new RegistryHarness();
-  readonly schedule: CollectionSchedule;
+  readonly schedule: GcSchedule;
   /** The cycles of the data process. The test ends each one. */
   readonly cycles: { resolve: (collected: GcResult) => void; reject: (error: Error) => void }[] = [];
   stops = 0;
@@ -20,7 +20,7 @@ class ScheduledNode {
 
   constructor(intervalMs = INTERVAL_MS) {
     this.story.startNode('a');
-    this.schedule = new CollectionSchedule({
+    this.schedule = new GcSchedule({
       node: 'a',
       config: { intervalMs, maxOperationsPerSecond: 1000, memoryBytes: 1 << 20 },
       registry: this.story.registry,
