@@ -12,7 +12,7 @@ import type { GatewayStatistics } from '../../objects/methods.ts';
 import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
-import type { GcSchedule } from '../jobs/collection-schedule.ts';
+import type { GcSchedule } from '../jobs/gc-schedule.ts';
 import type { NodeLiveness } from '../leases/liveness.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
-import { GcSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
+import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
 import type { GcResult } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
 import { epoch, RegistryHarness } from '../../../registry/harness.ts';
