@@ -2,7 +2,7 @@
  * Measures the CPU time and the number of runs needed to detect each planted bug, from several base seeds on one
  * thread.
  */
-import { replayCommand, runWorld, type Scenario, seedWith } from './scenario.ts';
+import { replayCommand, runSeed, type Scenario, seedWith } from './scenario.ts';
 
 /** One minute on two cores. A longer search counts as a miss. */
 const BUDGET_SECONDS = 120;
@@ -68,13 +68,13 @@ async function search(scenario: Scenario, bug: string, first: number): Promise<S
   let runs = 0;
   for (let next = first; seconds < BUDGET_SECONDS; next++) {
     next = seedWith(scenario, next, bug);
-    const { failure, seed } = await runWorld(scenario, next, bug);
+    const { failure, seed } = await runSeed(scenario, next, bug);
     runs++;
     const { user, system } = process.cpuUsage(started);
     seconds = (user + system) / 1e6;
     // An exception that no detector raised can come from a broken hook.
     if (failure === null || failure.detector === null) continue;
-    const without = await runWorld(scenario, seed, null);
+    const without = await runSeed(scenario, seed, null);
     if (without.failure !== null)
       throw new Error(
         `the seed also fails without ${bug}: ${without.failure.text}\nreplay: ` +

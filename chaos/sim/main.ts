@@ -7,7 +7,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type BugRow, lineOf, measureBug, TABLE_HEAD } from './bug-table.ts';
 import { checkRecord, searchSeed } from './recorded-seeds.ts';
-import { NO_TOTALS, type Outcome, type Report, replayCommand, runWorld, type Scenario } from './scenario.ts';
+import { NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
 import { SCENARIOS, scenarioOf } from './scenarios.ts';
 import { runSeries } from './series.ts';
 
@@ -195,7 +195,7 @@ async function report({ scenario, seed, failure }: Outcome, bug: string | null):
   console.log(failure.text);
   console.log(`replay: ${replayCommand(scenario, seed, bug)}`);
   if (bug === null) return failure.exit;
-  const other = (await runWorld(scenarioOf(scenario), seed, null)).failure;
+  const other = (await runSeed(scenarioOf(scenario), seed, null)).failure;
   if (other !== null) {
     console.log(`and the same seed without ${bug} fails too: ${other.text}`);
     console.log(`replay: ${replayCommand(scenario, seed, null)}`);

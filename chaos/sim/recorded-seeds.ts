@@ -2,14 +2,14 @@
  * Checks the seed and the detector that a planted bug records, and searches for a new seed after a code change has
  * shifted the runs.
  */
-import { type PlantedBug, replayCommand, runWorld, type Scenario, seedWith } from './scenario.ts';
+import { type PlantedBug, replayCommand, runSeed, type Scenario, seedWith } from './scenario.ts';
 
 /**
  * Null if the recorded detector catches the bug at the recorded seed and that seed is clean without the bug. Otherwise
  * the cause and the remedy.
  */
 export async function checkRecord(scenario: Scenario, { name, seed, caughtBy }: PlantedBug): Promise<string | null> {
-  const { failure } = await runWorld(scenario, seed, name);
+  const { failure } = await runSeed(scenario, seed, name);
   if (failure?.detector !== caughtBy) {
     return [
       `'${caughtBy}' no longer catches the planted bug ${name} at seed ${seed}: ${failure?.text ?? 'the run is clean'}`,
@@ -39,7 +39,7 @@ export async function searchSeed(
   const others = new Map<string | null, number>();
   for (let runs = 0, seed = first; runs < count; runs++, seed++) {
     seed = seedWith(scenario, seed, name);
-    const { failure } = await runWorld(scenario, seed, name);
+    const { failure } = await runSeed(scenario, seed, name);
     if (failure === null) continue;
     if (failure.detector === caughtBy) {
       const problem = await checkClean(scenario, seed);
@@ -52,7 +52,7 @@ export async function searchSeed(
 }
 
 async function checkClean(scenario: Scenario, seed: number): Promise<string | null> {
-  const { failure } = await runWorld(scenario, seed, null);
+  const { failure } = await runSeed(scenario, seed, null);
   return (
     failure &&
     `Seed ${seed} fails without a planted bug: ${failure.text}\nReplay: ${replayCommand(scenario.name, seed, null)}`

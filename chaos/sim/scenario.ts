@@ -81,7 +81,7 @@ export interface Outcome {
   readonly failure: Failure | null;
 }
 
-export async function runWorld({ name: scenario, run }: Scenario, seed: number, bug: string | null): Promise<Outcome> {
+export async function runSeed({ name: scenario, run }: Scenario, seed: number, bug: string | null): Promise<Outcome> {
   try {
     return { scenario, seed, report: await run(seed, bug), failure: null };
   } catch (error) {

@@ -1,6 +1,6 @@
 /** Runs a series of seeds, in this thread or in workers, until one fails or none is left. */
 import { Worker } from 'node:worker_threads';
-import { type Outcome, runWorld, type Scenario, seedWith } from './scenario.ts';
+import { type Outcome, runSeed, type Scenario, seedWith } from './scenario.ts';
 
 export interface Series {
   /** The seed alone selects the scenario. With a bug, there is only one. */
@@ -38,7 +38,7 @@ export async function runSeries(series: Series, tell: (outcome: Outcome) => void
     else failures.push(outcome);
   };
   if (threads > 1) await Promise.all(Array.from({ length: threads }, () => inThread(bug, draw, note)));
-  else for (let drawn = draw(); drawn !== null; drawn = draw()) note(await runWorld(drawn.scenario, drawn.seed, bug));
+  else for (let drawn = draw(); drawn !== null; drawn = draw()) note(await runSeed(drawn.scenario, drawn.seed, bug));
   const [lowest] = failures.sort((one, other) => one.seed - other.seed);
   if (lowest !== undefined) tell(lowest);
 }

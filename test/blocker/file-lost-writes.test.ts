@@ -3,8 +3,8 @@
  * writes are safe again.
  */
 import { beforeEach, expect, it } from 'vitest';
-import { FileGround } from '../../chaos/sim/file/ground.ts';
-import type { WorldStore } from '../../chaos/sim/volume/setting.ts';
+import { FileBackend } from '../../chaos/sim/file/ground.ts';
+import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { nextTurn, type Prng, silentLog } from '../../src/base/index.ts';
 import type { Takeover, VolumeStore } from '../../src/blocker/index.ts';
 import { OpenMap, PageCache } from '../../src/mapper/index.ts';
@@ -17,11 +17,11 @@ const LARGE = 1 << 17;
 /** The worst power failure: all unsynced data is lost, and the host reboots. */
 const WORST = { chance: () => false, below: () => 0 } as unknown as Prng;
 
-let ground: FileGround;
-let store: WorldStore;
+let ground: FileBackend;
+let store: SteppedStore;
 
 beforeEach(() => {
-  ground = new FileGround({ losesWrites: true });
+  ground = new FileBackend({ losesWrites: true });
   store = ground.open(1);
 });
 
@@ -94,7 +94,7 @@ it('reports a loss to the next owner, although the previous one has closed its f
 
 it('fails a write that was in flight during the failed sync', async () => {
   const held: (() => void)[] = [];
-  ground = new FileGround({
+  ground = new FileBackend({
     losesWrites: true,
     plant: (calls) => {
       const { write } = calls;
@@ -163,7 +163,7 @@ it('loses no record that was appended after the loss was reported', async () => 
 });
 
 it('keeps the visible part of a failed write once it has been synced', async () => {
-  ground = new FileGround({
+  ground = new FileBackend({
     plant: (calls) => {
       const { write } = calls;
       // The first half is written, and then the disk is full.

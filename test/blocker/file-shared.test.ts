@@ -1,8 +1,8 @@
 /** The `file` store in a directory that several hosts share. Each host is a store with its own boot id. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FileGround } from '../../chaos/sim/file/ground.ts';
+import { FileBackend } from '../../chaos/sim/file/ground.ts';
 import { nextTurn } from '../../chaos/sim/turns.ts';
-import type { WorldStore } from '../../chaos/sim/volume/setting.ts';
+import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { type Epoch, type Generation, Prng, type VolumeId } from '../../src/base/index.ts';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { onServer } from '../../src/blocker/file/shared-files.ts';
@@ -32,8 +32,8 @@ afterEach(async () => {
 
 it('acknowledged writes survive a power failure of the server, even right after a takeover', async () => {
   for (let seed = 1; seed <= 20; seed++) {
-    const ground = new FileGround({ isShared: true });
-    const during = async <Result>(store: WorldStore, work: Promise<Result>): Promise<Result> => {
+    const ground = new FileBackend({ isShared: true });
+    const during = async <Result>(store: SteppedStore, work: Promise<Result>): Promise<Result> => {
       let ended = false;
       const end = () => {
         ended = true;

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { runHistory } from '../../chaos/sim/ownership/histories/history.ts';
 import { HISTORIES } from '../../chaos/sim/ownership/histories/index.ts';
 import { OWNERSHIP } from '../../chaos/sim/ownership/scenario.ts';
-import { runWorld } from '../../chaos/sim/scenario.ts';
+import { runSeed } from '../../chaos/sim/scenario.ts';
 
 describe.each(HISTORIES)('$rule', (history) => {
   it('passes with the production code', async () => {
@@ -12,7 +12,7 @@ describe.each(HISTORIES)('$rule', (history) => {
   });
 
   it(`fails with ${history.bug.name}, caught by '${history.bug.caughtBy}'`, async () => {
-    const { failure } = await runWorld(OWNERSHIP, 2 * HISTORIES.indexOf(history), history.bug.name);
+    const { failure } = await runSeed(OWNERSHIP, 2 * HISTORIES.indexOf(history), history.bug.name);
     expect(failure?.detector, failure?.text).toBe(history.bug.caughtBy);
   });
 });

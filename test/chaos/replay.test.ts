@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage, createHook } from 'node:async_hooks';
 import { describe, expect, it } from 'vitest';
-import { type Outcome, runWorld, type Scenario } from '../../chaos/sim/scenario.ts';
+import { type Outcome, runSeed, type Scenario } from '../../chaos/sim/scenario.ts';
 import { scenarioOf } from '../../chaos/sim/scenarios.ts';
 import { runSeries } from '../../chaos/sim/series.ts';
 import { runClean } from './seeds.ts';
@@ -27,8 +27,8 @@ describe('a seed', () => {
   ])('that exposes a bug of %s runs the same kind of simulation without the bug', async (_what, bug, kind) => {
     for (const first of [1, 2]) {
       const { scenario, seed, failure } = await firstFound(OWNERSHIP, bug, first);
-      expect(await runWorld(scenarioOf(scenario), seed, bug)).toMatchObject({ failure });
-      const without = await runWorld(scenarioOf(scenario), seed, null);
+      expect(await runSeed(scenarioOf(scenario), seed, bug)).toMatchObject({ failure });
+      const without = await runSeed(scenarioOf(scenario), seed, null);
       expect(without).toMatchObject({ failure: null, report: { counts: { [kind]: 1 } } });
     }
   });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
 import { checkRecord, searchSeed } from '../../chaos/sim/recorded-seeds.ts';
-import { runWorld, type Scenario, Stuck } from '../../chaos/sim/scenario.ts';
+import { runSeed, type Scenario, Stuck } from '../../chaos/sim/scenario.ts';
 import { ArchipelagoError, AssertionFailure } from '../../src/base/index.ts';
 
 const BUG = { name: 'loses-writes', mistake: 'writes are lost', seed: 4, caughtBy: 'linearizability' };
@@ -30,7 +30,7 @@ it.each<[Error, string | null, number]>([
   [new ArchipelagoError('io-error', 'the directory is not empty'), null, 3],
   [BROKEN_HOOK, null, 3],
 ])('%s has the detector %s and the exit status %i', async (error, detector, exit) => {
-  expect((await runWorld(scripted({ 1: error }), 1, BUG.name)).failure).toMatchObject({ detector, exit });
+  expect((await runSeed(scripted({ 1: error }), 1, BUG.name)).failure).toMatchObject({ detector, exit });
 });
 
 describe('a record', () => {

@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import { checkRecord, searchSeed } from '../../chaos/sim/recorded-seeds.ts';
-import { type Report, replayCommand, runWorld, type Scenario } from '../../chaos/sim/scenario.ts';
+import { type Report, replayCommand, runSeed, type Scenario } from '../../chaos/sim/scenario.ts';
 import { SEED } from '../support/seed.ts';
 
 /** `count` seeds from `first` on. */
@@ -14,7 +14,7 @@ export function seedRange(first: number, count: number): number[] {
 
 /** Runs one seed without a planted bug. A failure names the command that replays it. */
 export async function runClean(scenario: Scenario, seed: number): Promise<Report> {
-  const { report, failure } = await runWorld(scenario, seed, null);
+  const { report, failure } = await runSeed(scenario, seed, null);
   return report ?? expect.fail(`${failure?.text}\nReplay: ${replayCommand(scenario.name, seed, null)}`);
 }
 

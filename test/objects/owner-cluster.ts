@@ -2,7 +2,7 @@
  * Nodes that can own the object index: the real owner, index, registry and leases over one memory store, on a manual
  * clock.
  */
-import { WorldRegistry } from '../../chaos/sim/volume/registry.ts';
+import { SimRegistry } from '../../chaos/sim/volume/registry.ts';
 import { type ArchipelagoError, type LivenessEpoch, silentLog, type VolumeId } from '../../src/base/index.ts';
 import { type BlockStore, openMemoryStore, storeCall, type VolumeStore } from '../../src/blocker/index.ts';
 import { PageCache } from '../../src/mapper/index.ts';
@@ -25,7 +25,7 @@ export const CONTAINER = { account: 'demo', container: 'box' };
 export class OwnerCluster {
   readonly clock = new TestClock();
   readonly store = openMemoryStore();
-  readonly registry = new WorldRegistry();
+  readonly registry = new SimRegistry();
   private readonly nodes: OwnerNode[] = [];
 
   constructor() {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decideBySearch, isLinearizable, type Operation } from '../../chaos/checkers/linearizability.ts';
 import { Network } from '../../chaos/sim/network.ts';
 import { RAFT } from '../../chaos/sim/raft/scenario.ts';
-import { World } from '../../chaos/sim/raft/world.ts';
+import { RaftSimulation } from '../../chaos/sim/raft/world.ts';
 import { Scheduler } from '../../chaos/sim/scheduler.ts';
 import { Prng } from '../../src/base/index.ts';
 import { itRunsClean, seedRange } from '../chaos/seeds.ts';
@@ -165,8 +165,8 @@ describe('linearizability by zones', () => {
 
 describe('a simulated group', () => {
   it('replays identically from its seed', async () => {
-    const first = await new World(2, null).run();
-    expect(await new World(2, null).run()).toEqual(first);
+    const first = await new RaftSimulation(2, null).run();
+    expect(await new RaftSimulation(2, null).run()).toEqual(first);
     expect(first.events).toBeGreaterThan(200);
   });
 

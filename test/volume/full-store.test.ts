@@ -3,7 +3,7 @@
  * appears.
  */
 import { expect, test } from 'vitest';
-import { type FullStore, worldOfFullStore } from '../../chaos/sim/volume/full.ts';
+import { type FullStore, simulateFullStore } from '../../chaos/sim/volume/full.ts';
 
 const SEEDS = Number(process.env['VOLUME_MODEL_SEEDS'] ?? 12);
 
@@ -13,7 +13,7 @@ test.each<FullStore & { like: string }>([
 ])('volumes on a full store like `$like` match the reference disk', async ({ fence, isExact }) => {
   let [acknowledged, waits, refusals] = [0, 0, 0];
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { world, counts } = worldOfFullStore({ seed, steps: 700, faults: true }, { fence, isExact });
+    const { world, counts } = simulateFullStore({ seed, steps: 700, faults: true }, { fence, isExact });
     await world.run().catch((error: unknown) => {
       throw new Error(`seed ${seed}`, { cause: error });
     });

@@ -11,7 +11,7 @@
  * Not verified: ownership between nodes, and leases.
  */
 import { describe, expect, test } from 'vitest';
-import { World } from '../../chaos/sim/volume/world.ts';
+import { VolumeSimulation } from '../../chaos/sim/volume/world.ts';
 
 const STEPS = 700;
 const SEEDS = Number(process.env['VOLUME_MODEL_SEEDS'] ?? 12);
@@ -24,7 +24,7 @@ describe.each([
   test('match the reference disk', async () => {
     let [ios, merges, extents, collected] = [0, 0, 0, 0];
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
-      const world = new World({ seed, steps: STEPS, faults });
+      const world = new VolumeSimulation({ seed, steps: STEPS, faults });
       await world.run().catch((error: unknown) => {
         throw new Error(`seed ${seed}, faults ${faults}`, { cause: error });
       });
@@ -43,8 +43,10 @@ describe.each([
 test('unflushed writes may be lost in a power failure, even if the next owner paused before opening', async () => {
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
     // Often enough for the two to coincide.
-    await new World({ seed, steps: 200, faults: false, deaths: 0.1, failovers: 0.1 }).run().catch((error: unknown) => {
-      throw new Error(`seed ${seed}`, { cause: error });
-    });
+    await new VolumeSimulation({ seed, steps: 200, faults: false, deaths: 0.1, failovers: 0.1 })
+      .run()
+      .catch((error: unknown) => {
+        throw new Error(`seed ${seed}`, { cause: error });
+      });
   }
 });

@@ -5,7 +5,7 @@ import type { OwnerProcess } from '../../../src/blocker/file/owner-process.ts';
 import { onServer } from '../../../src/blocker/file/shared-files.ts';
 import { storeIn } from '../../../src/blocker/file/store.ts';
 import { ManualClock } from '../manual-clock.ts';
-import type { StorageBackend, WorldStore } from '../volume/setting.ts';
+import type { SteppedStore, StorageBackend } from '../volume/setting.ts';
 import { FileCalls } from './calls.ts';
 import { Directory, FileDisk } from './disk.ts';
 
@@ -33,7 +33,7 @@ export interface FileBackendOptions {
   readonly plant?: ((calls: FileCalls) => void) | undefined;
 }
 
-export class FileGround implements StorageBackend {
+export class FileBackend implements StorageBackend {
   readonly disk = new FileDisk();
   private readonly options: FileBackendOptions;
   private readonly living = new Set<number>();
@@ -60,7 +60,7 @@ export class FileGround implements StorageBackend {
     return this.disk.operations;
   }
 
-  open(seed: number): WorldStore {
+  open(seed: number): SteppedStore {
     const { isShared = false, plant } = this.options;
     const pid = ++this.lastPid;
     this.living.add(pid);
@@ -85,7 +85,7 @@ export class FileGround implements StorageBackend {
     const options = { directory: DIRECTORY, clusterId: 'simulated', clock, log: silentLog, sharedDirectory: isShared };
     const files = isShared ? onServer(bound(calls)) : calls;
     const bounds = { maxDescriptors: 1 + prng.below(12), syncParallelism: 1 + prng.below(4) };
-    const store: WorldStore = Object.assign(storeIn({ ...options, ...bounds }, { bootId, files, process, isDead }), {
+    const store: SteppedStore = Object.assign(storeIn({ ...options, ...bounds }, { bootId, files, process, isDead }), {
       faults: calls.faults,
       atOnce: 0.3,
       // One store operation takes several calls.

@@ -2,7 +2,7 @@
 import type { Scenario } from '../scenario.ts';
 import { runVolumes } from '../volume/scenario.ts';
 import { BUGS } from './bugs.ts';
-import { FileGround } from './ground.ts';
+import { FileBackend } from './ground.ts';
 
 export const FILE: Scenario = {
   name: 'file',
@@ -25,7 +25,7 @@ export const FILE: Scenario = {
     const disk = diskOf(seed);
     return runVolumes(seed, {
       ...often,
-      ground: new FileGround({ ...disk, plant: bug?.calls }),
+      ground: new FileBackend({ ...disk, plant: bug?.calls }),
       ...(disk.losesWrites && { faults: true }),
       ...(bug?.hooks && { hooks: bug.hooks }),
     });

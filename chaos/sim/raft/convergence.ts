@@ -5,7 +5,7 @@
 import type { RaftNode } from '../../../src/raft/index.ts';
 import { Stuck } from '../scenario.ts';
 import { encodeWrite } from './registers.ts';
-import type { Member, World } from './world.ts';
+import type { Member, RaftSimulation } from './world.ts';
 
 const CONVERGENCE_MS = 30_000;
 /** The operation ids and the register of the final proposals, which no client uses. */
@@ -13,7 +13,7 @@ const LAST_OPERATIONS = 1_000_000;
 const LAST_REGISTER = 100;
 
 /** Throws `Stuck`, or any violation found in the meantime. */
-export async function converge(sim: World): Promise<void> {
+export async function converge(sim: RaftSimulation): Promise<void> {
   await agreement(sim);
   const answers: Promise<unknown>[] = [];
   for (const id of leaderOf(sim)?.status().voters ?? []) {
@@ -37,7 +37,7 @@ export async function converge(sim: World): Promise<void> {
   await agreement(sim);
 }
 
-async function agreement(sim: World): Promise<void> {
+async function agreement(sim: RaftSimulation): Promise<void> {
   const endMs = sim.scheduler.nowMs + CONVERGENCE_MS;
   while (!hasConverged(sim)) {
     if (sim.scheduler.nowMs >= endMs)
@@ -46,7 +46,7 @@ async function agreement(sim: World): Promise<void> {
   }
 }
 
-function leaderOf(sim: World): RaftNode | null {
+function leaderOf(sim: RaftSimulation): RaftNode | null {
   let leader: RaftNode | null = null;
   let term = -1;
   for (const id of sim.ids) {
@@ -59,7 +59,7 @@ function leaderOf(sim: World): RaftNode | null {
   return leader;
 }
 
-function hasConverged(sim: World): boolean {
+function hasConverged(sim: RaftSimulation): boolean {
   const leader = leaderOf(sim);
   if (leader === null) return false;
   const { term, leader: id, commitIndex, voters, learners } = leader.status();
@@ -71,7 +71,7 @@ function hasConverged(sim: World): boolean {
   });
 }
 
-function describe(sim: World): string {
+function describe(sim: RaftSimulation): string {
   return sim.ids
     .map((id) => {
       const status = sim.member(id)?.node.status();

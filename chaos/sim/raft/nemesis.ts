@@ -5,7 +5,7 @@ import type { WriteKind } from './disk.ts';
 import { drawMoves, type Move, type WeightedMove } from './moves.ts';
 import { encodeWrite } from './registers.ts';
 import { restoreNow } from './restores.ts';
-import type { Watch, World } from './world.ts';
+import type { RaftSimulation, Watch } from './world.ts';
 
 const NO_COUNTS = {
   crashes: 0,
@@ -54,7 +54,7 @@ const MAX_TRAPS = 8;
 
 export class Nemesis implements Watch {
   readonly counts: NemesisCounts = { ...NO_COUNTS };
-  readonly sim: World;
+  readonly sim: RaftSimulation;
   readonly random: Prng;
   private readonly moves: readonly WeightedMove[];
   private readonly meanGapMs: number;
@@ -64,7 +64,7 @@ export class Nemesis implements Watch {
   private writes = FIRST_WRITE;
   private stopped = false;
 
-  constructor(sim: World, random: Prng) {
+  constructor(sim: RaftSimulation, random: Prng) {
     this.sim = sim;
     this.random = random;
     this.moves = drawMoves(random);

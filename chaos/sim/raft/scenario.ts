@@ -3,7 +3,7 @@ import { Prng } from '../../../src/base/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
 import { drawSetting } from './setting.ts';
-import { World } from './world.ts';
+import { RaftSimulation } from './world.ts';
 
 export const RAFT: Scenario = {
   name: 'raft',
@@ -15,7 +15,7 @@ export const RAFT: Scenario = {
   },
 
   async run(seed, bugName) {
-    const sim = await new World(seed, BUGS.find(({ name }) => name === bugName) ?? null).run();
+    const sim = await new RaftSimulation(seed, BUGS.find(({ name }) => name === bugName) ?? null).run();
     const { faults, disk, network, events, elections, acknowledgedWrites, snapshotsInstalled } = sim;
     const partitions = faults.partitions + faults.oneWayPartitions + faults.bridgePartitions;
     return {

@@ -98,7 +98,7 @@ interface Place {
   sending: string;
 }
 
-export class World implements DiskObserver {
+export class RaftSimulation implements DiskObserver {
   readonly scheduler = new Scheduler();
   readonly setting: Setting;
   readonly network: Network;

@@ -7,8 +7,8 @@ import { PageWalk } from '../../../src/mapper/index.ts';
 import type { BlockRun } from '../../../src/mapper/table/core/types.ts';
 import type { DiskMap } from '../../../src/objects/calls.ts';
 import type { Command } from '../../../src/registry/index.ts';
-import type { WorldRegistry } from '../volume/registry.ts';
-import type { WorldStore } from '../volume/setting.ts';
+import type { SimRegistry } from '../volume/registry.ts';
+import type { SteppedStore } from '../volume/setting.ts';
 
 type Clone = Extract<Command, { type: 'cloneFile' }>;
 
@@ -25,11 +25,11 @@ export class SimClones {
   made = 0;
   /** Clones that the registry rejected because their map was too old. */
   tooLate = 0;
-  private readonly registry: WorldRegistry;
-  private readonly planted: (clone: Clone, registry: WorldRegistry) => Clone;
+  private readonly registry: SimRegistry;
+  private readonly planted: (clone: Clone, registry: SimRegistry) => Clone;
   private readonly disks: Disk[] = [];
 
-  constructor(registry: WorldRegistry, planted: (clone: Clone, registry: WorldRegistry) => Clone = (clone) => clone) {
+  constructor(registry: SimRegistry, planted: (clone: Clone, registry: SimRegistry) => Clone = (clone) => clone) {
     this.registry = registry;
     this.planted = planted;
   }
@@ -71,7 +71,7 @@ export class SimClones {
 }
 
 /** Returns the blocks that the map refers to, in disk order. */
-export async function blocksOf({ root }: Pick<Disk, 'root'>, store: WorldStore): Promise<BlockRun[]> {
+export async function blocksOf({ root }: Pick<Disk, 'root'>, store: SteppedStore): Promise<BlockRun[]> {
   const blocks: BlockRun[] = [];
   const walk = new PageWalk({
     page: () => undefined,

@@ -1,15 +1,15 @@
 /** The snapshot that objects are copied from. This scenario has no volume owners to create it. */
 import type { VolumeId } from '../../../src/base/index.ts';
 import { newMap } from '../../../src/mapper/index.ts';
-import type { WorldRegistry } from '../volume/registry.ts';
-import type { WorldStore } from '../volume/setting.ts';
+import type { SimRegistry } from '../volume/registry.ts';
+import type { SteppedStore } from '../volume/setting.ts';
 
 const DISK_BYTES = 1 << 20;
 
 /** Creates a snapshot with these blocks, and removes its volume. */
 export async function makeSnapshot(
-  registry: WorldRegistry,
-  store: WorldStore,
+  registry: SimRegistry,
+  store: SteppedStore,
   blocks: readonly Uint8Array[],
 ): Promise<VolumeId> {
   const { id } = registry.create(DISK_BYTES, DISK_BYTES);

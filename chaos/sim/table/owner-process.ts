@@ -6,8 +6,8 @@ import { IndexOwner } from '../../../src/objects/index/index-owner.ts';
 import type { Command, VolumeRecord } from '../../../src/registry/index.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ManualClock } from '../manual-clock.ts';
-import type { WorldRegistry } from '../volume/registry.ts';
-import type { StorageBackend, WorldStore } from '../volume/setting.ts';
+import type { SimRegistry } from '../volume/registry.ts';
+import type { SteppedStore, StorageBackend } from '../volume/setting.ts';
 
 /** Later than the end of any run. */
 const LEASE_END_MS = 1e12;
@@ -16,16 +16,16 @@ const HOLD_MS = 10_000;
 
 export class OwnerProcess {
   readonly node: string;
-  readonly store: WorldStore;
+  readonly store: SteppedStore;
   readonly clock = new ManualClock();
   readonly owner: IndexOwner;
   /** Rejects when the process dies. */
   readonly gone: Promise<never>;
   isGone = false;
-  private readonly registry: WorldRegistry;
+  private readonly registry: SimRegistry;
   private end: (error: ArchipelagoError) => void = () => undefined;
 
-  constructor(node: string, ground: StorageBackend, registry: WorldRegistry, seed: number) {
+  constructor(node: string, ground: StorageBackend, registry: SimRegistry, seed: number) {
     this.node = node;
     this.registry = registry;
     this.store = ground.open(seed);

@@ -18,8 +18,8 @@ import { ManualClock } from '../manual-clock.ts';
 import { Stuck } from '../scenario.ts';
 import { nextTurn } from '../turns.ts';
 import { expectNothingDead, SimCollector } from '../volume/collector.ts';
-import { WorldRegistry } from '../volume/registry.ts';
-import type { StorageBackend, WorldStore } from '../volume/setting.ts';
+import { SimRegistry } from '../volume/registry.ts';
+import type { SteppedStore, StorageBackend } from '../volume/setting.ts';
 import { simulatedBackend } from '../volume/store.ts';
 import type { Hooks } from './bugs.ts';
 import { blocksOf, SimClones } from './disks.ts';
@@ -60,7 +60,7 @@ interface File {
 
 /** A process that writes blocks and commits them. */
 interface Gateway {
-  readonly store: WorldStore;
+  readonly store: SteppedStore;
   readonly clock: ManualClock;
   readonly stock: BlockIdAllocator;
   /** True while the gateway is paused, which can last arbitrarily long. */
@@ -89,7 +89,7 @@ export class TableSimulation {
   private readonly options: TableSimulationOptions;
   private readonly prng: Prng;
   private readonly ground: StorageBackend;
-  private readonly registry = new WorldRegistry();
+  private readonly registry = new SimRegistry();
   private processes: OwnerProcess[] = [];
   private stale: OwnerProcess[] = [];
   private gateways: Gateway[] = [];
@@ -104,7 +104,7 @@ export class TableSimulation {
   private readonly waiting: (() => void)[] = [];
   private uploads = 0;
   /** The stores of running downloads. */
-  private readonly readers = new Set<WorldStore>();
+  private readonly readers = new Set<SteppedStore>();
   private failure: unknown = null;
   private isCalm = false;
   private isPurging = false;
@@ -551,7 +551,7 @@ export class TableSimulation {
 
   private async readBlocks(
     { etag: sum, blocks }: Pick<ObjectRecord, 'etag' | 'blocks'>,
-    store: WorldStore,
+    store: SteppedStore,
   ): Promise<void> {
     const etag = isOfSnapshot(sum) ? FIRST : sum;
     const isSlow = this.prng.chance(0.2);

@@ -8,8 +8,8 @@ import { TableWalk } from '../../../src/mapper/table/core/walk.ts';
 import { checkNoneDead } from '../../checkers/all-dead-objects-freed.ts';
 import { checkNoneMissing } from '../../checkers/no-live-object-freed.ts';
 import { nextTurn } from '../turns.ts';
-import type { WorldRegistry } from './registry.ts';
-import type { StorageBackend, WorldStore } from './setting.ts';
+import type { SimRegistry } from './registry.ts';
+import type { SteppedStore, StorageBackend } from './setting.ts';
 
 /** A stopped clock, so that a collector never times out. */
 const PATIENT_CLOCK: Clock = {
@@ -27,14 +27,14 @@ const PATIENT_CLOCK: Clock = {
 };
 
 export class SimCollector {
-  readonly store: WorldStore;
+  readonly store: SteppedStore;
   /** Null while it runs. */
   outcome: { readonly error: unknown } | null = null;
   private readonly collection: GcCycle;
 
   constructor(
     disk: StorageBackend,
-    registry: WorldRegistry,
+    registry: SimRegistry,
     seed: number,
     closed: ClosedLogs,
     plant?: (collection: GcCycle) => void,
@@ -67,7 +67,7 @@ export class SimCollector {
 }
 
 /** Checks that the disk holds exactly the reachable data. The disk must be idle and all volumes released. */
-export async function expectNothingDead(store: WorldStore, registry: WorldRegistry): Promise<void> {
+export async function expectNothingDead(store: SteppedStore, registry: SimRegistry): Promise<void> {
   const reached = { object: new Set<string>(), page: new Set<string>() };
   const object = (generation: number, index: number) => reached.object.add(`${generation}/${index}`);
   const maps = new PageWalk({

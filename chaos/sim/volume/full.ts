@@ -6,7 +6,7 @@ import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts'
 import { type Fence, SimDisk } from './disk.ts';
 import type { SimulationOptions, StorageBackend } from './setting.ts';
 import { SimStore } from './store.ts';
-import { World } from './world.ts';
+import { VolumeSimulation } from './world.ts';
 
 /** The possible durations of a full or non-full phase. Writes wait for ten seconds. */
 const PASSING_MS = [0, 600, 4000, 11_000];
@@ -16,10 +16,10 @@ export interface FullStore {
   readonly isExact: boolean;
 }
 
-export function worldOfFullStore(
+export function simulateFullStore(
   options: SimulationOptions,
   { fence, isExact }: FullStore,
-): { world: World; counts: { refusals: number; waits: number } } {
+): { world: VolumeSimulation; counts: { refusals: number; waits: number } } {
   const disk = new SimDisk(fence, isExact);
   const counts = { refusals: 0, waits: 0 };
   const ground: StorageBackend = {
@@ -56,6 +56,6 @@ export function worldOfFullStore(
       return kept;
     };
   };
-  const world = new World({ ...options, faults: true, ground, hooks: { ...options.hooks, served } });
+  const world = new VolumeSimulation({ ...options, faults: true, ground, hooks: { ...options.hooks, served } });
   return { world, counts };
 }

@@ -17,9 +17,9 @@ import {
   SUB_BLOCK_SECTORS,
   USED_BLOCKS,
 } from './setting.ts';
-import type { World } from './world.ts';
+import type { VolumeSimulation } from './world.ts';
 
-export function randomIo(sim: World, volume: Disk): void {
+export function randomIo(sim: VolumeSimulation, volume: Disk): void {
   const { prng } = sim;
   if (!volume.served?.admits || volume.inFlight >= MAX_IN_FLIGHT) return;
   const lot = prng.below(100);
@@ -33,7 +33,7 @@ export function randomIo(sim: World, volume: Disk): void {
 }
 
 /** Draws a sector range: small, whole sub-blocks, a whole block, or across a block boundary. */
-export function randomRange(sim: World): [number, number] {
+export function randomRange(sim: VolumeSimulation): [number, number] {
   const { prng } = sim;
   const block = sim.pick(USED_BLOCKS);
   const endSector = SIZE_BYTES / SECTOR_BYTES;
@@ -51,7 +51,14 @@ export function randomRange(sim: World): [number, number] {
   return [first, Math.min(count, limit - first, endSector - first)];
 }
 
-export function submit(sim: World, volume: Disk, kind: IoKind, first: number, count: number, fua: boolean): void {
+export function submit(
+  sim: VolumeSimulation,
+  volume: Disk,
+  kind: IoKind,
+  first: number,
+  count: number,
+  fua: boolean,
+): void {
   const { reference, served, map } = volume;
   if (served === null) return;
   const { life } = sim;
@@ -99,7 +106,7 @@ export function submit(sim: World, volume: Disk, kind: IoKind, first: number, co
 }
 
 /** Checks that holes read as zeros and, while no write is in flight, that data extents do not. */
-export async function checkRandomExtents(sim: World, volume: Disk): Promise<void> {
+export async function checkRandomExtents(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, reference } = volume;
   const { life } = sim;
   if (!served?.admits) return;
@@ -120,7 +127,7 @@ export async function checkRandomExtents(sim: World, volume: Disk): Promise<void
   }
 }
 
-export async function readBlock(sim: World, served: ServedVolume, block: number): Promise<Uint32Array> {
+export async function readBlock(sim: VolumeSimulation, served: ServedVolume, block: number): Promise<Uint32Array> {
   const length = Math.min(BLOCK_BYTES, SIZE_BYTES - block * BLOCK_BYTES);
   const words = new Uint32Array(length / 4);
   await sim.pump(

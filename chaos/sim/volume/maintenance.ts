@@ -2,9 +2,9 @@
 import type { Generation } from '../../../src/base/index.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
-import type { World } from './world.ts';
+import type { VolumeSimulation } from './world.ts';
 
-export async function fold(sim: World, volume: Disk): Promise<void> {
+export async function fold(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { life } = sim;
   const end = sim.begin('fold');
   await volume.map?.checkpoint().catch((error: unknown) => sim.expected(error, life));
@@ -12,7 +12,7 @@ export async function fold(sim: World, volume: Disk): Promise<void> {
 }
 
 /** Mirrors `snapshotVolume`. */
-export async function snapshot(sim: World, volume: Disk): Promise<void> {
+export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = sim;
   if (!served || !map || volume.maintained) return;
@@ -48,7 +48,7 @@ export async function snapshot(sim: World, volume: Disk): Promise<void> {
 }
 
 /** Mirrors `handOverVolume`, with another process on the same host as the target. */
-export async function handOver(sim: World, volume: Disk): Promise<void> {
+export async function handOver(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = sim;
   if (!served || !map || volume.maintained) return;
@@ -92,7 +92,7 @@ export async function handOver(sim: World, volume: Disk): Promise<void> {
 }
 
 /** Mirrors `removeVolume`. */
-export async function remove(sim: World, volume: Disk): Promise<void> {
+export async function remove(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, map } = volume;
   const { life } = sim;
   if (!served || !map || volume.maintained) return;
@@ -115,7 +115,7 @@ export async function remove(sim: World, volume: Disk): Promise<void> {
   }
 }
 
-export function cloneOne(sim: World): void {
+export function cloneOne(sim: VolumeSimulation): void {
   const known = sim.snapshots.filter(({ values }) => values !== null);
   if (known.length === 0 || sim.volumes.length >= MAX_VOLUMES || sim.volumes.some(({ maintained }) => maintained))
     return;
@@ -123,13 +123,13 @@ export function cloneOne(sim: World): void {
   sim.addVolume(sim.registry.clone(id), ReferenceDisk.of(values as Map<number, number>));
 }
 
-export function dropSnapshot(sim: World, place: number): void {
+export function dropSnapshot(sim: VolumeSimulation, place: number): void {
   const [gone] = sim.snapshots.splice(place, 1);
   if (gone) sim.registry.remove(gone.id);
 }
 
 /** Mirrors `releaseVolume`. */
-export async function release(sim: World, volume: Disk): Promise<void> {
+export async function release(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, map } = volume;
   if (!served || !map) return;
   await served.stopAdmitting();

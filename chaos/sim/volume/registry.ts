@@ -18,7 +18,7 @@ const CREATED_AT = new Date(0).toISOString();
 /** The node that runs the collectors. It never dies. */
 const COLLECTING_NODE = 'collector';
 
-export class WorldRegistry {
+export class SimRegistry {
   private readonly registry = new Registry();
   private index = 0;
   private names = 0;

@@ -2,9 +2,9 @@
 import { Prng } from '../../../src/base/index.ts';
 import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
-import { worldOfFullStore } from './full.ts';
+import { simulateFullStore } from './full.ts';
 import type { SimulationOptions } from './setting.ts';
-import { World } from './world.ts';
+import { VolumeSimulation } from './world.ts';
 
 /** Every Nth run uses a store that is intermittently full. */
 const FULL_EVERY = 4;
@@ -38,7 +38,7 @@ export const VOLUME: Scenario = {
 /** Runs on an intermittently full store, alternating between the semantics of the two drivers. */
 async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks'>): Promise<Report> {
   const isExact = seed % (2 * FULL_EVERY) === 0;
-  const { world, counts } = worldOfFullStore(
+  const { world, counts } = simulateFullStore(
     { ...drawOptions(seed), ...options },
     { fence: isExact ? 'guard' : 'copy', isExact },
   );
@@ -50,10 +50,10 @@ export async function runVolumes(
   seed: number,
   options: Pick<Partial<SimulationOptions>, 'faults' | 'ground' | 'hooks' | 'flushes' | 'cutTakeovers'>,
 ): Promise<Report> {
-  return runAndReport(new World({ ...drawOptions(seed), ...options }));
+  return runAndReport(new VolumeSimulation({ ...drawOptions(seed), ...options }));
 }
 
-async function runAndReport(world: World): Promise<Report> {
+async function runAndReport(world: VolumeSimulation): Promise<Report> {
   await world.run();
   const {
     deaths,

@@ -27,7 +27,7 @@ export const LEASE_END_MS = 1e9;
 export const STEP_MS = 0.5;
 
 /** The store of one process. */
-export interface WorldStore extends BlockStore {
+export interface SteppedStore extends BlockStore {
   readonly faults: SimFaults;
   /** The probability that an operation completes synchronously. */
   atOnce: number;
@@ -47,7 +47,7 @@ export interface StorageBackend {
   readonly operations: number;
   /** True if write-backs can fail. The page cache keeps the data for a while. */
   readonly losesWrites: boolean;
-  open(seed: number): WorldStore;
+  open(seed: number): SteppedStore;
   hasHeader(volume: VolumeId): boolean;
   /** Writes back a random subset. Returns true if the page cache has dropped data whose write-back failed. */
   writeBack(prng: Prng): boolean;
@@ -133,11 +133,11 @@ export interface Snapshot {
 
 /** A process whose lease expires by its own clock. */
 export class Process {
-  readonly store: WorldStore;
+  readonly store: SteppedStore;
   readonly clock = new ManualClock();
   readonly lease = new Lease(this.clock);
 
-  constructor(store: WorldStore) {
+  constructor(store: SteppedStore) {
     this.store = store;
     this.lease.extend(LEASE_END_MS);
   }

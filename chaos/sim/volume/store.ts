@@ -17,7 +17,7 @@ import { type Fence, SimDisk, type SimLog, settleLog } from './disk.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { SimObject } from './object.ts';
 import { NOTHING, type Operation, type OperationKind } from './operation.ts';
-import type { StorageBackend, WorldStore } from './setting.ts';
+import type { SteppedStore, StorageBackend } from './setting.ts';
 import { SimVolumeStore } from './volume-store.ts';
 
 export interface SimFaults {
@@ -29,7 +29,7 @@ export interface SimFaults {
   syncError: number;
 }
 
-export class SimStore implements WorldStore {
+export class SimStore implements SteppedStore {
   readonly kind = 'file';
   readonly disk: SimDisk;
   readonly prng: Prng;

@@ -19,7 +19,7 @@ import { expectNothingDead, SimCollector } from './collector.ts';
 import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
 import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
 import { ReferenceDisk } from './reference-disk.ts';
-import { WorldRegistry } from './registry.ts';
+import { SimRegistry } from './registry.ts';
 import {
   BLOCK_BYTES,
   BLOCK_SECTORS,
@@ -31,15 +31,15 @@ import {
   type SimulationOptions,
   type Snapshot,
   STEP_MS,
+  type SteppedStore,
   type StorageBackend,
   USED_BLOCKS,
-  type WorldStore,
 } from './setting.ts';
 import { simulatedBackend } from './store.ts';
 
 const MAX_ABORTED_TAKEOVER_STEPS = 200;
 
-export class World {
+export class VolumeSimulation {
   readonly disk: StorageBackend;
   process: Process;
   ios = 0;
@@ -70,7 +70,7 @@ export class World {
   private cache = pagesOfProcess();
   volumes: Disk[] = [];
   snapshots: Snapshot[] = [];
-  readonly registry = new WorldRegistry();
+  readonly registry = new SimRegistry();
   private collectors: SimCollector[] = [];
   private readonly closedLogs = new ClosedLogs();
   /** Objects and pages that collectors have removed. */
@@ -94,7 +94,7 @@ export class World {
     this.process = new Process(this.disk.open(this.prng.next32()));
   }
 
-  get store(): WorldStore {
+  get store(): SteppedStore {
     return this.process.store;
   }
 

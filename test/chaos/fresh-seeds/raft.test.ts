@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Violation } from '../../../chaos/checkers/checker.ts';
 import { BUGS } from '../../../chaos/sim/raft/bugs/index.ts';
 import { RAFT } from '../../../chaos/sim/raft/scenario.ts';
-import { World } from '../../../chaos/sim/raft/world.ts';
+import { RaftSimulation } from '../../../chaos/sim/raft/world.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(RAFT, 1000);
@@ -28,7 +28,7 @@ it.each([
   const bug = BUGS.find((each) => each.name === name);
   if (bug === undefined) throw new Error(`no bug ${name}`);
   for (let seed = 6001; seed <= 6300; seed++) {
-    const found: unknown = await new World(seed, bug).run().catch((error: unknown) => error);
+    const found: unknown = await new RaftSimulation(seed, bug).run().catch((error: unknown) => error);
     if (!(found instanceof Violation)) continue;
     expect(checkers).toContain(found.checker);
     return;

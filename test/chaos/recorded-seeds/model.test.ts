@@ -4,7 +4,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { BUGS } from '../../../chaos/sim/model/bugs.ts';
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
-import { runWorld } from '../../../chaos/sim/scenario.ts';
+import { runSeed } from '../../../chaos/sim/scenario.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
@@ -71,7 +71,7 @@ itCatchesBugsAtRecordedSeeds(MODEL);
 it('a failure is reported with the few steps that lead to it', async () => {
   const { plant, seed } = BUGS.find(({ name }) => name === 'bulk-delete-has-no-receipt')!;
   onTestFinished(plant());
-  const { failure } = await runWorld(MODEL, seed, null);
+  const { failure } = await runSeed(MODEL, seed, null);
   expect(failure?.text).toMatch(/^violation found by exactly-once.* retried request bulk delete .*meanwhile: /s);
   expect(failure?.text.split('\n').length).toBeLessThan(30);
 });
