@@ -3,7 +3,7 @@
  * writes are safe again.
  */
 import { beforeEach, expect, it } from 'vitest';
-import { FileBackend } from '../../chaos/sim/file/ground.ts';
+import { FileBackend } from '../../chaos/sim/file/backend.ts';
 import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { nextTurn, type Prng, silentLog } from '../../src/base/index.ts';
 import type { Takeover, VolumeStore } from '../../src/blocker/index.ts';

@@ -1,6 +1,6 @@
 /** The `file` store in a directory that several hosts share. Each host is a store with its own boot id. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FileBackend } from '../../chaos/sim/file/ground.ts';
+import { FileBackend } from '../../chaos/sim/file/backend.ts';
 import { nextTurn } from '../../chaos/sim/turns.ts';
 import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { type Epoch, type Generation, Prng, type VolumeId } from '../../src/base/index.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { RESTORE_BUGS } from '../../chaos/sim/raft/bugs/restores.ts';
 import { RAFT } from '../../chaos/sim/raft/scenario.ts';
-import { RaftSimulation } from '../../chaos/sim/raft/world.ts';
+import { RaftSimulation } from '../../chaos/sim/raft/simulation.ts';
 import { runSeed, seedWith } from '../../chaos/sim/scenario.ts';
 
 const [bug] = RESTORE_BUGS;

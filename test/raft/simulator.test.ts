@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decideBySearch, isLinearizable, type Operation } from '../../chaos/checkers/linearizability.ts';
 import { Network } from '../../chaos/sim/network.ts';
 import { RAFT } from '../../chaos/sim/raft/scenario.ts';
-import { RaftSimulation } from '../../chaos/sim/raft/world.ts';
+import { RaftSimulation } from '../../chaos/sim/raft/simulation.ts';
 import { Scheduler } from '../../chaos/sim/scheduler.ts';
 import { Prng } from '../../src/base/index.ts';
 import { itRunsClean, seedRange } from '../chaos/seeds.ts';

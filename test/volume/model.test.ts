@@ -11,7 +11,7 @@
  * Not verified: ownership between nodes, and leases.
  */
 import { describe, expect, test } from 'vitest';
-import { VolumeSimulation } from '../../chaos/sim/volume/world.ts';
+import { VolumeSimulation } from '../../chaos/sim/volume/simulation.ts';
 
 const STEPS = 700;
 const SEEDS = Number(process.env['VOLUME_MODEL_SEEDS'] ?? 12);

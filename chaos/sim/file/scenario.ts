@@ -1,8 +1,8 @@
 /** Volumes over the file driver, whose file calls go to a simulated disk. */
 import type { Scenario } from '../scenario.ts';
 import { runVolumes } from '../volume/scenario.ts';
+import { FileBackend } from './backend.ts';
 import { BUGS } from './bugs.ts';
-import { FileBackend } from './ground.ts';
 
 export const FILE: Scenario = {
   name: 'file',

@@ -7,7 +7,7 @@ import type { Operation } from '../../checkers/linearizability.ts';
 import type { Scheduler } from '../scheduler.ts';
 import { encodeWrite, keyOf, writtenBy } from './registers.ts';
 import type { ClientSetting } from './setting.ts';
-import type { Member } from './world.ts';
+import type { Member } from './simulation.ts';
 
 const TIMEOUT_MS = 4_000;
 

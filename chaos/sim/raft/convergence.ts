@@ -5,7 +5,7 @@
 import type { RaftNode } from '../../../src/raft/index.ts';
 import { Stuck } from '../scenario.ts';
 import { encodeWrite } from './registers.ts';
-import type { Member, RaftSimulation } from './world.ts';
+import type { Member, RaftSimulation } from './simulation.ts';
 
 const CONVERGENCE_MS = 30_000;
 /** The operation ids and the register of the final proposals, which no client uses. */

@@ -5,7 +5,7 @@ import type { WriteKind } from './disk.ts';
 import { drawMoves, type Move, type WeightedMove } from './moves.ts';
 import { encodeWrite } from './registers.ts';
 import { restoreNow } from './restores.ts';
-import type { RaftSimulation, Watch } from './world.ts';
+import type { RaftSimulation, Watch } from './simulation.ts';
 
 const NO_COUNTS = {
   crashes: 0,

@@ -3,7 +3,7 @@ import { Prng } from '../../../src/base/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
 import { drawSetting } from './setting.ts';
-import { RaftSimulation } from './world.ts';
+import { RaftSimulation } from './simulation.ts';
 
 export const RAFT: Scenario = {
   name: 'raft',

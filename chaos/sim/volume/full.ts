@@ -5,8 +5,8 @@
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { type Fence, SimDisk } from './disk.ts';
 import type { SimulationOptions, StorageBackend } from './setting.ts';
+import { VolumeSimulation } from './simulation.ts';
 import { SimStore } from './store.ts';
-import { VolumeSimulation } from './world.ts';
 
 /** The possible durations of a full or non-full phase. Writes wait for ten seconds. */
 const PASSING_MS = [0, 600, 4000, 11_000];

@@ -17,7 +17,7 @@ import {
   SUB_BLOCK_SECTORS,
   USED_BLOCKS,
 } from './setting.ts';
-import type { VolumeSimulation } from './world.ts';
+import type { VolumeSimulation } from './simulation.ts';
 
 export function randomIo(sim: VolumeSimulation, volume: Disk): void {
   const { prng } = sim;

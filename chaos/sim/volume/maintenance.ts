@@ -2,7 +2,7 @@
 import type { Generation } from '../../../src/base/index.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
-import type { VolumeSimulation } from './world.ts';
+import type { VolumeSimulation } from './simulation.ts';
 
 export async function fold(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { life } = sim;

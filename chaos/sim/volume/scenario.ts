@@ -4,7 +4,7 @@ import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
 import { simulateFullStore } from './full.ts';
 import type { SimulationOptions } from './setting.ts';
-import { VolumeSimulation } from './world.ts';
+import { VolumeSimulation } from './simulation.ts';
 
 /** Every Nth run uses a store that is intermittently full. */
 const FULL_EVERY = 4;

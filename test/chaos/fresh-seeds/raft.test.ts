@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Violation } from '../../../chaos/checkers/checker.ts';
 import { BUGS } from '../../../chaos/sim/raft/bugs/index.ts';
 import { RAFT } from '../../../chaos/sim/raft/scenario.ts';
-import { RaftSimulation } from '../../../chaos/sim/raft/world.ts';
+import { RaftSimulation } from '../../../chaos/sim/raft/simulation.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(RAFT, 1000);
