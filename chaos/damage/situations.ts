@@ -1,5 +1,5 @@
 /** The state of the owner before and after an object is damaged. */
-import { NOTE_END_MS } from '../../src/mapper/durable-end.ts';
+import { RECORD_END_MS } from '../../src/mapper/durable-end.ts';
 import type { Trial } from './trial.ts';
 
 export interface Situation {
@@ -15,7 +15,7 @@ export interface Situation {
 }
 
 async function killLater({ cluster }: Trial): Promise<void> {
-  await cluster.pass(NOTE_END_MS);
+  await cluster.pass(RECORD_END_MS);
   await cluster.killAll();
 }
 

@@ -7,7 +7,7 @@ import { ArchipelagoError, type Clock, CoalescedRuns, withTimeout } from '../bas
 const GIB = 2 ** 30;
 /** With less spare space than this, each decision uses the newest measurement that the store can give. */
 const SCARCE_BYTES = GIB;
-const MEASUREMENT_LIFE_MS = 1000;
+const MEASUREMENT_TTL_MS = 1000;
 /** After this time, decisions use the previous measurement: Ceph's OSDs may work while its monitors do not respond. */
 const MEASUREMENT_WAIT_MS = 2000;
 /** Data stops this much earlier than index records, so that an upload whose blocks were admitted can be committed. */
@@ -73,7 +73,7 @@ export class UploadGate {
   /** Measures again if the last measurement is too old. Never rejects. */
   async refresh(): Promise<void> {
     const { clock, lagMs } = this.options;
-    const isFresh = clock.nowMs() - this.measuredAtMs < MEASUREMENT_LIFE_MS;
+    const isFresh = clock.nowMs() - this.measuredAtMs < MEASUREMENT_TTL_MS;
     if (isFresh && (lagMs > 0 || !this.isScarce)) return;
     const measured = (lagMs > 0 ? this.measurements.inFlight : null) ?? this.measurements.run();
     if (this.isUnresponsive) return;
@@ -102,7 +102,7 @@ export class UploadGate {
     try {
       await this.admitData(bytes);
       await write();
-      this.noteWritten(bytes);
+      this.recordWritten(bytes);
       if (!this.isScarce) return;
       await this.refresh();
       if (this.spareBytes >= 0) return;
@@ -115,7 +115,7 @@ export class UploadGate {
   }
 
   /** Counts bytes as used until measurements reflect them. */
-  noteWritten(bytes: number): void {
+  recordWritten(bytes: number): void {
     const atMs = this.options.clock.nowMs();
     const last = this.recent.at(-1);
     if (last !== undefined && Math.floor(last.atMs / 1000) === Math.floor(atMs / 1000))

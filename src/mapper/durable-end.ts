@@ -14,14 +14,14 @@ export interface EndRecorder {
 }
 
 /** A flush is recorded within this time. */
-export const NOTE_END_MS = 10_000;
+export const RECORD_END_MS = 10_000;
 
 export class DurableEnd {
   private readonly recorder: EndRecorder | null;
   private readonly log: Log;
   private readonly turns = new SerialQueue();
   private durable: LogEnd | null = null;
-  private noted: LogEnd | null = null;
+  private recorded: LogEnd | null = null;
   private announcedSegment = -1;
   private timer: Timer | null = null;
 
@@ -37,15 +37,15 @@ export class DurableEnd {
   advance(end: LogEnd): void {
     const { recorder } = this;
     this.durable = end;
-    if (end === this.noted || !recorder?.isEnabled()) return;
-    if (end.segment !== this.announcedSegment) this.noteInBackground();
-    else this.timer ??= recorder.clock?.setTimer(NOTE_END_MS, () => this.noteInBackground()) ?? null;
+    if (end === this.recorded || !recorder?.isEnabled()) return;
+    if (end.segment !== this.announcedSegment) this.recordInBackground();
+    else this.timer ??= recorder.clock?.setTimer(RECORD_END_MS, () => this.recordInBackground()) ?? null;
     this.announcedSegment = end.segment;
   }
 
-  private noteInBackground(): void {
+  private recordInBackground(): void {
     this.stop();
-    this.note().catch((error: unknown) =>
+    this.record().catch((error: unknown) =>
       this.log.debug({ error: String(error) }, 'the end of the log was not recorded'),
     );
   }
@@ -57,12 +57,12 @@ export class DurableEnd {
   }
 
   /** Resolves when the registry has recorded the end that was durable at the time of the call. */
-  note(): Promise<void> {
+  record(): Promise<void> {
     return this.turns.run(async () => {
       const { recorder, durable } = this;
-      if (durable === null || durable === this.noted || !recorder?.isEnabled()) return;
+      if (durable === null || durable === this.recorded || !recorder?.isEnabled()) return;
       await recorder.record({ segment: durable.segment, length: durable.length });
-      this.noted = durable;
+      this.recorded = durable;
     });
   }
 }

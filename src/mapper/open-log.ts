@@ -204,8 +204,8 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /** Resolves when the registry has recorded how far the log was flushed at the time of the call. */
-  noteEnd(): Promise<void> {
-    return this.durableEnd.note();
+  recordEnd(): Promise<void> {
+    return this.durableEnd.record();
   }
 
   private scheduleCheckpoint(): void {

@@ -95,18 +95,18 @@ export type Standing = z.output<typeof standingSchema>;
 export type JoinResponse = z.output<typeof joinedSchema>;
 
 /** Sends a request to a member, and resolves to its response. */
-export type SendRequest = (question: Uint8Array) => Promise<Uint8Array>;
+export type SendRequest = (request: Uint8Array) => Promise<Uint8Array>;
 
-export async function queryStanding(ask: SendRequest, cluster: string): Promise<Standing> {
+export async function queryStanding(send: SendRequest, cluster: string): Promise<Standing> {
   return parseJson(
     standingSchema,
-    await ask(encodeJson({ ask: 'standing', cluster } satisfies PeerRequest)),
+    await send(encodeJson({ ask: 'standing', cluster } satisfies PeerRequest)),
     badResponse,
   );
 }
 
-export async function sendJoinRequest(ask: SendRequest, question: JoinRequest): Promise<JoinResponse> {
-  return parseJson(joinedSchema, await ask(encodeJson(question)), badResponse);
+export async function sendJoinRequest(send: SendRequest, request: JoinRequest): Promise<JoinResponse> {
+  return parseJson(joinedSchema, await send(encodeJson(request)), badResponse);
 }
 
 /** Throws `invalid-argument`. */

@@ -106,7 +106,7 @@ class RequestIds {
   private readonly clock: Clock;
   private readonly sender: string;
   private count = 0;
-  private stamp: { readonly value: string; readonly askedAtMs: number } | null = null;
+  private stamp: { readonly value: string; readonly requestedAtMs: number } | null = null;
   private asking: Promise<string | null> | null = null;
 
   constructor(ask: IndexCaller, clock: Clock, sender: string) {
@@ -123,15 +123,15 @@ class RequestIds {
   async next(): Promise<string | null> {
     const { stamp: known } = this;
     const stamp =
-      known !== null && this.clock.nowMs() - known.askedAtMs < STAMP_MS ? known.value : await this.newStamp();
+      known !== null && this.clock.nowMs() - known.requestedAtMs < STAMP_MS ? known.value : await this.newStamp();
     return stamp === null ? null : `${stamp}${this.sender}:${(this.count++).toString(36)}`;
   }
 
   private newStamp(): Promise<string | null> {
-    const askedAtMs = this.clock.nowMs();
+    const requestedAtMs = this.clock.nowMs();
     this.asking ??= this.ask('stamp', {})
       .then((value) => {
-        if (value !== null) this.stamp = { value, askedAtMs };
+        if (value !== null) this.stamp = { value, requestedAtMs };
         return value;
       })
       .finally(() => {

@@ -183,7 +183,7 @@ class HandOverSender {
     }
     await this.sendAll(names);
     // The next owner reads the journal from the store, and must detect if it has lost flushed records.
-    await this.map.noteEnd();
+    await this.map.recordEnd();
     // A checkpoint that has started meanwhile would delay the drain.
     await this.map.shortenJournal();
   }

@@ -85,7 +85,7 @@ export class IoMeter {
     this.store.add(kind, this.clock.nowMs() - beganMs);
   }
 
-  figures(): IoStatistics {
+  statistics(): IoStatistics {
     const oldest = this.beganMs.reduce((oldestMs, beganMs) => Math.min(oldestMs, beganMs), FREE);
     return {
       io: this.io.statistics(),

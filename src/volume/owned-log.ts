@@ -8,7 +8,7 @@ import { mayHaveGaps, type OpenLogOptions, type OpenMap } from '../mapper/index.
 import { type ExpectedLog, expectedLog, LOG_END_LEVEL, ownersOfLog, type VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 
-type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'noteEnd' | 'close'>;
+type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'recordEnd' | 'close'>;
 
 /**
  * `record` must belong to this ownership. A log that holds less than the record expects is `corrupt`. Closes the
@@ -78,7 +78,7 @@ async function recordCreation(log: OpenedLog, needsCheckpoint: boolean): Promise
     if (error instanceof ArchipelagoError && error.code === 'no-space') return;
     throw error;
   }
-  await log.noteEnd();
+  await log.recordEnd();
 }
 
 /**

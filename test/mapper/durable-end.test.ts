@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Host } from '../../chaos/sim/host.ts';
 import { Time } from '../../chaos/sim/model/cluster/time.ts';
 import { silentLog } from '../../src/base/index.ts';
-import { DurableEnd, NOTE_END_MS } from '../../src/mapper/durable-end.ts';
+import { DurableEnd, RECORD_END_MS } from '../../src/mapper/durable-end.ts';
 
 function start() {
   const time = new Time();
@@ -22,9 +22,9 @@ function start() {
 it('records the first flush of a segment at once, and the later ones together', async () => {
   const { lengths, flush } = start();
   await flush(100, 0);
-  await flush(200, NOTE_END_MS - 1);
+  await flush(200, RECORD_END_MS - 1);
   expect(lengths).toEqual([100]);
-  await flush(300, 10 * NOTE_END_MS);
+  await flush(300, 10 * RECORD_END_MS);
   expect(lengths).toEqual([100, 300]);
 });
 
@@ -33,6 +33,6 @@ it('records nothing after the log is closed', async () => {
   await flush(100, 0);
   await flush(200, 0);
   noted.stop();
-  await time.pass(NOTE_END_MS);
+  await time.pass(RECORD_END_MS);
   expect(lengths).toEqual([100]);
 });

@@ -38,7 +38,7 @@ it('sums latency and bytes by the requested kind of I/O', () => {
   meter.ended(read, null);
   clock.advance(60_000);
   meter.ended(write, null);
-  const { io, bytes } = meter.figures();
+  const { io, bytes } = meter.statistics();
   expect(bytes).toEqual([4096, 8192, 0, 0]);
   expect(io.map(({ sumMs }) => sumMs)).toEqual([3, 60_003, 0, 0]);
   expect(io[IO_READ]!.counts.indexOf(1)).toBe(TIMING_BOUNDS_MS.indexOf(5));
@@ -52,7 +52,7 @@ it('counts failures, but not rejected or abandoned requests', () => {
   const io = begin(meter);
   io.isGone = true;
   meter.ended(io, 'unavailable');
-  const { failures, bytes } = meter.figures();
+  const { failures, bytes } = meter.statistics();
   expect(failures[IO_READ]).toEqual(FAILURES.map((code) => (code === 'io-error' ? 1 : 0)));
   expect(bytes[IO_READ]).toBe(0);
 });
@@ -60,16 +60,16 @@ it('counts failures, but not rejected or abandoned requests', () => {
 it('reports the oldest of any number of requests in flight', () => {
   const clock = new ManualClock();
   const meter = new IoMeter(clock);
-  expect(meter.figures()).toMatchObject({ waiting: 0, oldestMs: 0 });
+  expect(meter.statistics()).toMatchObject({ waiting: 0, oldestMs: 0 });
   const ios = Array.from({ length: 1000 }, () => {
     clock.advance(1);
     return begin(meter);
   });
-  expect(meter.figures()).toMatchObject({ waiting: 1000, oldestMs: 999 });
+  expect(meter.statistics()).toMatchObject({ waiting: 1000, oldestMs: 999 });
   for (const io of ios.slice(0, 990)) meter.ended(io, null);
-  expect(meter.figures()).toMatchObject({ waiting: 10, oldestMs: 9 });
+  expect(meter.statistics()).toMatchObject({ waiting: 10, oldestMs: 9 });
   for (const io of ios.slice(990)) meter.ended(io, null);
   clock.advance(5);
   begin(meter);
-  expect(meter.figures()).toMatchObject({ waiting: 1, oldestMs: 0 });
+  expect(meter.statistics()).toMatchObject({ waiting: 1, oldestMs: 0 });
 });

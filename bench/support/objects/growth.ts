@@ -131,7 +131,7 @@ function nameOf(place: number): string {
   return `${(Math.imul(place, 0x9e3779b1) >>> 0).toString(16).padStart(8, '0')} a name of usual length`;
 }
 
-function copier({ ask }: IndexClient, account: string) {
+function copier({ call: ask }: IndexClient, account: string) {
   const from = { account, container: CONTAINER, name: 'source' };
   let copied = 0;
   let generation: Awaited<ReturnType<typeof open>> | null = null;

@@ -74,7 +74,7 @@ export class Journal {
     }
     assert(position === segment.length, 'a journal append leaves no gap');
     segment.tailUnknown = true;
-    this.owner.parts.reserve?.noteJournal(position + bytes.byteLength);
+    this.owner.parts.reserve?.recordJournal(position + bytes.byteLength);
     const startedMs = this.owner.parts.clock.nowMs();
     if (bytes.byteLength > this.owner.parts.smallBytes || this.owner.parts.backoff.isSlow(startedMs))
       return this.appendLater(segment, descriptor, bytes, waiter);

@@ -33,7 +33,7 @@ export const SUPERBLOCK = 'superblock';
 export const BLOCKS = 'blocks';
 export const PAGES = 'pages';
 export const VOLUMES = 'volumes';
-export const NOTES = 'notes';
+export const STATUS_RECORDS = 'notes';
 export const REGISTRY = 'registry';
 export const RESERVE = 'reserve';
 export const HEADER = 'header';
@@ -44,7 +44,7 @@ export const MOUNT = 'mount';
 export const SETTLED = 'settled';
 export const UNSYNCED = 'unsynced';
 export const OWNER = 'owner';
-export const CLAIMS = 'claims';
+export const FENCE_COPIES = 'claims';
 export const TEMPORARY = '.tmp';
 
 export function objectPath(directory: string, generation: number, index: number): string {
@@ -58,7 +58,7 @@ export function unfinishedPath(object: string): string {
 
 /** The copy is inside the fencing owner's log, so that the next owner can cancel all its fences at once. */
 export function fenceCopyPath(logDirectory: string, generation: number, index: number): string {
-  return `${logDirectory}/${CLAIMS}/${hex16(generation)}.${hex8(index)}`;
+  return `${logDirectory}/${FENCE_COPIES}/${hex16(generation)}.${hex8(index)}`;
 }
 
 export function pagePath(directory: string, generation: number, sequence: number): string {

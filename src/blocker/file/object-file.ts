@@ -360,12 +360,12 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     try {
       writeWholeSync(dataFiles, descriptor.fd, data, length, offset);
     } catch (error) {
-      this.noteChange();
+      this.recordChange();
       return refuse(waiter, this.failed('writing', error));
     }
     this.parts.backoff.took(startedMs, this.parts.clock.nowMs());
     this.residency.mark(offset, length);
-    this.noteChange();
+    this.recordChange();
     return true;
   }
 
@@ -379,7 +379,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   /** Also called for a failed write: part of it may be visible, and a snapshot must then preserve that part. */
-  private noteChange(): void {
+  private recordChange(): void {
     if (!this.dirty) this.owner.changed(this);
   }
 
@@ -412,7 +412,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.begin(descriptor);
     return (error) => {
       this.end(descriptor);
-      this.noteChange();
+      this.recordChange();
       if (error !== null) return waiter.storeDone(this.failed(what, error));
       this.residency.mark(offset, length);
       waiter.storeDone(this.owner.syncFailure);
@@ -430,7 +430,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       this.end(descriptor);
       if (error === null) {
         this.size = offset;
-        this.noteChange();
+        this.recordChange();
       }
       waiter.storeDone(error === null ? this.owner.syncFailure : this.failed('truncating', error));
       this.openGate();

@@ -108,7 +108,7 @@ export class Reserve implements IndexReserve {
   }
 
   /** Records a journal length that a takeover would have to copy. */
-  noteJournal(lengthBytes: number): void {
+  recordJournal(lengthBytes: number): void {
     if (lengthBytes > SHORT_JOURNAL_BYTES) this.hasLongJournals = true;
   }
 

@@ -6,13 +6,13 @@
  */
 import { constants } from 'node:os';
 import type { FileSystem } from './file-system.ts';
-import { CLAIMS } from './layout.ts';
+import { FENCE_COPIES } from './layout.ts';
 
 const PROBE_FILE = 'question';
 
 /** Throws the system error, which is `ENOENT` if the directory is gone. */
 export function checkFenceOnServer(files: FileSystem, logDirectory: string): void {
-  const path = `${logDirectory}/${CLAIMS}/${PROBE_FILE}`;
+  const path = `${logDirectory}/${FENCE_COPIES}/${PROBE_FILE}`;
   try {
     files.writeFileSync(path, '', { mode: 0o600 });
     files.rmSync(path, { force: true });

@@ -9,7 +9,7 @@ import { ArchipelagoError, assert, crc32, readCounter, viewOf, writeCounter } fr
 import { STATUS_RECORD_BYTES } from '../store.ts';
 import { closeFile, openFile, syncData, syncDirectory } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
-import { NOTES } from './layout.ts';
+import { STATUS_RECORDS } from './layout.ts';
 import { writeAll } from './transfer.ts';
 
 const SLOT_BYTES = 512;
@@ -21,7 +21,7 @@ interface Slot {
 }
 
 export async function readStatusRecord(files: FileSystem, directory: string, node: string): Promise<Uint8Array | null> {
-  const path = `${directory}/${NOTES}/${node}`;
+  const path = `${directory}/${STATUS_RECORDS}/${node}`;
   try {
     return (await readNewest(files, path))?.record ?? null;
   } catch (error) {
@@ -36,11 +36,11 @@ export async function writeStatusRecord(
   record: Uint8Array,
 ): Promise<void> {
   assert(record.byteLength === STATUS_RECORD_BYTES, 'a status record has a fixed length');
-  const path = `${directory}/${NOTES}/${node}`;
+  const path = `${directory}/${STATUS_RECORDS}/${node}`;
   try {
     const newest = await readNewest(files, path);
     const sequence = (newest?.sequence ?? 0) + 1;
-    if (newest === null) await files.promises.mkdir(`${directory}/${NOTES}`, { recursive: true, mode: 0o700 });
+    if (newest === null) await files.promises.mkdir(`${directory}/${STATUS_RECORDS}`, { recursive: true, mode: 0o700 });
     const fd = await openFile(files, path, constants.O_WRONLY | constants.O_CREAT);
     try {
       // Allocate both slots now, so that later writes need no free space.
@@ -50,7 +50,8 @@ export async function writeStatusRecord(
     } finally {
       await closeFile(files, fd);
     }
-    if (newest === null) for (const name of [`${directory}/${NOTES}`, directory]) await syncDirectory(files, name);
+    if (newest === null)
+      for (const name of [`${directory}/${STATUS_RECORDS}`, directory]) await syncDirectory(files, name);
   } catch (error) {
     throw ArchipelagoError.from(error, `writing ${path}`);
   }

@@ -27,7 +27,18 @@ import { ArchipelagoError, type Epoch, hex16, type VolumeId } from '../../base/i
 import { superseded, volumeText } from '../errors.ts';
 import { closeFile } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
-import { BOOT, CLAIMS, epochOf, HEADER, MOUNT, OWNER, segmentName, TEMPORARY, UNSYNCED, volumePath } from './layout.ts';
+import {
+  BOOT,
+  epochOf,
+  FENCE_COPIES,
+  HEADER,
+  MOUNT,
+  OWNER,
+  segmentName,
+  TEMPORARY,
+  UNSYNCED,
+  volumePath,
+} from './layout.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { type OwnerProcess, parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
@@ -106,7 +117,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     // up.
     for (const name of namesNow) {
       if ((epochOf(name) ?? epoch) < epoch)
-        cancelFences(files, `${directory}/${name}/${CLAIMS}`, clean && between === null);
+        cancelFences(files, `${directory}/${name}/${FENCE_COPIES}`, clean && between === null);
     }
     const leftovers = names.filter((name) => isLeftover(name, epoch)).map((name) => `${directory}/${name}`);
     const newMount = source?.isCached === false ? mount : null;
@@ -246,7 +257,7 @@ function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<s
 /** Creates the parts of a log that are specific to this owner. */
 function setUp(parts: LogParts, logDirectory: string, copied: CopyChecksum | null): void {
   recordOwner(parts, logDirectory, copied);
-  parts.files.mkdirSync(`${logDirectory}/${CLAIMS}`, { recursive: true, mode: 0o700 });
+  parts.files.mkdirSync(`${logDirectory}/${FENCE_COPIES}`, { recursive: true, mode: 0o700 });
 }
 
 export function recordCache({ bootId, files }: LogParts, logDirectory: string, mount: string): void {

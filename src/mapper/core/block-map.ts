@@ -285,7 +285,7 @@ export class BlockMap implements PageHolder {
     const before = leaf.count;
     const changed =
       partial === null ? leaf.set(index - page.first, value) : leaf.setPartial(index - page.first, partial);
-    if (changed) this.noteChange(page, leaf.count - before);
+    if (changed) this.recordChange(page, leaf.count - before);
     return null;
   }
 
@@ -337,7 +337,7 @@ export class BlockMap implements PageHolder {
   }
 
   /** Accounts for a change in `page`, and marks it and its ancestors dirty. */
-  private noteChange(page: CachedPage, growth: number): void {
+  private recordChange(page: CachedPage, growth: number): void {
     this.ownBytes += this.cache.recount(page);
     for (let at: CachedPage | null = page; at !== null; at = at.parent) {
       // A leaf counts its own entries; `blocks` of its ancestors tracks that count.
@@ -388,7 +388,7 @@ export class BlockMap implements PageHolder {
     if (page.leaf !== null) {
       const before = page.leaf.count;
       page.leaf.truncate(index - page.first);
-      if (page.leaf.count !== before) this.noteChange(page, page.leaf.count - before);
+      if (page.leaf.count !== before) this.recordChange(page, page.leaf.count - before);
       return;
     }
     const inner = page.inner as Inner;
@@ -412,7 +412,7 @@ export class BlockMap implements PageHolder {
       page.loadedCount--;
       this.drop(child);
     }
-    if (changed) this.noteChange(page, -lost);
+    if (changed) this.recordChange(page, -lost);
   }
 
   private childAt(page: CachedPage, index: number): CachedPage | null {

@@ -36,7 +36,7 @@ export interface ClusterLinksOptions {
   readonly log: Log;
   readonly raftFrame: (from: string, frame: Uint8Array) => void;
   readonly handlers: Handlers<NodeMethods>;
-  readonly guests: NonMemberService;
+  readonly nonMembers: NonMemberService;
   readonly agreement: HostAgreement;
 }
 
@@ -55,7 +55,7 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   static async start(options: ClusterLinksOptions): Promise<ClusterLinks> {
-    const { config, identity, guests, agreement, clock, log } = options;
+    const { config, identity, nonMembers: guests, agreement, clock, log } = options;
     const net = await NetHost.start({
       identity,
       listen: [config.listen],
@@ -108,7 +108,7 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   /** Sends one request outside the links, which works even if the peer no longer accepts this node as a member. */
-  ask(request: Parameters<NetHost['requestOnce']>[0]): Promise<Uint8Array> {
+  requestOnce(request: Parameters<NetHost['requestOnce']>[0]): Promise<Uint8Array> {
     return this.net.requestOnce(request);
   }
 

@@ -128,7 +128,7 @@ class ControlProcess {
   private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectChild;
-  private readonly askFiles: IndexCaller;
+  private readonly callIndex: IndexCaller;
   private readonly initialLevel: InitialLevel | null;
   /** True if the node has been drained since its start. */
   private wasDrained = false;
@@ -156,7 +156,7 @@ class ControlProcess {
       started: (channel) => this.activate(channel),
     });
     const { request } = this.child;
-    this.askFiles = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
+    this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
     this.objectGateway = new ObjectChild({ ...shared, barrier });
     this.liveness = new NodeLiveness({
       ...shared,
@@ -220,7 +220,7 @@ class ControlProcess {
       identity,
       raftFrame: (from, frame) => node.raft?.receive(from, frame),
       handlers: node.createHandlers(),
-      guests: node.invitations,
+      nonMembers: node.invitations,
       agreement: node.hosts,
     });
     // Takes the lock of `raft/`: from here on this is the only control process of the node.
@@ -282,7 +282,7 @@ class ControlProcess {
       ),
       alone: this.admission.alone,
       log,
-      onRemoved: (toldBy) => this.endRemoved(toldBy),
+      onRemoved: (reportedBy) => this.endRemoved(reportedBy),
     });
     this.members = new MemberOperations({ ...shared, membership: this.membership, hosts: this.hosts });
     endWhenRefused({
@@ -297,9 +297,9 @@ class ControlProcess {
    * Exits at once: a removed node must serve nothing, and no peer would accept a handover. The data process exits with
    * this one.
    */
-  private endRemoved(toldBy: string): void {
+  private endRemoved(reportedBy: string): void {
     const { message, hint } = markRemoved(this.config);
-    this.log.error({ toldBy, hint }, `stopping: ${message}`);
+    this.log.error({ toldBy: reportedBy, hint }, `stopping: ${message}`);
     process.exit(1);
   }
 
@@ -324,7 +324,7 @@ class ControlProcess {
       members: this.members,
       diagnostics: this.diagnostics,
       request: this.child.request,
-      files: this.askFiles,
+      files: this.callIndex,
       layOut: (request) => this.objectGateway.layOut(request),
     });
     const { socket: socketPath, access, listen, tokenFile } = config.http;
@@ -348,12 +348,12 @@ class ControlProcess {
     const { registry, raft, links, counts, child } = this;
     return new NodeMetrics({
       ...this.shared,
-      accounts: new AccountList({ registry, files: this.askFiles, clock: systemClock }),
+      accounts: new AccountList({ registry, files: this.callIndex, clock: systemClock }),
       schedule: this.gcSchedule,
       raft,
       links,
       counts,
-      life: this.liveness,
+      liveness: this.liveness,
       isReady: () => this.ready,
       store: () => this.store(),
       dataStatistics: () => child.request('figures', {}),
@@ -496,7 +496,7 @@ class ControlProcess {
     const { behindMs } = this.backup;
     return {
       ...(known ?? { kind, location: '', usedBytes: 0, availableBytes: null }),
-      ...(this.admission.isStoreSilent && { silent: true }),
+      ...(this.admission.isStoreUnresponsive && { silent: true }),
       ...(behindMs !== null && { copyBehindMs: behindMs }),
     };
   }

@@ -40,7 +40,7 @@ export class GcRuns {
       return volumes.allRecords();
     };
     const takeOver = (id: VolumeId) => this.takeOver(id);
-    const collection = new GcCycle(begun, {
+    const gcCycle = new GcCycle(begun, {
       store,
       bootId,
       closed: this.closed,
@@ -51,18 +51,18 @@ export class GcRuns {
       maxOperationsPerSecond,
       memoryBytes,
     });
-    this.current = collection;
+    this.current = gcCycle;
     let error: ArchipelagoError | null = null;
     try {
-      await collection.run();
+      await gcCycle.run();
     } catch (thrown) {
       error = ArchipelagoError.from(thrown, 'collection');
     }
     this.current = null;
-    const { freedObjects, freedBytes } = collection.progress;
-    if (error === null) log.info({ ...collection.progress }, 'collected');
-    else log.warn({ ...collection.progress, code: error.code, error: error.message }, 'a GC cycle was aborted');
-    return { freedObjects, freedBytes, seen: collection.seen, error: error?.toBody() ?? null };
+    const { freedObjects, freedBytes } = gcCycle.progress;
+    if (error === null) log.info({ ...gcCycle.progress }, 'collected');
+    else log.warn({ ...gcCycle.progress, code: error.code, error: error.message }, 'a GC cycle was aborted');
+    return { freedObjects, freedBytes, seen: gcCycle.seen, error: error?.toBody() ?? null };
   }
 
   private async takeOver(id: VolumeId): Promise<void> {

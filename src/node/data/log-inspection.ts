@@ -70,7 +70,7 @@ export async function blocksOf(store: BlockStore, { id, root }: MapSource): Prom
   try {
     await inspection.walk(id === null ? root : await inspection.readLog(id, root));
   } catch (error) {
-    inspection.noteDamage(error);
+    inspection.recordDamage(error);
     if (inspection.report.content !== 'table') inspection.report.content = 'unreadable';
   }
   return inspection.report;
@@ -122,7 +122,7 @@ class Inspection {
         }
         walk.supply(page, bytes);
       } catch (error) {
-        const isMissing = this.noteDamage(error) === 'not-found';
+        const isMissing = this.recordDamage(error) === 'not-found';
         if (page.level !== null) continue;
         this.report.content = 'unreadable';
         this.report.isRootMissing = isMissing;
@@ -132,7 +132,7 @@ class Inspection {
     await this.lookUpBlocks();
   }
 
-  noteDamage(error: unknown): 'corrupt' | 'not-found' {
+  recordDamage(error: unknown): 'corrupt' | 'not-found' {
     if (!(error instanceof ArchipelagoError) || (error.code !== 'corrupt' && error.code !== 'not-found')) throw error;
     this.report.problem ??= error.message;
     return error.code;

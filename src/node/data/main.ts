@@ -41,7 +41,7 @@ interface DataProcess extends DataServices {
   readonly meter: IoMeter;
   readonly peers: Peers;
   readonly notices: ControlNotices;
-  readonly note: StatusRecordStore;
+  readonly statusRecord: StatusRecordStore;
   readonly mount: SharedMount;
   readonly net: NetHost;
   readonly log: Log;
@@ -61,12 +61,12 @@ const control = new LinePort(new Socket({ fd: CONTROL_DESCRIPTOR }));
 const handlers: Handlers<DataMethods> = {
   ...serviceMethods(data),
   start,
-  readNote: () => data().note.read(),
-  writeNote: (note) => data().note.write(note),
-  incarnation: () => data().note.incarnation(),
+  readNote: () => data().statusRecord.read(),
+  writeNote: (record) => data().statusRecord.write(record),
+  incarnation: () => data().statusRecord.incarnation(),
   activate,
   clients: (volume) => data().servers.flatMap((server) => server.clientsOf(volume).map(({ address }) => address)),
-  lookAtShared: ({ id }) => data().mount.look(id),
+  lookAtShared: ({ id }) => data().mount.start(id),
   judgeShared: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
   figures: statistics,
@@ -130,8 +130,8 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));
   const notices = new ControlNotices(volumes, routes, peers, lease, disconnects, servers);
   const kept = new KeptClients({ front, servers, volumes, disconnects, clock: systemClock, log });
-  const [note, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
-  running = { ...services, meter, peers, notices, note, mount, net, log, servers, kept };
+  const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
+  running = { ...services, meter, peers, notices, statusRecord: record, mount, net, log, servers, kept };
   return { addresses: net.addresses, store: await store.status() };
 }
 
@@ -161,7 +161,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
 function statistics(): DataStatistics {
   const { meter, servers, peers } = data();
   return {
-    ...meter.figures(),
+    ...meter.statistics(),
     clients: servers.reduce((sum, { clients }) => sum + clients, 0),
     clientLimit: maxNbdClients(),
     links: peers.links().map(({ name, connected }) => ({ peer: name, isUp: connected })),

@@ -5,23 +5,23 @@ import type { NodeConfig } from '../config.ts';
 
 export class SharedMount {
   private readonly directory: string | null;
-  private readonly looks = new Map<string, ReturnType<typeof startCoherenceProbe>>();
+  private readonly probes = new Map<string, ReturnType<typeof startCoherenceProbe>>();
 
   constructor({ store }: NodeConfig) {
     this.directory = store.kind === 'file' ? store.directory : null;
   }
 
-  look(id: string): void {
-    this.looks.set(id, startCoherenceProbe(this.shared(), id));
+  start(id: string): void {
+    this.probes.set(id, startCoherenceProbe(this.shared(), id));
   }
 
   /** Returns what is still stale since `look`. */
   judge(id: string): string[] {
-    const look = this.looks.get(id);
-    this.looks.delete(id);
-    if (look === undefined)
+    const probe = this.probes.get(id);
+    this.probes.delete(id);
+    if (probe === undefined)
       throw new ArchipelagoError('not-found', 'no check of the shared directory is in progress with this id');
-    return look.verify();
+    return probe.verify();
   }
 
   /** Changes the files for the check of another node. */

@@ -6,7 +6,7 @@ import { isStoreScarce } from '../../gateway/cli/health.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
 import type { radosLocation } from '../open-store.ts';
-import { error, note, octal, remedyOf, sentence, unchecked, warning } from './findings.ts';
+import { error, octal, record, remedyOf, sentence, unchecked, warning } from './findings.ts';
 
 export type RadosLocation = ReturnType<typeof radosLocation>;
 
@@ -49,7 +49,7 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
     const reason =
       'It works, but each journal append costs a read-modify-write, and the first write to each block waits for one.';
     findings.push(
-      note(
+      record(
         'ceph',
         `${subject} holds the maps and is erasure-coded.`,
         reason,
@@ -61,7 +61,7 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
     // A Ceph cluster with one OSD is a test setup, in which no other size is possible.
     const remedy = `${osds < 3 ? 'Add OSDs, then run' : 'Run'} ${set('size 3')} and ${set('min_size 2')}.`;
     findings.push(
-      (osds === 1 ? note : warning)(
+      (osds === 1 ? record : warning)(
         'ceph',
         `${subject} has size 1.`,
         'It has no redundancy: the failure of one OSD loses data.',

@@ -3,7 +3,7 @@ import type { ClusterView } from '../../api/admin.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
 import { formatSize } from '../../terminal/sizes.ts';
-import { error, note, unchecked, warning } from './findings.ts';
+import { error, record, unchecked, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
@@ -109,8 +109,8 @@ export function checkVersions(
 }
 
 export function checkSpace({ store }: ClusterView, remedies: Remedies): Finding[] {
-  const { kind, location, silent, usedBytes, availableBytes } = store;
-  if (silent) {
+  const { kind, location, silent: unresponsive, usedBytes, availableBytes } = store;
+  if (unresponsive) {
     const remedy = kind === 'rados' ? 'Check Ceph with `ceph -s`.' : `Check the disk or the mount of ${location}.`;
     return [error('store', 'The store is unresponsive.', 'Client I/O waits, and no node can start.', remedy)];
   }
@@ -119,7 +119,7 @@ export function checkSpace({ store }: ClusterView, remedies: Remedies): Finding[
   if (availableBytes === null) {
     const reason = 'Ceph reports pool statistics only with a manager, and enforces no quota without one.';
     return kind === 'rados'
-      ? [note('space', 'The free space of the store is unknown.', reason, 'Start `ceph-mgr`.')]
+      ? [record('space', 'The free space of the store is unknown.', reason, 'Start `ceph-mgr`.')]
       : [];
   }
   if (!isStoreScarce(store)) return [];

@@ -4,7 +4,7 @@ import type { AdminRequest } from '../../api/client.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { type Clock, pause } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { note, sentence, warning } from './findings.ts';
+import { record, sentence, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 /** A cycle older than this is watched for `WATCH_MS` to see whether it makes progress. */
@@ -25,7 +25,7 @@ export function checkGcSchedule({ gc, nodes }: DiagnosticsView, leader: string |
   const remedy =
     `Run ${remedies.command('gc run')}, or remove \`intervalMs = 0\` from \`[gc]\` in ` +
     'node.toml and restart the node.';
-  return [(gc.pending ? warning : note)('gc', finding, CONSEQUENCE, remedy)];
+  return [(gc.pending ? warning : record)('gc', finding, CONSEQUENCE, remedy)];
 }
 
 export async function checkGcCycles(request: AdminRequest, clock: Clock, remedies: Remedies): Promise<Finding[]> {

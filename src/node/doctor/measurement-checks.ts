@@ -3,7 +3,7 @@ import type { ClusterView } from '../../api/admin.ts';
 import type { NodeDiagnostics } from '../../api/diagnostics.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { maxNbdClients } from '../data/open-files.ts';
-import { error, note, warning } from './findings.ts';
+import { error, record, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 const MAX_SKEW_MS = 1000;
@@ -39,7 +39,7 @@ export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
   if (logSyncsMs.length === 0) {
     const finding = `The latency of the log disk of node ${name} is unknown.`;
     return [
-      note(
+      record(
         'log-disk',
         finding,
         'The node has not written its Raft log for 15 minutes.',

@@ -70,7 +70,7 @@ export class Front {
     const port = new LinePort(socket);
     port.once('message', (message) => {
       this.handle(message as FrontRequest, socket).then(
-        (answer) => this.finish(port, answer),
+        (response) => this.finish(port, response),
         (error: unknown) => this.finish(port, { error: ArchipelagoError.from(error, 'front').toBody() }),
       );
     });
@@ -79,8 +79,8 @@ export class Front {
   /**
    * Responds and closes this copy of the connection before more data arrives. A launched data process keeps its copy.
    */
-  private finish(port: LinePort, answer: FrontResponse): void {
-    port.send(answer);
+  private finish(port: LinePort, response: FrontResponse): void {
+    port.send(response);
     port.close();
   }
 

@@ -78,9 +78,9 @@ function sendRequest(socketPath: string, request: FrontRequest): Promise<{ pid: 
     port.send(request);
     port.once('disconnect', () => reject(noFront(socketPath)));
     port.once('message', (message) => {
-      const answer = message as FrontResponse;
-      if ('error' in answer) reject(ArchipelagoError.fromBody(answer.error));
-      else resolve({ pid: answer.pid, port });
+      const response = message as FrontResponse;
+      if ('error' in response) reject(ArchipelagoError.fromBody(response.error));
+      else resolve({ pid: response.pid, port });
     });
   });
 }

@@ -90,9 +90,9 @@ export function checkStore(
   config: NodeConfig,
   user: SystemUser,
   isNewCluster: boolean,
-  { clock, note }: ServiceEnvironment,
+  { clock, note: record }: ServiceEnvironment,
 ): Promise<void> {
-  note(`Checking access to the store as the user ${user.name}.`);
+  record(`Checking access to the store as the user ${user.name}.`);
   return checkAccess(config, user, isNewCluster, clock);
 }
 
@@ -136,7 +136,7 @@ export async function startService(
 async function waitUntilServing(
   config: NodeConfig,
   timeoutMs: number,
-  { clock, note }: ServiceEnvironment,
+  { clock, note: record }: ServiceEnvironment,
 ): Promise<ArchipelagoError | null> {
   const client = new AdminClient(config.http.socket, clock, { timeoutMs: PROBE_TIMEOUT_MS });
   const startedMs = clock.nowMs();
@@ -160,7 +160,7 @@ async function waitUntilServing(
     if (elapsedMs >= timeoutMs) return new ArchipelagoError('timeout', `node ${state}`);
     if (elapsedMs - reportedMs >= PROGRESS_MS) {
       reportedMs = elapsedMs;
-      note(`Waiting: ${state}.`);
+      record(`Waiting: ${state}.`);
     }
     await pause(clock, POLL_MS);
   }

@@ -26,20 +26,20 @@ export async function requestJoin(
 ): Promise<JoinResponse> {
   const { cluster, invitation, secret, members } = token;
   const { name, control, data } = self;
-  const question = { ask: 'join', cluster, invitation, secret, name, control, data, version } as const;
+  const request = { ask: 'join', cluster, invitation, secret, name, control, data, version } as const;
   const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable';
   return retryUntil({ clock, timeoutMs: JOIN_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn }, async () => {
     const failures: ArchipelagoError[] = [];
     for (const { peerId, addresses } of members) {
       try {
-        const ask = (bytes: Uint8Array) =>
+        const send = (bytes: Uint8Array) =>
           requestAsNonMember(
             identity,
             'control',
             { peerId, addresses, body: bytes, timeoutMs: REQUEST_TIMEOUT_MS },
             clock,
           );
-        return await sendJoinRequest(ask, question);
+        return await sendJoinRequest(send, request);
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'joining');
         if (FINAL_CODES.includes(failure.code) || failure.code === 'internal') throw failure;

@@ -80,7 +80,7 @@ export class StartMonitor {
     Object.assign(node, { stage, error });
     if (ORDER.indexOf(stage) <= node.furthest) return;
     node.furthest = ORDER.indexOf(stage);
-    this.noteProgress();
+    this.recordProgress();
   }
 
   removeNode(name: string): void {
@@ -89,7 +89,7 @@ export class StartMonitor {
 
   beginStep(name: string): void {
     this.step = { name, error: null };
-    this.noteProgress();
+    this.recordProgress();
   }
 
   /** Records the error of a step that will be retried. */
@@ -101,7 +101,7 @@ export class StartMonitor {
     this.timer.cancel();
   }
 
-  private noteProgress(): void {
+  private recordProgress(): void {
     this.waitedMs = 0;
     this.idleMs = 0;
     this.blocked.clear();

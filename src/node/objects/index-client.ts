@@ -14,7 +14,7 @@ const RETRY_MS = 50;
 type DataChannel = Channel<None, IndexMethods>;
 
 export class IndexClient {
-  readonly ask: IndexCaller;
+  readonly call: IndexCaller;
   private readonly socketPath: string;
   private readonly clock: Clock;
   private channel: Promise<DataChannel> | null = null;
@@ -22,7 +22,7 @@ export class IndexClient {
   constructor(socketPath: string, clock: Clock) {
     this.socketPath = socketPath;
     this.clock = clock;
-    this.ask = retrying((request) => this.send(request), clock);
+    this.call = retrying((request) => this.send(request), clock);
   }
 
   private async send(request: IndexCall): Promise<unknown> {

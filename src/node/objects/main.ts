@@ -60,15 +60,15 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
   dieOnBugs(log);
   const blockStore = await openStore(config, true, log);
-  const ask = channel.request;
+  const send = channel.request;
   const users = {
-    user: (account: string, name: string) => ask('user', { account, name }),
-    hasUsers: (account: string) => ask('hasUsers', { account }),
-    tokenSecret: () => ask('tokenSecret', {}),
+    user: (account: string, name: string) => send('user', { account, name }),
+    hasUsers: (account: string) => send('hasUsers', { account }),
+    tokenSecret: () => send('tokenSecret', {}),
   };
   const pageCache = new PageCache();
-  const virtual = new SnapshotObjects({ blockStore, pageCache, ask });
-  const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
+  const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
+  const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
   const data = new ObjectData({
     blockStore,
     pageCache,

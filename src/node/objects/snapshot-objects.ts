@@ -18,7 +18,7 @@ export interface SnapshotObjectsOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
   /** Calls the control process. */
-  readonly ask: Caller<GatewayControlMethods>;
+  readonly call: Caller<GatewayControlMethods>;
 }
 
 export class SnapshotObjects implements VirtualContainers {
@@ -45,7 +45,7 @@ export class SnapshotObjects implements VirtualContainers {
 
   async object(account: string, container: string, name: string, reader: Identity): Promise<StoredObject | null> {
     if (container !== CONTAINER) return null;
-    const record = await this.options.ask('snapshot', { account: visibleAccount(account, reader), name });
+    const record = await this.options.call('snapshot', { account: visibleAccount(account, reader), name });
     if (record === null) return null;
     return {
       ...objectOf(record),
@@ -56,7 +56,7 @@ export class SnapshotObjects implements VirtualContainers {
   }
 
   private async snapshots(account: string, reader: Identity): Promise<ListedObject[]> {
-    const rows = await this.options.ask('snapshots', { account: visibleAccount(account, reader) });
+    const rows = await this.options.call('snapshots', { account: visibleAccount(account, reader) });
     return rows.map(objectOf).sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
   }
 }

@@ -54,7 +54,7 @@ export async function startIncarnation({
 }: SurvivingNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
-  for (const note of statusRecords.values()) survivor.passTerm(note?.term ?? 0);
+  for (const record of statusRecords.values()) survivor.passTerm(record?.term ?? 0);
   const apply = (command: Command) => propose(survivor, command);
   // Register this node first: the last node cannot be removed, and this voids its ownerships.
   await apply({ type: 'startNode', ...self });

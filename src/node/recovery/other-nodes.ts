@@ -20,14 +20,16 @@ export async function readStatusRecords(store: NodeStore, nodes: readonly string
  * Rejects with `in-use` if any of the nodes is running. A paused node is not detected, but it exits when it resumes.
  */
 export async function checkAllStopped(store: NodeStore, statusRecords: StatusRecords, clock: Clock): Promise<void> {
-  const silent = [...statusRecords.values()].filter((note) => note !== null && !note.stopped) as StatusRecord[];
-  if (silent.length === 0) return;
+  const unresponsive = [...statusRecords.values()].filter(
+    (record) => record !== null && !record.stopped,
+  ) as StatusRecord[];
+  if (unresponsive.length === 0) return;
   await pause(clock, WATCH_MS);
   const later = await readStatusRecords(
     store,
-    silent.map(({ node }) => node),
+    unresponsive.map(({ node }) => node),
   );
-  const running = silent.filter(({ node, writes }) => later.get(node)?.writes !== writes).map(({ node }) => node);
+  const running = unresponsive.filter(({ node, writes }) => later.get(node)?.writes !== writes).map(({ node }) => node);
   if (running.length === 0) return;
   throw new ArchipelagoError(
     'in-use',

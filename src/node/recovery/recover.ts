@@ -92,9 +92,9 @@ async function recoverFrom(
   const newest = newestState(own, findBackups(await readCopies(store.backups), clusterId).backups.map(stateOfBackup));
   const others = othersOf(config, own.registry, newest.registry);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
-  const members = Array.from(statusRecords, ([member, note]) => ({
+  const members = Array.from(statusRecords, ([member, record]) => ({
     name: member,
-    missing: note === null ? null : Math.max(0, note.index - index),
+    missing: record === null ? null : Math.max(0, record.index - index),
   }));
   const found = { node: name, index, source: newest === own ? 'node' : 'store', members } as const;
   await checkAllStopped(store, statusRecords, clock);

@@ -5,7 +5,7 @@ import { KeyChecks } from './key-checks.ts';
 import { DUMMY_HASH, verifyGeneratedKey, verifyKey } from './keys.ts';
 import { fingerprintKey, readToken, signToken } from './tokens.ts';
 
-const TOKEN_LIFE_MS = 24 * 3_600_000;
+const TOKEN_TTL_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
 const REMEMBERED_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
@@ -78,10 +78,10 @@ export class Authentication {
       account,
       user: name,
       issuedAtMs,
-      expiresAtMs: issuedAtMs + TOKEN_LIFE_MS,
+      expiresAtMs: issuedAtMs + TOKEN_TTL_MS,
       keySign,
     });
-    return { token, account, expiresInSeconds: TOKEN_LIFE_MS / 1000 };
+    return { token, account, expiresInSeconds: TOKEN_TTL_MS / 1000 };
   }
 
   private async checkKey(account: string, name: string, keyHash: string, key: string): Promise<boolean | 'busy'> {

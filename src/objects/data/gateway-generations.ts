@@ -12,22 +12,22 @@ const REPORT_MS = 10_000;
 const REPORT_RELEASED_MS = 1_000;
 
 export class GatewayGenerations implements GenerationSource {
-  private readonly ask: IndexCaller;
+  private readonly call: IndexCaller;
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly needed = new Set<Generation>();
   private released: Generation[] = [];
   private timer: Timer | null = null;
 
-  constructor(ask: IndexCaller, clock: Clock, log: Log) {
-    this.ask = ask;
+  constructor(call: IndexCaller, clock: Clock, log: Log) {
+    this.call = call;
     this.clock = clock;
     this.log = log;
     this.scheduleReport();
   }
 
   async take(): Promise<Generation> {
-    const generation = await this.ask('openGeneration', {});
+    const generation = await this.call('openGeneration', {});
     this.needed.add(generation);
     return generation;
   }
@@ -45,7 +45,7 @@ export class GatewayGenerations implements GenerationSource {
       this.timer = null;
       const { released } = this;
       this.released = [];
-      this.ask('keepGenerations', { generations: [...this.needed], released })
+      this.call('keepGenerations', { generations: [...this.needed], released })
         .catch((error: unknown) => {
           // A new owner waits for a while before it closes any generation.
           this.log.info(

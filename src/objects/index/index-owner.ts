@@ -188,7 +188,7 @@ export class IndexOwner {
   private async suspend(owned: Ownership): Promise<void> {
     await Promise.all(owned.inFlight);
     // Either may fail because of the damage. A change that is not durable was never acknowledged.
-    await Promise.allSettled([owned.table.settled().finally(() => owned.table.noteEnd())]);
+    await Promise.allSettled([owned.table.settled().finally(() => owned.table.recordEnd())]);
     if (this.present === owned) this.leave(owned);
   }
 
@@ -296,7 +296,7 @@ export class IndexOwner {
       await Promise.all(inFlight);
       await table.settled();
       await table.drain();
-      await table.noteEnd();
+      await table.recordEnd();
       await this.context.registry.propose<'release'>({ type: 'release', id: table.store.volume, epoch });
     } finally {
       await table.close();

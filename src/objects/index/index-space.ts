@@ -66,7 +66,7 @@ export class IndexSpace {
   readonly admit = (dataBytes: number): void => {
     const { uploads, indexReserve } = this.options.store;
     uploads?.admitRecord();
-    if (indexReserve === undefined) uploads?.noteWritten(Math.min(dataBytes, MAX_UNMEASURED_BYTES));
+    if (indexReserve === undefined) uploads?.recordWritten(Math.min(dataBytes, MAX_UNMEASURED_BYTES));
   };
 
   /** Ends the generations that no upload uses any more, if free space is scarce. GC skips open generations. */

@@ -44,7 +44,7 @@ export class OwnedIndex {
         close: (generations) =>
           registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations }),
         // Garbage collection must notice if the records that name these generations' blocks get lost.
-        settled: () => table.settled().then(() => table.noteEnd()),
+        settled: () => table.settled().then(() => table.recordEnd()),
       },
       uploads,
       openGenerations.filter((each) => each !== generation),
@@ -92,7 +92,7 @@ export class OwnedIndex {
     const { table, service, context } = this;
     if (!this.hasDroppedUnnamed) await dropUnnamedSnapshots(service.options);
     this.hasDroppedUnnamed = true;
-    await table.noteEnd();
+    await table.recordEnd();
     const startedMs = context.clock.nowMs();
     // This must precede the sweep: while the generation of a disk map is open, a volume can still be cloned from the
     // data of a tombstone. Afterwards, every map that is older than an expired tombstone is closed.

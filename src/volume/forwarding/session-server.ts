@@ -62,7 +62,7 @@ class ForwardedIo extends VolumeIo {
   }
 
   override done(error: ArchipelagoError | null): void {
-    this.server.answered(this, error);
+    this.server.completed(this, error);
   }
 
   /** When the session has ended, the sender resends the I/O through its next session. */
@@ -374,7 +374,7 @@ export class SessionServer implements Handler {
   }
 
   /** Called by a `ForwardedIo` when it completes. */
-  answered(io: ForwardedIo, error: ArchipelagoError | null): void {
+  completed(io: ForwardedIo, error: ArchipelagoError | null): void {
     const { session, responder } = io;
     assert(session !== null && responder !== null, 'a completed I/O was forwarded');
     if (error === null) io.window?.done(io.sequence);

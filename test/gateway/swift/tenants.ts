@@ -52,7 +52,7 @@ export async function newTenants(acl: Acl = {}): Promise<Tenants> {
   // An account without users serves only operators.
   for (const account of ACCOUNTS) users.set(`${account}:founder`, 'owner');
   const [blockStore, snapshots] = [openMemoryStore(), new SnapshotsInMemory()];
-  const reader = new SnapshotObjects({ blockStore, pageCache: new PageCache(), ask: registryWith(snapshots) });
+  const reader = new SnapshotObjects({ blockStore, pageCache: new PageCache(), call: registryWith(snapshots) });
   const parts = { authentication: users.authentication, reader, blockStore, snapshots: snapshots.of(1) };
   let world = newWorld(clock, parts);
   // A new token each time, since a test may advance the clock beyond the life of a token.
@@ -105,7 +105,7 @@ function setupOf(account: string, acl: Acl): Request[] {
 /**
  * Stands in for the control process, which returns the snapshots of one account, or with null those of all accounts.
  */
-function registryWith(snapshots: SnapshotsInMemory): SnapshotObjectsOptions['ask'] {
+function registryWith(snapshots: SnapshotsInMemory): SnapshotObjectsOptions['call'] {
   const rows = ACCOUNTS.map((account) => {
     const snapshot = snapshots.present.get(snapshots.add(SNAPSHOT_CONTENT.length));
     return { ...snapshot, account, name: `${account}-disk`, createdAt: '2026-01-01T00:00:00Z' };
@@ -114,7 +114,7 @@ function registryWith(snapshots: SnapshotsInMemory): SnapshotObjectsOptions['ask
     const visible = rows.filter((row) => account === null || row.account === account);
     return method === 'snapshots' ? visible : (visible.find((row) => row.name === name) ?? null);
   };
-  return ask as unknown as SnapshotObjectsOptions['ask'];
+  return ask as unknown as SnapshotObjectsOptions['call'];
 }
 
 const DISCLOSURES = {

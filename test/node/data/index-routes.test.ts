@@ -48,7 +48,7 @@ async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promis
       clock: systemClock,
     });
     member.host.handle('bulk', routes.withFallback(echo));
-    return { routes, ask: new IndexClient(join(dataDirectory, FILES_SOCKET), systemClock).ask };
+    return { routes, ask: new IndexClient(join(dataDirectory, FILES_SOCKET), systemClock).call };
   });
   await linkBetween(first, second).waitUp(20_000);
   return nodes as [(typeof nodes)[number], (typeof nodes)[number]];

@@ -44,7 +44,7 @@ it.each([
     });
     await once(server, 'listening');
     const outcome = await new IndexClient(path, systemClock)
-      .ask(name, {} as never)
+      .call(name, {} as never)
       .catch((error: ArchipelagoError) => error.code);
     expect([outcome, received]).toEqual([attempts === 1 ? code : 'done', attempts]);
   },

@@ -90,7 +90,7 @@ export class Gateway {
     });
     this.disks = new DiskLayouts({ blockStore, data, files: this.ask, clock });
     const authentication = new Authentication(USERS, clock);
-    const virtual = new SnapshotObjects({ blockStore, pageCache, ask });
+    const virtual = new SnapshotObjects({ blockStore, pageCache, call: ask });
     this.swift = new Swift({ authentication, index: objectCalls(this.ask), data, virtual, clock }, VERSION);
   }
 

@@ -105,7 +105,7 @@ export class NodeLeases {
   }
 
   registryChanged(change: RegistryChange): void {
-    if (change.kind === 'volume') this.noteVolume(change.volume);
+    if (change.kind === 'volume') this.trackVolume(change.volume);
     else if (change.kind === 'removed') this.revoked.delete(change.volume.id);
     else if (change.kind === 'reset') this.reloadRevoked();
   }
@@ -124,14 +124,14 @@ export class NodeLeases {
     this.timers.set(what, this.options.clock.setTimer(intervalMs, again));
   }
 
-  private noteVolume({ id, revoked, owner }: VolumeRecord): void {
+  private trackVolume({ id, revoked, owner }: VolumeRecord): void {
     if (revoked && owner !== null) this.revoked.set(id, owner.epoch);
     else this.revoked.delete(id);
   }
 
   private reloadRevoked(): void {
     this.revoked.clear();
-    for (const volume of this.options.registry.volumes()) this.noteVolume(volume);
+    for (const volume of this.options.registry.volumes()) this.trackVolume(volume);
   }
 
   // ---- as a node ----
@@ -147,10 +147,10 @@ export class NodeLeases {
     const heartbeat = { node, livenessEpoch };
     const sentMs = clock.nowMs();
     this.beats++;
-    const answered = leader === node ? this.renew(heartbeat) : send(leader, heartbeat);
-    answered
-      .then((answer) => {
-        if (answer !== null && this.holder.handleResponse(answer, sentMs, raft.status().appliedIndex))
+    const renewal = leader === node ? this.renew(heartbeat) : send(leader, heartbeat);
+    renewal
+      .then((response) => {
+        if (response !== null && this.holder.handleResponse(response, sentMs, raft.status().appliedIndex))
           this.notifyDeadline();
       })
       .catch((error: unknown) => this.options.log.debug({ leader, error: String(error) }, 'a heartbeat failed'))
@@ -171,10 +171,10 @@ export class NodeLeases {
     const { pingData, clock, timing } = this.options;
     pingData()
       .then(() => {
-        const silentMs = clock.nowMs() - this.dataRespondedMs;
+        const unresponsiveMs = clock.nowMs() - this.dataRespondedMs;
         this.dataRespondedMs = clock.nowMs();
         // The data process is new or has recovered, so renew the lease at once.
-        if (silentMs > timing.leaseMs * STOPPED_LEASES) this.beat();
+        if (unresponsiveMs > timing.leaseMs * STOPPED_LEASES) this.beat();
       })
       // The data process has died. Its successor gets a new liveness epoch.
       .catch(() => undefined)

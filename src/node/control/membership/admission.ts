@@ -21,7 +21,7 @@ export class Admission {
   /** Resolves when no other process can be running as this node. That is at once if its last run ended cleanly here. */
   readonly alone: Promise<void>;
   private readonly grant: () => void;
-  private readonly notes: StatusRecorder;
+  private readonly recorder: StatusRecorder;
   private readonly refuse: (error: ArchipelagoError) => void;
 
   /** `refuse` must end the process. */
@@ -36,7 +36,7 @@ export class Admission {
       (last) => (last === null || last.hasEnded ? undefined : promise),
       () => promise,
     );
-    this.notes = new StatusRecorder({
+    this.recorder = new StatusRecorder({
       node: config.name,
       record,
       raft,
@@ -51,11 +51,11 @@ export class Admission {
   async admit(channel: DataChannel): Promise<void> {
     const store = {
       read: () => channel.request('readNote', {}),
-      write: (note) => channel.request('writeNote', note),
+      write: (record) => channel.request('writeNote', record),
       incarnation: () => channel.request('incarnation', {}),
     } satisfies StatusRecordStore;
     try {
-      await this.notes.use(store);
+      await this.recorder.use(store);
     } catch (error) {
       const failure = ArchipelagoError.from(error, 'reading the node status record from the store');
       if (FINAL.includes(failure.code)) this.refuse(failure);
@@ -64,16 +64,16 @@ export class Admission {
     this.grant();
   }
 
-  get isStoreSilent(): boolean {
-    return this.notes.isStoreUnresponsive;
+  get isStoreUnresponsive(): boolean {
+    return this.recorder.isStoreUnresponsive;
   }
 
   termChanged(): void {
-    this.notes.termChanged();
+    this.recorder.termChanged();
   }
 
   /** Records the clean stop. Raft must have stopped. */
   end(): Promise<void> {
-    return this.notes.end();
+    return this.recorder.end();
   }
 }

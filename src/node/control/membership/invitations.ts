@@ -114,14 +114,14 @@ export class Invitations implements NonMemberService {
   }
 
   async handle(peerId: string, bytes: Uint8Array): Promise<Uint8Array> {
-    const question = decodePeerRequest(bytes);
+    const request = decodePeerRequest(bytes);
     const { clusterId } = this.options.config;
-    if (question.cluster !== clusterId) {
+    if (request.cluster !== clusterId) {
       throw new ArchipelagoError('forbidden', `this is a node of another cluster, ${clusterId}`, {
         hint: 'use a token of the cluster to join',
       });
     }
-    return encodeJson(question.ask === 'standing' ? this.standing(peerId) : await this.join(peerId, question));
+    return encodeJson(request.ask === 'standing' ? this.standing(peerId) : await this.join(peerId, request));
   }
 
   private standing(peerId: string): Standing {
@@ -130,12 +130,12 @@ export class Invitations implements NonMemberService {
     return { removed: removed !== undefined && (this.options.membership()?.hasLeft(removed.name) ?? false) };
   }
 
-  private async join(peerId: string, question: JoinRequest): Promise<JoinResponse> {
+  private async join(peerId: string, request: JoinRequest): Promise<JoinResponse> {
     const { registry, clock } = this.options;
     const raft = this.raft();
     // Another node may have just created or redeemed the invitation.
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
-    const { name, control, data, invitation, secret, version } = question;
+    const { name, control, data, invitation, secret, version } = request;
     const secretHash = hashOf(secret);
     const known = registry.node(name);
     // Checked before proposing, so that a peer that guesses secrets cannot fill the Raft log.

@@ -30,7 +30,7 @@ export interface MembershipOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Called when a member reports that this node was removed. */
-  readonly onRemoved: (toldBy: string) => void;
+  readonly onRemoved: (reportedBy: string) => void;
 }
 
 export class Membership {
@@ -174,7 +174,7 @@ export class Membership {
     const { clusterId, links, onRemoved, log } = this.options;
     try {
       const asked = { peerId: member.peerId, addresses: member.controlAddresses, timeoutMs: QUERY_TIMEOUT_MS };
-      const { removed } = await queryStanding((question) => links.ask({ ...asked, body: question }), clusterId);
+      const { removed } = await queryStanding((request) => links.requestOnce({ ...asked, body: request }), clusterId);
       if (removed && !this.stopped) onRemoved(member.name);
     } catch (error) {
       // The member is down, or this node is partitioned from it.

@@ -48,12 +48,12 @@ export class MountCheck {
     let old: readonly string[];
     try {
       await data.request('lookAtShared', { id });
-      const answer = await change(node, id).then(
+      const response = await change(node, id).then(
         () => null,
         (error: unknown) => ArchipelagoError.from(error, `checking the shared directory with ${node}`),
       );
       old = await data.request('judgeShared', { id });
-      if (answer !== null) return;
+      if (response !== null) return;
     } catch {
       // The data process has exited, or the store is unreachable. Other users of the store report that, and the check
       // is retried.

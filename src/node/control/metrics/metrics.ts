@@ -37,7 +37,7 @@ export interface MetricSources {
   readonly raft: Pick<RaftNode, 'status'>;
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'call'>;
   readonly counts: ControlCounts;
-  readonly life: Pick<NodeLiveness, 'expirations'>;
+  readonly liveness: Pick<NodeLiveness, 'expirations'>;
   /** True if this node has a lease and serves I/O. */
   readonly isReady: () => boolean;
   readonly store: () => Promise<NodeStatus['store']>;
@@ -92,7 +92,7 @@ export class NodeMetrics {
       this.lostWrites(),
       ...gateway,
       ...ofAccounts(remote.accounts),
-      ...this.ofCollection(),
+      ...this.gcMetrics(),
     ];
   }
 
@@ -100,9 +100,9 @@ export class NodeMetrics {
     const { clock, links, node, store, dataStatistics, registry } = this.sources;
     const others = links.memberNames().filter((name) => name !== node && links.isConnected(name));
     const roundTrip = async (name: string) => {
-      const askedMs = clock.nowMs();
+      const requestedMs = clock.nowMs();
       await links.call(name, 'drainState', {}, RESPONSE_TIMEOUT_MS).catch(() => undefined); // the elapsed time is still reported
-      return [name, clock.nowMs() - askedMs] as const;
+      return [name, clock.nowMs() - requestedMs] as const;
     };
     let data: DataStatistics | null = null;
     const fetching = dataStatistics().then((statistics) => {
@@ -119,7 +119,7 @@ export class NodeMetrics {
   }
 
   private ofNode({ data }: RemoteValues): MetricFamily[] {
-    const { version, node, counts, life, isReady } = this.sources;
+    const { version, node, counts, liveness: life, isReady } = this.sources;
     return [
       gauge('build_info', 'Always 1. The labels give the version and the node name.', [
         { value: 1, labels: { version, node } },
@@ -198,7 +198,7 @@ export class NodeMetrics {
     );
   }
 
-  private ofCollection(): MetricFamily[] {
+  private gcMetrics(): MetricFamily[] {
     const { registry, schedule } = this.sources;
     const { totals, running, wanted, cycle, last } = registry.collection();
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
@@ -266,13 +266,13 @@ function ofAccounts(accounts: readonly AccountView[]): MetricFamily[] {
 }
 
 function ofStore({ store, data }: RemoteValues): MetricFamily[] {
-  const { silent = false, usedBytes, availableBytes, copyBehindMs } = store;
+  const { silent: unresponsive = false, usedBytes, availableBytes, copyBehindMs } = store;
   const byOperation = (data?.store ?? []).map((statistics, kind) => ({ labels: { op: IO_NAMES[kind]! }, statistics }));
   return [
     ...(data === null
       ? []
       : [histogram('store_seconds', 'The latency of store operations, excluding queueing.', byOperation)]),
-    gauge('store_silent', '1 while the store is unresponsive to this node.', silent ? 1 : 0),
+    gauge('store_silent', '1 while the store is unresponsive to this node.', unresponsive ? 1 : 0),
     gauge('store_used_bytes', 'Used space in the store.', usedBytes),
     gauge('store_available_bytes', 'Free space in the store.', availableBytes ?? []),
     gauge(

@@ -11,9 +11,9 @@ export class StoreSpace {
   private readonly clock: Clock;
   private readonly fetch: () => Promise<StoreStatus>;
 
-  constructor(clock: Clock, ask: () => Promise<StoreStatus>) {
+  constructor(clock: Clock, send: () => Promise<StoreStatus>) {
     this.clock = clock;
-    this.fetch = ask;
+    this.fetch = send;
   }
 
   opened(status: StoreStatus): void {

@@ -41,7 +41,7 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
     },
     links: { memberNames: () => ['a', 'b', 'c'], isConnected: (name) => name === 'b', call: silence },
     counts: new ControlCounts('a'),
-    life: { expirations: 0 },
+    liveness: { expirations: 0 },
     isReady: () => true,
     store: async () => ({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null, copyBehindMs: 0 }),
     dataStatistics: () => Promise.reject(new Error('no data process')),

@@ -10,7 +10,7 @@ interface VolumeInside {
 
 interface ServerInside {
   movedAway(io: VolumeIo): void;
-  answered(io: VolumeIo, error: null): void;
+  completed(io: VolumeIo, error: null): void;
 }
 
 export const RANDOMIZED_FORWARDING_BUGS: readonly RandomizedBug[] = [
@@ -49,7 +49,7 @@ export const RANDOMIZED_FORWARDING_BUGS: readonly RandomizedBug[] = [
     data(bugTarget) {
       const server = bugTarget.volumes.sessions as unknown as ServerInside;
       wrap(server, 'movedAway', (movedAway) => (io) => {
-        if (changes(io.kind)) server.answered(io, null);
+        if (changes(io.kind)) server.completed(io, null);
         else movedAway(io);
       });
     },
