@@ -119,6 +119,8 @@ export interface IndexCall {
 
 /** A query that must not delay its caller for long. */
 const QUERY = { timeoutMs: 5000, idempotent: true };
+/** A query that must work while four slow calls have reserved 16 MiB each, which is all that a link grants them. */
+const SMALL_QUERY = { ...QUERY, replyBytes: 16 << 10 };
 /** An operation that may wait for I/O in flight, or for a quorum. */
 const OPERATION = { timeoutMs: 120_000 };
 /** An operation that reads a whole volume or index. */
@@ -220,7 +222,7 @@ export const FORWARDED_METHODS = {
 /** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
 export const NODE_METHODS = {
   ...FORWARDED_METHODS,
-  status: method<None, NodeStatus>(QUERY),
+  status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
   drain: method<None, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
@@ -233,7 +235,7 @@ export const NODE_METHODS = {
   /** Responds once the data process has applied everything that was committed before the call. */
   settle: method<None>(QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */
-  heartbeat: method<Heartbeat, HeartbeatResponse | null>({ ...QUERY, essential: true }),
+  heartbeat: method<Heartbeat, HeartbeatResponse | null>({ ...SMALL_QUERY, essential: true }),
 };
 
 export const DATA_PROCESS = {

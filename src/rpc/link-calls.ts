@@ -21,11 +21,13 @@ const TOO_LONG = 1;
 
 export class LinkCalls<Table extends MethodTable> {
   private readonly codec: LinkCodec;
+  private readonly methods: Table;
   private readonly handlers: Handlers<Table>;
   private readonly pending: PendingCalls;
 
   constructor(codec: LinkCodec, methods: Table, handlers: Handlers<Table>, clock: Clock) {
     this.codec = codec;
+    this.methods = methods;
     this.handlers = handlers;
     this.pending = new PendingCalls(methods, clock);
   }
@@ -40,7 +42,8 @@ export class LinkCalls<Table extends MethodTable> {
   over(link: Link): Caller<Table> {
     return async (method, parameters, timeoutMs, signal) => {
       const request = toJson(this.codec.encode(method, parameters));
-      for (const replyBytes of this.codec.replyBytes) {
+      const ownBytes = this.methods[method]!.replyBytes;
+      for (const replyBytes of ownBytes === undefined ? this.codec.replyBytes : [ownBytes]) {
         const response = await this.pending.start<Uint8Array | null>(link.name, method, timeoutMs, signal, (id) => {
           const completion: Completion = {
             replied: (status, _, payload) => this.pending.take(id)?.resolve(status === COMPLETE ? payload : null),

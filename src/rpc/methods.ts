@@ -10,6 +10,8 @@ export interface MethodOptions {
   readonly level?: number;
   /** Exempts the method from the limit on pending calls. Its callers must bound their own number. */
   readonly essential?: boolean;
+  /** The link credit to reserve for the response, in place of the codec's sizes. */
+  readonly replyBytes?: number;
 }
 
 export interface Method<Parameters = unknown, Result = unknown> extends MethodOptions {
