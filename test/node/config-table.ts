@@ -19,17 +19,17 @@ interface Schema {
 
 const INTRODUCTION = `# Configuration
 
-Each node reads one file, \`node.toml\`, when it starts: \`archipelago node start --config FILE\`. \`archipelago up\` writes one for each of its
-nodes. A key that is not in this table is an error. Relative paths begin at \`dataDirectory\`, which itself begins at the directory of the
-file. A node takes changes when it is started again.
+A node reads \`node.toml\` at startup: \`archipelago node start --config FILE\`. Changes take effect after a restart.
+\`archipelago up\` and \`archipelago cluster init\` write the file. An unknown key is an error. Relative paths are
+resolved against \`dataDirectory\`, which is itself relative to the file's directory.
 
-Some keys depend on one another: \`raft.electionTimeoutMs\` is at least three times \`raft.heartbeatMs\`, \`lease.durationMs\` at least three times
-\`lease.renewMs\` and more than \`lease.driftMs\`. All nodes of a cluster have the same \`clusterId\`, \`store\`, \`raft\` and \`lease\`.
+- \`raft.electionTimeoutMs\` must be at least three times \`raft.heartbeatMs\`.
+- \`lease.durationMs\` must be at least three times \`lease.renewMs\`, and more than \`lease.driftMs\`.
+- All nodes of a cluster must have the same \`clusterId\`, \`store\`, \`raft\` and \`lease\`.
+- A node that listens on all addresses, such as \`/ip4/0.0.0.0/tcp/7001\`, advertises the addresses of its own entry in
+  \`bootstrap.members\` or \`join.members\`.
 
-A node that listens on all addresses of its host, as \`/ip4/0.0.0.0/tcp/7001\`, is reached by those that \`bootstrap.members\` or \`join.members\` of its own
-file has for it.
-
-This page is made of the schema in \`src/node/config.ts\`; a test keeps the two equal.
+This page is generated from the schema in \`src/node/config.ts\`.
 
 | key | default | values | meaning |
 |---|---|---|---|
