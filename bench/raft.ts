@@ -141,7 +141,9 @@ function report(
   clients: number,
   { commitsPerSecond, p50Ms, p99Ms, cpuUsPerCommit, serverCpuUsPerCommit }: Sample,
 ): void {
-  const cpu = `CPU ${cpuUsPerCommit.toFixed(0)} us a commit at the client, ${serverCpuUsPerCommit.toFixed(0)} at the servers`;
+  const cpu =
+    `CPU ${cpuUsPerCommit.toFixed(0)} us a commit at the client, ` +
+    `${serverCpuUsPerCommit.toFixed(0)} at the servers`;
   process.stdout.write(
     `${clients} clients, ${system}: ` +
       `${commitsPerSecond.toFixed(0)} commits/s, p50 ${p50Ms.toFixed(3)} ms, p99 ${p99Ms.toFixed(3)} ms, ${cpu}\n`,

@@ -118,6 +118,15 @@ const RULES: readonly Rule[] = [
     keeps: ["join(root, 'work')", 'https://host/a/home/x', './home/x'],
   },
   {
+    // The formatter wraps neither comments nor strings.
+    name: 'has a line of more than 120 columns',
+    appliesTo: (path) => inSource(path) && isCode(path),
+    pattern: /(?<![^\n])[^\n]{121}/,
+    raw: true,
+    breaks: [`// ${'x'.repeat(118)}`],
+    keeps: [`// ${'x'.repeat(117)}`],
+  },
+  {
     name: 'swallows an error without saying why',
     appliesTo: isCode,
     pattern:

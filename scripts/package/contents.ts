@@ -100,7 +100,8 @@ function addDocumentation({ root, tree, version, date }: Build): void {
   const signature = ` -- ${maintainer}  ${date.toUTCString().replace('GMT', '+0000')}`;
   tree.write(
     `${DOC}/changelog.gz`,
-    `archipelago (${version}) unstable; urgency=medium\n\n  * NEWS.gz lists the changes of each version.\n\n${signature}\n`,
+    `archipelago (${version}) unstable; ` +
+      `urgency=medium\n\n  * NEWS.gz lists the changes of each version.\n\n${signature}\n`,
   );
   tree.write('usr/share/man/man1/archipelago.1.gz', archipelagoPage(version, date));
   tree.write('usr/share/man/man1/vlmc.1.gz', vlmcPage(version, date, cliOutput(root, '_vlmc', '--help')));

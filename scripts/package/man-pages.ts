@@ -74,7 +74,8 @@ export function vlmcPage(version: string, date: Date, help: string): string {
     '\\fBvlmc\\fR \\fIcommand\\fR [\\fIoptions\\fR]',
     '.SH DESCRIPTION',
     prose(
-      '`vlmc` keeps existing scripts working. `vlmc COMMAND --help` lists the arguments of a command. New scripts should use `archipelago volume`.',
+      '`vlmc` keeps existing scripts working. `vlmc COMMAND --help` lists the arguments of a command. ' +
+        'New scripts should use `archipelago volume`.',
     ),
     '.SH COMMANDS',
     ...[...help.matchAll(/^ {4}(\w+) +(.+)$/gm)].map(([, name, summary]) => item(name!, summary!)),

@@ -9,7 +9,8 @@ export function requireBuildTools(): void {
   );
   if (missing.length === 0) return;
   throw new Error(
-    `missing tools: ${missing.map(([tool]) => tool).join(', ')}. Run: apt-get install ${missing.map(([, name]) => name).join(' ')}`,
+    `missing tools: ${missing.map(([tool]) => tool).join(', ')}. Run: ` +
+      `apt-get install ${missing.map(([, name]) => name).join(' ')}`,
   );
 }
 

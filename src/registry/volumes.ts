@@ -218,7 +218,8 @@ export const volumeCommands = {
       const { record } = volume;
       if (record.zeroFromBytes === null) return record;
       if (record.zeroFromBytes !== zeroFromBytes) {
-        const message = `volume ${quote(record.name)} reads as zeros from byte ${record.zeroFromBytes} on, not ${zeroFromBytes}`;
+        const message =
+          `volume ${quote(record.name)} reads as zeros from byte ` + `${record.zeroFromBytes} on, not ${zeroFromBytes}`;
         throw refusal('in-use', message, 'it was shrunk again: drop the blocks from there on first');
       }
       return update(state, volume, { zeroFromBytes: null });

@@ -1,4 +1,6 @@
-/** docs/guides/devices.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node. */
+/**
+ * docs/guides/devices.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node.
+ */
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -27,14 +29,16 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('a packaged host', () => {
     // Ganeti's node daemon runs the scripts as root, with little else in the environment.
     const provider = (script: string) =>
       host.run(
-        `cd /; env -i PATH=/sbin:/bin:/usr/sbin:/usr/bin VOL_NAME=disk0 VOL_SIZE=16 /usr/local/lib/ganeti/extstorage/archipelago/${script}`,
+        'cd /; env -i PATH=/sbin:/bin:/usr/sbin:/usr/bin VOL_NAME=disk0 VOL_SIZE=16 ' +
+          `/usr/local/lib/ganeti/extstorage/archipelago/${script}`,
       );
     await provider('create');
     const [device] = (await provider('attach')).split('\n');
     await provider('open');
     await host.run(`qemu-io -f raw -t none -c 'write -P 7 0 4k' ${device}; systemctl restart archipelago@n1`);
     await host.run(
-      `qemu-io -f raw -c 'read -P 7 0 4k' "$(archipelago volume uri disk0)"; qemu-io -f raw -t none -c 'read -P 7 0 4k' ${device}`,
+      'qemu-io -f raw -c \'read -P 7 0 4k\' "$(archipelago volume uri disk0)"; ' +
+        `qemu-io -f raw -t none -c 'read -P 7 0 4k' ${device}`,
     );
     for (const script of ['close', 'detach', 'remove']) await provider(script);
     expect(await host.run('archipelago volume ls --json; archipelago volume mapped --json')).not.toContain('disk0');

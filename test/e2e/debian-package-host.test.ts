@@ -131,7 +131,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
 
   it('upgrades a node that waits for a quorum without waiting for it', async () => {
     await host.run(
-      `systemctl stop ${FRONT}; rm -r ${DATA}; archipelago up --detach; archipelago down; systemctl start --no-block ${NODE}`,
+      `systemctl stop ${FRONT}; rm -r ${DATA}; archipelago up --detach; archipelago down; ` +
+        `systemctl start --no-block ${NODE}`,
     );
     await eventually(
       'the node responds',

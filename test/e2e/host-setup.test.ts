@@ -1,6 +1,6 @@
 /**
- * `cluster init`, `cluster join` and the confinement of docs/guides/systemd.md, on packaged hosts under real systemd with a
- * directory as the store.
+ * `cluster init`, `cluster join` and the confinement of docs/guides/systemd.md, on packaged hosts under real systemd
+ * with a directory as the store.
  */
 import { expect, it } from 'vitest';
 import type { ClusterView } from '../../src/api/admin.ts';
@@ -62,12 +62,14 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
       ),
     );
     await host.run(
-      'archipelago up --nodes 1 --data /var/tmp/old --store-directory /srv/old --detach; archipelago down --data /var/tmp/old',
+      'archipelago up --nodes 1 --data /var/tmp/old --store-directory /srv/old --detach; ' +
+        'archipelago down --data /var/tmp/old',
     );
     expect(await init('/srv/old')).toEqual(refused('conflict', 'already holds the store of a cluster', 'cluster join'));
 
     await host.run(
-      `mkdir -pm 700 /var/disk/lost+found; mkdir /var/tmp/later; echo '/var/disk /var/tmp/later none bind,noauto' >>/etc/fstab; systemctl daemon-reload`,
+      'mkdir -pm 700 /var/disk/lost+found; mkdir /var/tmp/later; ' +
+        "echo '/var/disk /var/tmp/later none bind,noauto' >>/etc/fstab; systemctl daemon-reload",
     );
     expect(await init('/var/tmp/later/store')).toEqual(refused('unavailable', '/var/tmp/later is a mount point'));
     await host.run(
@@ -75,7 +77,8 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     );
     await host.reboot();
     await host.run(
-      'systemctl start archipelago@n1; mountpoint /var/tmp/later; archipelago volume create disk --size 1M; archipelago gc run',
+      'systemctl start archipelago@n1; mountpoint /var/tmp/later; archipelago volume create disk --size 1M; ' +
+        'archipelago gc run',
     );
     await qemuIo(host, 'disk', 'write -P 5 0 1M', 'flush');
     expect((await status(host)).store.usedBytes).toBeGreaterThan(0);
@@ -245,7 +248,8 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
 
     await first.shutDown();
     await second.run(
-      `systemctl stop archipelago-front@n2; chown -R archipelago: /srv/archipelago-data/n2 '${STORE}'; archipelago node enable n2`,
+      `systemctl stop archipelago-front@n2; chown -R archipelago: /srv/archipelago-data/n2 '${STORE}'; ` +
+        'archipelago node enable n2',
     );
     expect(await processUsers(second, 'n2')).toBe('archipelago');
     await qemuIo(second, 'disk', 'read -P 5 0 1M');

@@ -37,7 +37,8 @@ requireTools(HOST_TOOLS)('the journal', () => {
 
     // The data process writes to the front's stream. It logs a client that violates the NBD protocol.
     await host.run(
-      `perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("archipelago-data/n1/nbd.sock"); print $s "x" x 64; 1 while <$s>'`,
+      'perl -MIO::Socket::UNIX -e \'$s = IO::Socket::UNIX->new("archipelago-data/n1/nbd.sock"); ' +
+        'print $s "x" x 64; 1 while <$s>\'',
     );
     await expectLine({ role: 'data', priority: '4' });
     const { nodes } = JSON.parse(await host.run('archipelago cluster status --json'));
@@ -47,7 +48,8 @@ requireTools(HOST_TOOLS)('the journal', () => {
     expect((await logged()).filter(({ level, priority }) => priority !== priorities[level])).toEqual([]);
 
     await host.run(
-      'systemctl stop archipelago-front@n1; sed -i s/debug/loud/ archipelago-data/n1/node.toml; systemctl start --no-block archipelago-front@n1',
+      'systemctl stop archipelago-front@n1; sed -i s/debug/loud/ archipelago-data/n1/node.toml; ' +
+        'systemctl start --no-block archipelago-front@n1',
     );
     await waitFor(async () =>
       expect((await entries('--priority=err')).map(({ MESSAGE }) => MESSAGE)).toContainEqual(

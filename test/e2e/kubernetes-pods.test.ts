@@ -34,7 +34,8 @@ function recordFunctions(volume: Volume): string {
 
 /** The first error ends the pod for good. Its log lists the records that are synced and verified. */
 const WRITE =
-  'trap exit TERM; exec 3</data; i=0; while :; do i=$((i + 1)); put $i; get $i; get $((i / 2 + 1)); echo $i; sleep 0.2; done';
+  'trap exit TERM; exec 3</data; i=0; while :; do i=$((i + 1)); put $i; get $i; get $((i / 2 + 1)); echo $i; ' +
+  'sleep 0.2; done';
 
 function claimOf(volume: Volume): PersistentVolumeClaim {
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '320Mi' } } };

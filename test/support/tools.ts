@@ -32,7 +32,9 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
 export function requireTools(tools: readonly string[]): (name: string, body: () => void) => void {
   const missing = tools.filter((tool) => !isInstalled(tool));
   if (missing.length === 0) return (name, body) => describe(name, body);
-  const reason = `needs ${missing.join(', ')}: ${INSTALL_COMMAND}${missing.includes('kubernetes-packages') ? ' -- --long' : ''}`;
+  const reason =
+    `needs ${missing.join(', ')}: ` +
+    `${INSTALL_COMMAND}${missing.includes('kubernetes-packages') ? ' -- --long' : ''}`;
   if (process.env['CI']) throw new Error(reason);
   return (name, body) => describe.skip(`${name} [${reason}]`, body);
 }

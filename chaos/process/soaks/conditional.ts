@@ -26,7 +26,8 @@ const BACK_OFF_MS = 100;
 export const soak: Soak = {
   name: 'conditional',
   summary:
-    'conditional PUT, POST, COPY and DELETE of shared objects under kills and pauses: the history of each key is linearizable',
+    'conditional PUT, POST, COPY and DELETE of shared objects under kills and pauses: ' +
+    'the history of each key is linearizable',
   minutes: 10,
   run: async (options) => new ConditionalSoak(await startCluster(options.atEnd), options).run(),
 };

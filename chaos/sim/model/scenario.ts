@@ -23,7 +23,9 @@ export const MODEL: Scenario = {
     }
     // A search for a planted bug would spend most of its time on reductions.
     const { run, error } = bugName === null ? await reduce(plan, execution) : execution;
-    const history = `\n\n${bugName === null ? 'The steps that lead to it' : 'The history'} (# is the position in the registry's log):\n${run.history.join('\n')}\n`;
+    const history =
+      `\n\n${bugName === null ? 'The steps that lead to it' : 'The history'} (# is the position in the registry's ` +
+      `log):\n${run.history.join('\n')}\n`;
     if (error instanceof Violation) throw new Violation(error.checker, error.message + history);
     error!.stack += history;
     throw error;

@@ -51,7 +51,8 @@ export function createClientResolver({ publicUrl = null, trustedProxies = null }
 function forwardedOrigin(scheme: string, host: string, headers: HttpRequest['headers']): string {
   const forwardedScheme = valuesOf(headers, 'x-forwarded-proto')[0]?.toLowerCase();
   const forwardedHost = valuesOf(headers, 'x-forwarded-host')[0] ?? '';
-  return `${forwardedScheme === 'https' || forwardedScheme === 'http' ? forwardedScheme : scheme}://${HOST.test(forwardedHost) ? forwardedHost : host}`;
+  const clientScheme = forwardedScheme === 'https' || forwardedScheme === 'http' ? forwardedScheme : scheme;
+  return `${clientScheme}://${HOST.test(forwardedHost) ? forwardedHost : host}`;
 }
 
 /**

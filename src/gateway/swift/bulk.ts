@@ -104,5 +104,6 @@ function formatted({ removed, missing, errors }: Outcome, form: ListForm): strin
     ([name, value]) => [name.toLowerCase().replaceAll(' ', '_'), value] as const,
   );
   const failures = errors.map(([name, reason]) => element('object', { name, status: reason }));
-  return `${element('delete', Object.fromEntries(inner)).replace('</delete>', '')}<errors>${failures.join('')}</errors></delete>`;
+  const opening = element('delete', Object.fromEntries(inner)).replace('</delete>', '');
+  return `${opening}<errors>${failures.join('')}</errors></delete>`;
 }

@@ -144,7 +144,8 @@ function time(ms: number): string {
   if (day !== lastDay.day) lastDay = { day, date: new Date(day * DAY_MS).toISOString().slice(0, 11) };
   const ofDay = Math.floor(ms - day * DAY_MS);
   const minutes = Math.floor(ofDay / 60_000);
-  return `${lastDay.date}${SIXTY[Math.floor(minutes / 60)]}:${SIXTY[minutes % 60]}:${SIXTY[Math.floor(ofDay / 1000) % 60]}${FRACTIONS[ofDay % 1000]}`;
+  const seconds = `${SIXTY[Math.floor(ofDay / 1000) % 60]}${FRACTIONS[ofDay % 1000]}`;
+  return `${lastDay.date}${SIXTY[Math.floor(minutes / 60)]}:${SIXTY[minutes % 60]}:${seconds}`;
 }
 
 function lines(names: readonly string[]): string {

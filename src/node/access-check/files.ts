@@ -75,7 +75,8 @@ export function checkStoreOwner(directory: string, user: SystemUser): void {
       hint: 'check its mode, and that it is mounted read-write',
     });
   }
-  const message = `the store in ${directory} belongs to uid ${owner}, but this node would run as ${user.name} (uid ${user.uid})`;
+  const message =
+    `the store in ${directory} belongs to uid ${owner}, but this node would run ` + `as ${user.name} (uid ${user.uid})`;
   throw new ArchipelagoError('conflict', `${message}: the nodes could not open each other's files`, {
     hint: ownerRemedy(owner, user),
   });

@@ -28,7 +28,9 @@ export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
         'An election takes seconds. If this persists, check the links between the nodes.',
       ),
     ];
-  const remedy = `Start the nodes that are down. Only if they are lost for good, see ${remedies.command('node recover --help')}.`;
+  const remedy =
+    'Start the nodes that are down. ' +
+    `Only if they are lost for good, see ${remedies.command('node recover --help')}.`;
   return [
     error(
       'quorum',
@@ -130,6 +132,8 @@ export function checkSpace({ store }: ClusterView, remedies: Remedies): Finding[
   const remedy = `Remove volumes, snapshots or objects and run ${remedies.command('gc run')}, or ${grow}.`;
   if (availableBytes === 0)
     return [error('space', 'The store is full.', 'Writes of new data, snapshots and uploads fail.', remedy)];
-  const finding = `The store is nearly full: ${formatSize(availableBytes)} of ${formatSize(usedBytes + availableBytes)} is free.`;
+  const finding =
+    'The store is nearly full: ' +
+    `${formatSize(availableBytes)} of ${formatSize(usedBytes + availableBytes)} is free.`;
   return [warning('space', finding, 'When it is full, writes of new data fail and QEMU pauses its guests.', remedy)];
 }

@@ -63,7 +63,9 @@ export function checkHostNode(node: ContactedNode, remedies: Remedies): Finding[
 
 function unreachable({ name, socket }: ContactedNode, cause: ArchipelagoError, remedies: Remedies): Finding {
   if (cause.code === 'forbidden') {
-    const remedy = `${AS_NODE_USER} To admit other users, set \`group\` in \`[http]\` of node.toml, and add them to that group.`;
+    const remedy =
+      `${AS_NODE_USER} To admit other users, set \`group\` in \`[http]\` of ` +
+      'node.toml, and add them to that group.';
     return error(
       'sockets',
       `This user has no permission for the admin socket ${socket}.`,

@@ -1,7 +1,7 @@
 /**
  * Authorization through the real Swift handler, as a matrix of operation, principal and container ACL. The expectations
- * are tables taken from docs/guides/objects.md and Swift's TempAuth: they share no code with the implementation. Temporary
- * URLs have their own file.
+ * are tables taken from docs/guides/objects.md and Swift's TempAuth: they share no code with the implementation.
+ * Temporary URLs have their own file.
  */
 import { describe, expect, it } from 'vitest';
 import { signToken } from '../../../src/objects/auth/tokens.ts';

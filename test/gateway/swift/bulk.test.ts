@@ -119,13 +119,15 @@ describe('a bulk delete', () => {
     };
     expect(await report('text/plain')).toEqual([
       'text/plain; charset=utf-8',
-      'Number Deleted: 0\nNumber Not Found: 1\nResponse Body: \nResponse Status: 400 Bad Request\nErrors:\n<%, 412 Precondition Failed\nprivate, 409 Conflict\n',
+      'Number Deleted: 0\nNumber Not Found: 1\nResponse Body: \nResponse Status: ' +
+        '400 Bad Request\nErrors:\n<%, 412 Precondition Failed\nprivate, 409 Conflict\n',
     ]);
     expect(await report('application/xml')).toEqual([
       'application/xml; charset=utf-8',
-      '<delete><number_deleted>0</number_deleted><number_not_found>1</number_not_found><response_body></response_body>' +
-        '<response_status>400 Bad Request</response_status><errors><object><name>&lt;%</name><status>412 Precondition Failed</status></object>' +
-        '<object><name>private</name><status>409 Conflict</status></object></errors></delete>',
+      '<delete><number_deleted>0</number_deleted><number_not_found>1</number_not_found><response_body></response_body><response_status>400 ' +
+        'Bad Request</response_status><errors><object><name>&lt;%</name><status>412 Precondition ' +
+        'Failed</status></object><object><name>private</name><status>409 ' +
+        'Conflict</status></object></errors></delete>',
     ]);
     expect((await bulkDelete('empty', { accept: 'image/png' })).status).toBe(406);
     expect(await list('demo')).toContain('empty');

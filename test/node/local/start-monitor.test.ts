@@ -127,7 +127,8 @@ describe('a hung start ends', () => {
     expect(advance(1)).toMatchObject({
       code: 'timeout',
       message:
-        'the cluster is not ready after 120 s: n1 has no lease; n2 does not respond yet (no permission); n3 is not running; n4 is ready; n5 has no quorum',
+        'the cluster is not ready after 120 s: n1 has no lease; n2 does not respond yet (no permission); ' +
+        'n3 is not running; n4 is ready; n5 has no quorum',
       hint: 'no node has made progress for 120 s; see node.log of each node, or wait longer with --timeout',
     });
   });

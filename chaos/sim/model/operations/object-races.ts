@@ -54,7 +54,9 @@ async function interleave(
   const mayFail = kind === 'lose-response' && run.registry.level < RECEIPTS_LEVEL;
   run.note(kind === 'delay' ? 'delayed request' : 'retried request', `${first.event} ${first.details} at ${node.name}`);
   run.remark(
-    `meanwhile: ${raisesLevel ? 'raise level, ' : ''}${restartsOwner ? `restart ${owner}, ` : ''}${second.event} ${second.details}`,
+    'meanwhile: ' +
+      `${raisesLevel ? 'raise level, ' : ''}${restartsOwner ? `restart ${owner}, ` : ''}${second.event} ` +
+      `${second.details}`,
   );
   const sendSecond = async () => {
     if (raisesLevel) await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });

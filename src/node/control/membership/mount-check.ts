@@ -61,7 +61,8 @@ export class MountCheck {
     }
     this.checked.add(node);
     if (old.length === 0) return;
-    const message = `the mount of the store's directory shows old ${old.join(', ')} after node ${node} has changed them`;
+    const message =
+      `the mount of the store's directory shows old ${old.join(', ')} ` + `after node ${node} has changed them`;
     end(
       new ArchipelagoError('conflict', message, {
         hint: 'mount it with the options in docs/guides/shared-directory.md',

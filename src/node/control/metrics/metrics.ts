@@ -101,7 +101,8 @@ export class NodeMetrics {
     const others = links.memberNames().filter((name) => name !== node && links.isConnected(name));
     const roundTrip = async (name: string) => {
       const requestedMs = clock.nowMs();
-      await links.call(name, 'drainState', {}, RESPONSE_TIMEOUT_MS).catch(() => undefined); // the elapsed time is still reported
+      // the elapsed time is still reported
+      await links.call(name, 'drainState', {}, RESPONSE_TIMEOUT_MS).catch(() => undefined);
       return [name, clock.nowMs() - requestedMs] as const;
     };
     let data: DataStatistics | null = null;

@@ -1,4 +1,6 @@
-/** The metrics of the object gateway. Its counters restart at 0 with the process, which Prometheus treats as a reset. */
+/**
+ * The metrics of the object gateway. Its counters restart at 0 with the process, which Prometheus treats as a reset.
+ */
 import type { OperationStatistics } from '../../../gateway/object-http/monitor.ts';
 import type { GatewayStatistics } from '../../objects/methods.ts';
 import { counter, gauge, histogram, type MetricFamily } from './exposition.ts';

@@ -5,14 +5,14 @@
  * the feature level at which it was written, and its value. The last line has the entry count and the SHA-256 of all
  * preceding lines:
  *
- *     {"format":"archipelago-registry","version":1,"clusterId":"…","incarnation":0,"index":812,"term":4,"savedAt":"…"}
- *     ["v/0000000000000001",3,{"record":{…},"acquired":null}]
- *     {"entries":1,"sha256":"…"}
+ *   {"format":"archipelago-registry","version":1,"clusterId":"…","incarnation":0,"index":812,"term":4,"savedAt":"…"}
+ *   ["v/0000000000000001",3,{"record":{…},"acquired":null}]
+ *   {"entries":1,"sha256":"…"}
  *
  * An incremental part has the same format. A deleted entry is just its key, and the header names the full backup that
  * the part applies to:
  *
- *     {"format":"archipelago-registry-changes", … ,"base":812,"part":1}
+ *   {"format":"archipelago-registry-changes", … ,"base":812,"part":1}
  */
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
@@ -90,7 +90,8 @@ function* textOf(head: object, entries: Iterable<ChangedEntry>): Generator<strin
 /** A stored value is a version byte followed by JSON, which is source verbatim. */
 function lineOf({ key, value }: ChangedEntry): string {
   if (value === null) return JSON.stringify([key]);
-  return `[${JSON.stringify(key)},${value[0]},${Buffer.from(value.buffer, value.byteOffset + 1, value.byteLength - 1)}]`;
+  const json = Buffer.from(value.buffer, value.byteOffset + 1, value.byteLength - 1);
+  return `[${JSON.stringify(key)},${value[0]},${json}]`;
 }
 
 /** Throws `corrupt` or `unsupported-version`. `what` names the backup in error messages. */

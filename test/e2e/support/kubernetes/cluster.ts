@@ -153,8 +153,9 @@ export async function addKubernetesHost(hosts: Hosts, options: HostOptions): Pro
 function configurationFiles(): Record<string, string> {
   const units = Object.entries(COMPONENTS).map(([name, options]) => [
     `/etc/systemd/system/${name}.service`,
-    `[Unit]\nRequires=kubernetes-host.service\nAfter=kubernetes-host.service etcd.service containerd.service\n` +
-      `[Service]\nExecStart=/opt/kubernetes/bin/${name} ${options.join(' ')}\nRestart=always\nRestartSec=3\n[Install]\nWantedBy=multi-user.target\n`,
+    '[Unit]\nRequires=kubernetes-host.service\nAfter=kubernetes-host.service etcd.service containerd.service\n' +
+      `[Service]\nExecStart=/opt/kubernetes/bin/${name} ${options.join(' ')}\nRestart=always\nRestartSec=3\n` +
+      '[Install]\nWantedBy=multi-user.target\n',
   ]);
   return {
     ...Object.fromEntries(units),
