@@ -11,6 +11,8 @@ interface HttpRequest {
   readonly method: HttpMethod;
   readonly path: string;
   readonly body?: unknown;
+  /** The body of a successful response is plain text, not JSON. */
+  readonly isText?: true;
 }
 
 export interface RequestOptions {
@@ -74,6 +76,11 @@ export class AdminClient {
     );
   }
 
+  /** Returns the node's metrics in the Prometheus text format. */
+  async metrics(options = this.#defaults): Promise<string> {
+    return (await this.send({ method: 'GET', path: '/metrics', isText: true }, options)) as string;
+  }
+
   /** Calls a stream operation. */
   async open<Id extends StreamId>(id: Id, input: ClientInput<Contract[Id]>): Promise<AdminStream<Output<Id>>> {
     const request = this.#start(encodeRequest(OPERATIONS[id], input as object));
@@ -99,7 +106,8 @@ export class AdminClient {
     const timer = timeoutMs === undefined ? null : this.#clock.setTimer(timeoutMs, expire);
     try {
       const response = await this.#guard(request, responseTo(request));
-      return decode(response, await this.#guard(request, readAll(response)), this.socketPath);
+      const text = await this.#guard(request, readAll(response));
+      return http.isText && response.statusCode === 200 ? text : decode(response, text, this.socketPath);
     } finally {
       timer?.cancel();
     }

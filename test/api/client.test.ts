@@ -26,6 +26,12 @@ async function connect(status: number, body: unknown) {
   return { client: new AdminClient(socketPath, systemClock), requests };
 }
 
+it('returns metrics as text, and rejects with the error of a failed scrape', async () => {
+  const { client, requests } = await connect(200, 'up 1');
+  expect([await client.metrics(), requests]).toEqual(['"up 1"', ['GET /metrics']]);
+  await expect((await connect(404, NOT_FOUND)).client.metrics()).rejects.toMatchObject({ code: 'not-found' });
+});
+
 it('encodes parameters, and omits the flags that an older node would reject', async () => {
   const { client, requests } = await connect(200, null);
   await client.request('removeVolume', { name: 'a?b #%', query: { ifExists: false } });

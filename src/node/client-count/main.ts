@@ -2,25 +2,17 @@
  * Prints the number of NBD clients of the node whose node.toml is the argument. The Debian package runs this before it
  * is removed.
  */
-import { once } from 'node:events';
-import { get, type IncomingMessage } from 'node:http';
-import { text } from 'node:stream/consumers';
+import { AdminClient } from '../../api/client.ts';
 import { systemClock } from '../clock.ts';
 import { loadConfig } from '../config.ts';
 
 const TIMEOUT_MS = 20_000;
 
 async function countClients(configFile: string): Promise<string> {
-  const request = get({ socketPath: loadConfig(configFile).http.socket, path: '/metrics' });
-  const timer = systemClock.setTimer(TIMEOUT_MS, () => request.destroy(new Error('the request timed out')));
-  try {
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
-    const count = /^archipelago_nbd_clients(?:\{.*\})? (\d+)$/m.exec(await text(response))?.[1];
-    if (count === undefined) throw new Error('the data process does not respond');
-    return count;
-  } finally {
-    timer.cancel();
-  }
+  const client = new AdminClient(loadConfig(configFile).http.socket, systemClock, { timeoutMs: TIMEOUT_MS });
+  const count = /^archipelago_nbd_clients(?:\{.*\})? (\d+)$/m.exec(await client.metrics())?.[1];
+  if (count === undefined) throw new Error('the data process does not respond');
+  return count;
 }
 
 try {
