@@ -129,7 +129,7 @@ describe('usage errors', () => {
     ['volume migrate v', "required option '--to <node>' not specified", ''],
     ['volume import x y --format iso', 'Allowed choices are raw, qcow2', ''],
     ['up --nodes x', 'not a whole number', 'archipelago up --help'],
-    ['up --nodes 2', '--nodes is 1, 3, 5, 7, not 2', ''],
+    ['up --nodes 2', '--nodes must be one of 1, 3, 5, 7, not 2', ''],
     ['up --store zfs', 'Allowed choices are file, memory, rados', ''],
     ['node start', "required option '--config <file>' not specified", ''],
     ['completion tcsh', "no completion for 'tcsh'", 'bash, zsh, fish'],

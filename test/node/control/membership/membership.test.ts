@@ -50,7 +50,7 @@ class World {
       setMembers: () => {},
       isConnected: (other: string) =>
         this.cluster.members.has(other) && !this.hasLeft(name, other) && !this.hasLeft(other, name),
-      ask: (asked: { peerId: string }) =>
+      requestOnce: (asked: { peerId: string }) =>
         Promise.resolve(Buffer.from(JSON.stringify({ removed: this.hasLeft(asked.peerId.slice(4), name) }))),
     } as unknown as ClusterLinks;
     const first = FIRST.map((each) => ({ name: each, peerId: `peer${each}`, controlAddresses: [] }));
