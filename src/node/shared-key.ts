@@ -2,7 +2,8 @@
 import { ArchipelagoError } from '../base/index.ts';
 
 export const KEY = '`store.sharedDirectory`';
-export const HOW_TO_SHARE = `stop all nodes, set ${KEY} to true in each node.toml, and start them; see docs/guides/shared-directory.md`;
+const GUIDE = 'docs/guides/shared-directory.md';
+export const HOW_TO_SHARE = `stop all nodes, set ${KEY} to true in each node.toml, and start them; see ${GUIDE}`;
 
 export function lackingKey(): ArchipelagoError {
   return new ArchipelagoError(

@@ -39,7 +39,8 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
     if (actual.length === 0) return [];
     const differing = [...new Set(expected.filter((setting) => !actual.includes(setting)).map(keyOf))];
     const missing = differing.filter((key) => !actual.some((setting) => keyOf(setting) === key));
-    const reason = `An upgrade does not replace this copy${kind === 'deb' ? ", and it overrides the package's unit" : ''}.`;
+    const overrides = kind === 'deb' ? ", and it overrides the package's unit" : '';
+    const reason = `An upgrade does not replace this copy${overrides}.`;
     if (missing.length > 0)
       return warning('units', `The unit ${copy} is outdated: it lacks ${missing.join(', ')}.`, reason, remedy);
     return differing.length === 0

@@ -234,7 +234,7 @@ function incarnationMismatchError(node: string, own: number, newest: number): Ar
     'removed',
     `the cluster was recovered without node ${node}: the node has incarnation ${own}, but the store has ${newest}`,
     {
-      hint: `delete the directory of ${node} and join a new node: \`archipelago cluster invite\`, then \`cluster join\``,
+      hint: `delete ${node}'s directory and add a new node: \`archipelago cluster invite\`, then \`cluster join\``,
     },
   );
 }
