@@ -41,7 +41,7 @@ suite('without a cluster', () => {
     [['up', '--nodes', '2'], 2, 'invalid-argument', /--nodes/],
     [['up', '--nodes', 'three'], 2, 'invalid-argument', /three/],
     [['up', '--store', 'tape'], 2, 'invalid-argument', /tape/],
-    [['up', '--nodes', '3', '--store', 'memory'], 2, 'invalid-argument', /one node only/],
+    [['up', '--nodes', '3', '--store', 'memory'], 2, 'invalid-argument', /only one node/],
     [['up', '--data', 'x'.repeat(100)], 2, 'invalid-argument', /107/],
     [['up', 'extra'], 2, 'invalid-argument', /too many|extra/i],
     [['node', 'start'], 2, 'invalid-argument', /--config/],

@@ -84,7 +84,7 @@ function describeUp(
       : [`The upgrade is finished, feature level ${raisedTo}: a downgrade is no longer possible.`]),
     ...(createdFirstVolume ? [`Created the volume '${FIRST_VOLUME.name}' of 10G.`] : []),
     '',
-    'What to type next:',
+    'Next steps:',
     ...(isDefault ? [] : [`  export ARCHIPELAGO_SOCKET=${quoted(cluster.nodes[0]!.adminSocket)}`]),
     `  ${program} cluster status`,
     `  ${program} volume ls`,

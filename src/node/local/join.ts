@@ -166,7 +166,7 @@ async function joinOnly(
     );
   }
   if (shape !== null) writeDirectoryFile(directory, { ...shape, joined: [...shape.joined, paths.name] });
-  const next = ['What to type next:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status'];
+  const next = ['Next steps:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status'];
   const isElsewhere = shape === null && options.listen !== null && directory !== HOST_DIRECTORY && hasSystemd();
   const asService =
     `To run it as the unit ${unitOf(paths.name)} instead, move ${paths.directory} into ${HOST_DIRECTORY} and type ` +
