@@ -81,6 +81,11 @@ export class PagedTree implements LogContent<EntryChange> {
     return this.tree.generationOf(index);
   }
 
+  /** Returns the index of the block object whose generation `generationOf` has just returned. */
+  objectIndexOf(index: number): number {
+    return this.tree.objectIndexOf(index);
+  }
+
   partial(index: number): PartialEntry {
     return this.tree.partial(index);
   }

@@ -15,6 +15,11 @@ export interface CheckResult {
   readonly problems: string[];
 }
 
+/** A block object, and the index of the block that refers to it. */
+interface Reference extends ObjectName {
+  readonly block: number;
+}
+
 /** A map and the constraints that it must satisfy. */
 export interface CheckedMap {
   readonly root: PageRef | null;
@@ -35,14 +40,14 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
     if (problems.length < MAX_PROBLEMS) problems.push(problem);
   };
   let pages = 0;
-  let objects: ObjectName[] = [];
+  let objects: Reference[] = [];
   const walk = new PageWalk({
     page: () => pages++,
-    object: (generation: Generation, index: number) => {
-      if (generation > 0) objects.push({ generation, index });
+    object: (generation: Generation, index: number, block: number) => {
+      if (generation > 0) objects.push({ generation, index, block });
       const writer = writtenElsewhere.get(generation);
       if (writer !== undefined)
-        note(`block ${index}: its object of generation ${generation} may be changed by volume '${writer}'`);
+        note(`block ${block}: its object of generation ${generation} may be changed by volume '${writer}'`);
     },
   });
   walk.add(root);
@@ -92,16 +97,17 @@ export async function writtenGenerations(
 
 async function checkObjects(
   store: BlockStore,
-  objects: readonly ObjectName[],
+  objects: readonly Reference[],
   endIndex: number,
   note: (problem: string) => void,
 ): Promise<void> {
   for (let at = 0; at < objects.length; at += PARALLEL) {
     const some = objects.slice(at, at + PARALLEL);
     const found = await Promise.all(some.map((name) => store.objectExists(name)));
-    some.forEach(({ generation, index }, place) => {
-      if (!found[place]) note(`block ${index}: its object of generation ${generation} is missing`);
-      if (index >= endIndex) note(`block ${index}: beyond the end of the volume`);
+    some.forEach(({ generation, index, block }, place) => {
+      const object = index === block ? 'object' : `object ${index}`;
+      if (!found[place]) note(`block ${block}: its ${object} of generation ${generation} is missing`);
+      if (block >= endIndex) note(`block ${block}: beyond the end of the volume`);
     });
   }
 }

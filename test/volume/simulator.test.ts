@@ -17,5 +17,6 @@ describe('simulated volumes', () => {
     expect(new Set(names).size).toBe(names.length);
   });
 
-  itRunsClean(volume, seedRange(1, 5));
+  // Seed 9 starts from a map with placed entries.
+  itRunsClean(volume, [...seedRange(1, 5), 9]);
 });

@@ -2,12 +2,15 @@
 import { Prng } from '../../../src/base/index.ts';
 import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
+import { PLACED_BUGS } from './bugs/placed.ts';
 import { simulateFullStore } from './full.ts';
 import type { SimulationOptions } from './setting.ts';
 import { VolumeSimulation } from './simulation.ts';
 
 /** Every Nth run uses a store that is intermittently full. */
 const FULL_EVERY = 4;
+/** Every Nth run starts from a map with placed entries. */
+const PLACED_EVERY = 9;
 
 /** Draws widely varying parameters: a bug that never shows with average ones may show immediately with extreme ones. */
 function drawOptions(seed: number): SimulationOptions {
@@ -28,15 +31,17 @@ export const VOLUME: Scenario = {
   name: 'volume',
   bugs: BUGS,
 
+  canHave: (seed, bugName) => seed % PLACED_EVERY === 0 || !PLACED_BUGS.some(({ name }) => name === bugName),
+
   run(seed, bugName) {
     const bug = BUGS.find(({ name }) => name === bugName);
-    const options = bug ? { hooks: bug.hooks } : {};
+    const options = { isPlaced: seed % PLACED_EVERY === 0, ...(bug && { hooks: bug.hooks }) };
     return seed % FULL_EVERY === 0 ? runFull(seed, options) : runVolumes(seed, options);
   },
 };
 
 /** Runs on an intermittently full store, alternating between the semantics of the two drivers. */
-async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks'>): Promise<Report> {
+async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks' | 'isPlaced'>): Promise<Report> {
   const isExact = seed % (2 * FULL_EVERY) === 0;
   const { world, counts } = simulateFullStore(
     { ...drawOptions(seed), ...options },
@@ -48,7 +53,7 @@ async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks'>):
 
 export async function runVolumes(
   seed: number,
-  options: Pick<Partial<SimulationOptions>, 'faults' | 'ground' | 'hooks' | 'flushes' | 'cutTakeovers'>,
+  options: Pick<Partial<SimulationOptions>, 'faults' | 'ground' | 'hooks' | 'flushes' | 'cutTakeovers' | 'isPlaced'>,
 ): Promise<Report> {
   return runAndReport(new VolumeSimulation({ ...drawOptions(seed), ...options }));
 }

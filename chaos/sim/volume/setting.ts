@@ -67,6 +67,8 @@ export interface SimulationOptions {
   readonly steps: number;
   readonly faults: boolean;
   readonly hooks?: Hooks;
+  /** The first volume starts from a map with placed entries, not from an empty one. */
+  readonly isPlaced?: boolean;
   /** A simulated store over a simulated disk by default. */
   readonly ground?: StorageBackend;
   /** The probability of a crash per step. */

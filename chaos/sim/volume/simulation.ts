@@ -18,6 +18,7 @@ import { nextTurn } from '../turns.ts';
 import { expectNothingDead, SimCollector } from './collector.ts';
 import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
 import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
+import { addPlacedVolume } from './placed-image.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { SimRegistry } from './registry.ts';
 import {
@@ -111,7 +112,8 @@ export class VolumeSimulation {
   }
 
   async run(): Promise<void> {
-    this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new ReferenceDisk());
+    if (this.options.isPlaced) await this.pump(addPlacedVolume(this));
+    else this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
       await this.oneStep();
       if (this.failure) throw this.failure;

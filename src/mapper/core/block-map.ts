@@ -4,6 +4,7 @@
  */
 import { assert, type PageRef, unreachable } from '../../base/index.ts';
 import { type Checkpoint, checkpointTree } from './checkpoint.ts';
+import type { BlockId } from './id-set.ts';
 import { LEAF_FANOUT, Leaf } from './leaf.ts';
 import { CachedPage, LoadedPages, type PageHolder } from './loaded-pages.ts';
 import { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
@@ -73,6 +74,13 @@ export class BlockMap implements PageHolder {
     const page = this.find(index);
     assert(page !== null, `block ${index} is not loaded`);
     return (page.leaf as Leaf).partial(index - page.first);
+  }
+
+  /** Returns the index of the block object whose generation `generationOf` has just returned. */
+  objectIndexOf(index: number): number {
+    const page = this.find(index);
+    assert(page !== null, `block ${index} is not loaded`);
+    return (page.leaf as Leaf).objectIndex(index - page.first);
   }
 
   /** Returns the page to load next after `generationOf(index)` has returned `MISSING`. */
@@ -149,6 +157,12 @@ export class BlockMap implements PageHolder {
       default:
         return unreachable(change, 'map change');
     }
+  }
+
+  /** Like `apply`, for a plain entry that refers to any immutable block object. No journal record can express this. */
+  place(index: number, object: BlockId): MissingPage | null {
+    assert(object.generation > 0, 'a placed entry has a generation');
+    return this.set(index, object.generation, null, object.index);
   }
 
   /**
@@ -274,7 +288,7 @@ export class BlockMap implements PageHolder {
     return MISSING;
   }
 
-  private set(index: number, value: number, partial: PartialEntry | null): MissingPage | null {
+  private set(index: number, value: number, partial: PartialEntry | null, objectIndex = index): MissingPage | null {
     let page = this.find(index);
     if (page === null) {
       if (this.wanted !== null) return this.wanted;
@@ -284,7 +298,9 @@ export class BlockMap implements PageHolder {
     const leaf = page.leaf as Leaf;
     const before = leaf.count;
     const changed =
-      partial === null ? leaf.set(index - page.first, value) : leaf.setPartial(index - page.first, partial);
+      partial === null
+        ? leaf.set(index - page.first, value, objectIndex)
+        : leaf.setPartial(index - page.first, partial);
     if (changed) this.recordChange(page, leaf.count - before);
     return null;
   }

@@ -7,7 +7,7 @@ import { assert, type PageRef } from '../../base/index.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
 import type { MissingPage } from './lookup.ts';
 import { decodePage, expectPosition, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
-import { SUB_BLOCKS } from './types.ts';
+import { type PartialEntry, SUB_BLOCKS } from './types.ts';
 
 /** A request for a page. The caller reads it and passes its bytes to the generator's `next`. */
 interface PageStep {
@@ -150,12 +150,16 @@ function diffLeaves(from: Leaf | null, to: Leaf | null, first: number, ranges: R
     const after = to?.get(slot) ?? 0;
     const at = (first + slot) * SUB_BLOCKS;
     if (before !== PARTIAL && after !== PARTIAL) {
-      if (before !== after) push(done, ranges.add(at, at + SUB_BLOCKS, after === 0));
+      if (before !== after || from?.objectIndex(slot) !== to?.objectIndex(slot))
+        push(done, ranges.add(at, at + SUB_BLOCKS, after === 0));
       continue;
     }
     for (let sub = 0; sub < SUB_BLOCKS; sub++) {
       const source = sourceOf(to, slot, after, sub);
-      if (source !== sourceOf(from, slot, before, sub)) push(done, ranges.add(at + sub, at + sub + 1, source === 0));
+      const isSame =
+        source === sourceOf(from, slot, before, sub) &&
+        (source === 0 || sourceIndexOf(to as Leaf, slot, sub) === sourceIndexOf(from as Leaf, slot, sub));
+      if (!isSame) push(done, ranges.add(at + sub, at + sub + 1, source === 0));
     }
   }
   return done;
@@ -168,9 +172,18 @@ function push(list: DiffRange[], range: DiffRange | null): void {
 /** Returns the generation of the block object that holds a sub-block, or 0 if there is none. */
 function sourceOf(leaf: Leaf | null, slot: number, value: number, sub: number): number {
   if (value !== PARTIAL || leaf === null) return value;
-  const { generation, base, presenceLow, presenceHigh } = leaf.partial(slot);
-  const word = sub < 32 ? presenceLow : presenceHigh;
-  return ((word >>> (sub & 31)) & 1) === 1 ? generation : base;
+  const entry = leaf.partial(slot);
+  return isPresent(entry, sub) ? entry.generation : entry.base;
+}
+
+/** Returns the index of that block object. */
+function sourceIndexOf(leaf: Leaf, slot: number, sub: number): number {
+  const entry = leaf.get(slot) === PARTIAL ? leaf.partial(slot) : null;
+  return entry === null || isPresent(entry, sub) ? leaf.objectIndex(slot) : entry.baseIndex;
+}
+
+function isPresent({ presenceLow, presenceHigh }: PartialEntry, sub: number): boolean {
+  return (((sub < 32 ? presenceLow : presenceHigh) >>> (sub & 31)) & 1) === 1;
 }
 
 function* load(ref: PageRef, level: number | null, first: number): Diff<Page> {

@@ -27,7 +27,7 @@ export function visitJournalReferences(
       if (change.kind === 'keys') visitKeys(change.bytes);
       if (change.kind !== 'plain' && change.kind !== 'partial') continue;
       visit(change.generation, change.index);
-      if (change.kind === 'partial' && change.base > 0) visit(change.base, change.index);
+      if (change.kind === 'partial' && change.base > 0) visit(change.base, change.baseIndex);
     }
   }
 }

@@ -54,7 +54,7 @@
  *      3  partial: index (8), generation (8), base (8), presence (4 high, 4 low)
  *      4  truncate: index (8)
  *      5  naming: generation (8), 1 if the other generations are closed (1)
- *      6  reserved for hashed entries
+ *      6  partial whose base has another index, from feature level 4 on: like 3, then the index of the base (8)
  *      7  takeover, after which the earlier generations are unclean: generation (8)
  *      8  fenced: no generation is unclean any more
  *     10  keys, in a table: length (4), then that many bytes
@@ -80,24 +80,13 @@ export const RECORD_PLAIN = 2;
 export const RECORD_PARTIAL = 3;
 export const RECORD_TRUNCATE = 4;
 export const RECORD_NAMING = 5;
+export const RECORD_PLACED_PARTIAL = 6;
 export const RECORD_TAKEOVER = 7;
 export const RECORD_FENCED = 8;
 export const RECORD_KEYS = 10;
 /** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
-export const RECORD_BYTES: readonly (number | undefined)[] = [
-  undefined,
-  9,
-  17,
-  33,
-  9,
-  10,
-  undefined,
-  9,
-  1,
-  undefined,
-  5,
-];
-const RECORD_BYTES_MAX = 33;
+export const RECORD_BYTES: readonly (number | undefined)[] = [undefined, 9, 17, 33, 9, 10, 41, 9, 1, undefined, 5];
+const RECORD_BYTES_MAX = 41;
 
 const FIRST_BUFFER_BYTES = 4096;
 
@@ -275,6 +264,10 @@ export class FrameWriter {
         view.setUint32(at + 25, change.presenceHigh);
         view.setUint32(at + 29, change.presenceLow);
         this.at = at + 33;
+        if (change.baseIndex === change.index) break;
+        view.setUint8(at, RECORD_PLACED_PARTIAL);
+        writeCounter(view, at + 33, change.baseIndex);
+        this.at = at + 41;
         break;
       case 'truncate':
         this.addNumbers(RECORD_TRUNCATE, change.index, -1);

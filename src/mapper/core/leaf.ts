@@ -2,6 +2,9 @@
  * The entries of one leaf page in memory: 1024 slots, each of which is absent, a plain generation, or a row in the
  * table of partial entries. A sparse leaf holds sorted (slot, value) pairs, because scattered writes to a huge volume
  * touch many leaves and fill none. A dense leaf is an array.
+ *
+ * The block object of a plain entry normally has the index of its block. A *placed* entry is a plain entry whose block
+ * object has another index. It comes from a stored object, and is immutable.
  */
 import { assert } from '../../base/index.ts';
 import type { PartialEntry } from './types.ts';
@@ -31,6 +34,8 @@ export class Leaf {
   private values: Float64Array;
   private rows: (PartialEntry | null)[] = [];
   private freeRows: number[] = [];
+  /** By slot: 1 + the index of the block object of a placed entry, otherwise 0. Null until an entry is placed. */
+  private placements: Float64Array | null = null;
 
   /** `expected` is the number of entries to come. It only sets the initial capacity. */
   constructor(first: number, expected = 0) {
@@ -45,7 +50,8 @@ export class Leaf {
 
   /** Estimated memory use. */
   get bytes(): number {
-    return LEAF_BYTES + this.values.byteLength + (this.slots?.byteLength ?? 0) + this.rows.length * ROW_BYTES;
+    const arrays = this.values.byteLength + (this.slots?.byteLength ?? 0) + (this.placements?.byteLength ?? 0);
+    return LEAF_BYTES + arrays + this.rows.length * ROW_BYTES;
   }
 
   /** Number of partial entries. */
@@ -59,6 +65,12 @@ export class Leaf {
     return value < 0 ? PARTIAL : value;
   }
 
+  /** Returns the index of the block object of a plain entry, or of a partial entry's own block object. */
+  objectIndex(slot: number): number {
+    const placement = this.placements?.[slot] ?? 0;
+    return placement === 0 ? this.first + slot : placement - 1;
+  }
+
   partial(slot: number): PartialEntry {
     const value = this.raw(slot);
     assert(value < 0, `slot ${slot} of the leaf at ${this.first} is not a partial entry`);
@@ -68,9 +80,10 @@ export class Leaf {
   }
 
   /** Makes the slot absent (0) or plain. Returns false if it is unchanged. */
-  set(slot: number, generation: number): boolean {
+  set(slot: number, generation: number, objectIndex = this.first + slot): boolean {
     const before = this.raw(slot);
-    if (before === generation) return false;
+    const moved = this.place(slot, objectIndex);
+    if (before === generation) return moved;
     if (before < 0) this.releaseRow(-1 - before);
     if (generation === 0) this.delete(slot);
     else this.put(slot, generation);
@@ -86,6 +99,7 @@ export class Leaf {
       this.rows[row] = copyOf(entry);
       return true;
     }
+    this.place(slot, this.first + slot);
     const row = this.freeRows.pop() ?? this.rows.length;
     this.rows[row] = copyOf(entry);
     this.put(slot, -1 - row);
@@ -113,6 +127,7 @@ export class Leaf {
 
   /** Makes all slots from `slot` on absent. */
   truncate(slot: number): void {
+    this.placements?.fill(0, slot);
     if (this.slots === null) {
       for (let at = this.next(slot); at < LEAF_FANOUT; at = this.next(at + 1)) this.set(at, 0);
       return;
@@ -123,6 +138,14 @@ export class Leaf {
       if (value < 0) this.releaseRow(-1 - value);
     }
     this.count = kept;
+  }
+
+  /** Returns false if the slot already has this object index. */
+  private place(slot: number, objectIndex: number): boolean {
+    if (this.objectIndex(slot) === objectIndex) return false;
+    this.placements ??= new Float64Array(LEAF_FANOUT);
+    this.placements[slot] = objectIndex === this.first + slot ? 0 : objectIndex + 1;
+    return true;
   }
 
   private raw(slot: number): number {
@@ -211,6 +234,7 @@ function samePartial(a: PartialEntry, b: PartialEntry): boolean {
   return (
     a.generation === b.generation &&
     a.base === b.base &&
+    a.baseIndex === b.baseIndex &&
     a.presenceLow === b.presenceLow &&
     a.presenceHigh === b.presenceHigh
   );
@@ -218,6 +242,6 @@ function samePartial(a: PartialEntry, b: PartialEntry): boolean {
 
 /** Copies the entry without the extra fields of a journal record, so that the caller's object is not kept alive. */
 function copyOf(entry: PartialEntry): PartialEntry {
-  const { generation, base, presenceLow, presenceHigh } = entry;
-  return { generation, base, presenceLow, presenceHigh };
+  const { generation, base, baseIndex, presenceLow, presenceHigh } = entry;
+  return { generation, base, baseIndex, presenceLow, presenceHigh };
 }

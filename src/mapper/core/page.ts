@@ -5,7 +5,7 @@
  * child takes 30 bytes and each checkpoint rewrites the whole path: this way a full inner page is no larger than a full
  * leaf.
  *
- * A page, version 1, all integers big-endian:
+ * A page, version 1 or 2, all integers big-endian:
  *
  *      0  4  magic 'ArPg'
  *      4  2  version
@@ -14,7 +14,8 @@
  *      8  8  index of the first block that the page covers
  *     16  2  number of entries that are not absent
  *     18  2  number of rows in the table of partial entries (leaves only)
- *     20  4  zero
+ *     20  2  number of object indexes (leaves of version 2 only)
+ *     22  2  zero
  *     24     body
  *
  * Body of a leaf: form 0 has 1024 values of 8 bytes, and form 1 has `count` pairs of slot (2) and value (8). A leaf
@@ -22,7 +23,9 @@
  * 24 bytes each: generation (8), base (8; zero means that absent sub-blocks read as zeros), presence (4 high, 4 low).
  *
  * The two highest bits of a value are its kind: 0 plain (the rest is the generation; all zero means absent), 1 partial
- * (the rest is the row), 2 reserved for hashed entries, 3 reserved for future use.
+ * (the rest is the row). Their block objects have the index of the block. Version 2 adds kind 2, a plain entry whose
+ * block object has another index (a placed entry), and kind 3, a partial entry whose base has. Those object indexes
+ * follow the rows in slot order, 8 bytes each. Only a leaf with such an entry has version 2.
  *
  * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children
  * without allocated blocks are omitted.
@@ -40,8 +43,10 @@ import {
   writeCounter,
 } from '../../base/index.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
+import type { PartialEntry } from './types.ts';
 
-const PAGE_VERSION = 1;
+const BASIC_VERSION = 1;
+const PAGE_VERSION = 2;
 export const INNER_FANOUT = 256;
 /** Level 4 reaches 2^42 blocks: 2^64 bytes in blocks of 4 MiB, 256 PiB in blocks of 64 KiB. */
 export const MAX_LEVEL = 4;
@@ -55,11 +60,14 @@ const HEADER_BYTES = 24;
 const VALUE_BYTES = 8;
 const PAIR_BYTES = 10;
 const ROW_BYTES = 24;
+const INDEX_BYTES = 8;
 const CHILD_BYTES = 30;
 const FORM_ALL = 0;
 const FORM_PAIRS = 1;
-const KIND_PLAIN = 0;
-const KIND_PARTIAL = 1;
+/** The kind bits, in the high word of a value. */
+const PARTIAL_BIT = 0x4000_0000;
+const PLACED_BIT = 0x8000_0000;
+const KIND_BITS = PARTIAL_BIT + PLACED_BIT;
 const TWO_TO_32 = 0x1_0000_0000;
 
 assert(
@@ -117,9 +125,13 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
   const rows = leaf.partialCount;
   const all = leaf.count * PAIR_BYTES >= LEAF_FANOUT * VALUE_BYTES;
   const tableAt = HEADER_BYTES + (all ? LEAF_FANOUT * VALUE_BYTES : leaf.count * PAIR_BYTES);
-  const bytes = new Uint8Array(tableAt + rows * ROW_BYTES);
+  const placed = countPlaced(leaf);
+  let indexAt = tableAt + rows * ROW_BYTES;
+  const bytes = new Uint8Array(indexAt + placed * INDEX_BYTES);
   const view = viewOf(bytes);
   writeHeader(view, 0, all ? FORM_ALL : FORM_PAIRS, leaf.first, leaf.count, rows);
+  if (placed > 0) view.setUint16(4, PAGE_VERSION);
+  view.setUint16(20, placed);
   let row = 0;
   let written = 0;
   for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
@@ -130,17 +142,31 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
     }
     written++;
     const value = leaf.get(slot);
-    if (value !== PARTIAL) {
-      writeCounter(view, at, value);
-      continue;
-    }
-    view.setUint32(at, (KIND_PARTIAL << 30) >>> 0);
-    view.setUint32(at + 4, row);
-    writeRow(view, tableAt + row * ROW_BYTES, leaf, slot);
-    row++;
+    if (value === PARTIAL) {
+      view.setUint32(at, PARTIAL_BIT);
+      view.setUint32(at + 4, row);
+      writeRow(view, tableAt + row * ROW_BYTES, leaf, slot);
+      row++;
+    } else writeCounter(view, at, value);
+    if (placed === 0 || storedIndex(leaf, slot) === leaf.first + slot) continue;
+    view.setUint32(at, view.getUint32(at) + PLACED_BIT);
+    writeCounter(view, indexAt, storedIndex(leaf, slot));
+    indexAt += INDEX_BYTES;
   }
   assert(written === leaf.count && row === rows, 'the counts of a leaf match its entries');
   return bytes;
+}
+
+/** Returns the one object index of an entry that may differ from the index of its block. */
+function storedIndex(leaf: Leaf, slot: number): number {
+  return leaf.get(slot) === PARTIAL ? leaf.partial(slot).baseIndex : leaf.objectIndex(slot);
+}
+
+function countPlaced(leaf: Leaf): number {
+  let placed = 0;
+  for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1))
+    if (storedIndex(leaf, slot) !== leaf.first + slot) placed++;
+  return placed;
 }
 
 /** `inner.children` must hold the references of all children, and no child may be empty. */
@@ -204,7 +230,10 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
   if (form > FORM_PAIRS) throw newer(ref, `has form ${form}`);
   if (count === 0 || count > LEAF_FANOUT || rows > count) throw damaged(ref, `has ${count} entries and ${rows} rows`);
   const tableAt = HEADER_BYTES + (form === FORM_ALL ? LEAF_FANOUT * VALUE_BYTES : count * PAIR_BYTES);
-  if (view.byteLength !== tableAt + rows * ROW_BYTES) throw damaged(ref, `is ${view.byteLength} bytes long`);
+  const isBasic = view.getUint16(4) === BASIC_VERSION;
+  let indexAt = tableAt + rows * ROW_BYTES;
+  if (view.byteLength !== indexAt + (isBasic ? 0 : view.getUint16(20) * INDEX_BYTES))
+    throw damaged(ref, `is ${view.byteLength} bytes long`);
   if (count !== ref.blocks) throw damaged(ref, `has ${count} entries, but its parent expects ${ref.blocks}`);
   const leaf = new Leaf(first, count);
   const steps = form === FORM_ALL ? LEAF_FANOUT : count;
@@ -215,17 +244,23 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
     const at = form === FORM_ALL ? HEADER_BYTES + step * VALUE_BYTES : HEADER_BYTES + step * PAIR_BYTES + 2;
     if (slot <= last || slot >= LEAF_FANOUT) throw damaged(ref, `has slot ${slot} after ${last}`);
     last = slot;
-    const kind = view.getUint32(at) >>> 30;
-    if (kind === KIND_PLAIN) {
-      const generation = counterAt(ref, view, at);
-      if (generation !== 0) leaf.set(slot, generation);
-    } else if (kind === KIND_PARTIAL) {
-      if (view.getUint32(at) !== KIND_PARTIAL << 30 || view.getUint32(at + 4) !== row || row >= rows)
-        throw damaged(ref, `has a wrong row in slot ${slot}`);
-      readRow(ref, view, tableAt + row * ROW_BYTES, leaf, slot);
+    const high = view.getUint32(at);
+    let objectIndex = first + slot;
+    if (high >= PLACED_BIT) {
+      if (isBasic) throw newer(ref, `has an entry of kind ${high >>> 30} in slot ${slot}`);
+      if (indexAt === view.byteLength) throw damaged(ref, `has no object index for slot ${slot}`);
+      objectIndex = counterAt(ref, view, indexAt);
+      indexAt += INDEX_BYTES;
+    }
+    const value = counterAt(ref, view, at, KIND_BITS);
+    if ((high & PARTIAL_BIT) !== 0) {
+      if (value !== row || row >= rows) throw damaged(ref, `has a wrong row in slot ${slot}`);
+      leaf.setPartial(slot, readRow(ref, view, tableAt + row * ROW_BYTES, slot, objectIndex));
       row++;
-    } else throw newer(ref, `has an entry of kind ${kind} in slot ${slot}`);
+    } else if (value !== 0) leaf.set(slot, value, objectIndex);
+    else if (high !== 0) throw damaged(ref, `has a placed entry without a block object in slot ${slot}`);
   }
+  if (indexAt !== view.byteLength) throw damaged(ref, 'has more object indexes than placed entries');
   if (leaf.count !== count || row !== rows)
     throw damaged(ref, `has ${leaf.count} entries and ${row} rows, which does not match its header`);
   return leaf;
@@ -260,7 +295,7 @@ function decodeInner(ref: PageRef, view: DataView, level: number, first: number)
 
 function writeHeader(view: DataView, level: number, form: number, first: number, count: number, rows: number): void {
   view.setUint32(0, MAGIC);
-  view.setUint16(4, PAGE_VERSION);
+  view.setUint16(4, BASIC_VERSION);
   view.setUint8(6, level);
   view.setUint8(7, form);
   writeCounter(view, 8, first);
@@ -276,21 +311,16 @@ function writeRow(view: DataView, at: number, leaf: Leaf, slot: number): void {
   view.setUint32(at + 20, entry.presenceLow);
 }
 
-function readRow(ref: PageRef, view: DataView, at: number, leaf: Leaf, slot: number): void {
+function readRow(ref: PageRef, view: DataView, at: number, slot: number, baseIndex: number): PartialEntry {
   const generation = counterAt(ref, view, at) as Generation;
   if (generation === 0) throw damaged(ref, `has a partial entry without a block object in slot ${slot}`);
   const base = counterAt(ref, view, at + 8) as Generation;
-  leaf.setPartial(slot, {
-    generation,
-    base,
-    presenceHigh: view.getUint32(at + 16),
-    presenceLow: view.getUint32(at + 20),
-  });
+  return { generation, base, baseIndex, presenceHigh: view.getUint32(at + 16), presenceLow: view.getUint32(at + 20) };
 }
 
 /** Reads a counter from verified bytes. No writer produces a value beyond the safe integer range. */
-function counterAt(ref: PageRef, view: DataView, at: number): number {
-  const value = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
+function counterAt(ref: PageRef, view: DataView, at: number, ignoredHighBits = 0): number {
+  const value = ((view.getUint32(at) & ~ignoredHighBits) >>> 0) * TWO_TO_32 + view.getUint32(at + 4);
   if (!Number.isSafeInteger(value)) throw damaged(ref, `has an invalid number at byte ${at}`);
   return value;
 }

@@ -27,6 +27,7 @@ import {
   RECORD_KEYS,
   RECORD_NAMING,
   RECORD_PARTIAL,
+  RECORD_PLACED_PARTIAL,
   RECORD_PLAIN,
   RECORD_TAKEOVER,
   RECORD_TRUNCATE,
@@ -184,13 +185,15 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
       return { kind: 'absent', index: index() };
     case RECORD_PLAIN:
       return { kind: 'plain', index: index(), generation: generation(at + 9) };
-    case RECORD_PARTIAL: {
+    case RECORD_PARTIAL:
+    case RECORD_PLACED_PARTIAL: {
       const presence = { presenceHigh: view.getUint32(at + 25), presenceLow: view.getUint32(at + 29) };
       return {
         kind: 'partial',
         index: index(),
         generation: generation(at + 9),
         base: generation(at + 17, -1),
+        baseIndex: kind === RECORD_PARTIAL ? index() : number(at + 33, -1, Number.MAX_SAFE_INTEGER),
         ...presence,
       };
     }

@@ -6,12 +6,14 @@ export const SUB_BLOCKS = 64;
 
 /**
  * A partial copy-on-write block. Its block object holds only some sub-blocks; the others are read from the immutable
- * block object of the same index in generation `base`. Bit i of the bitmap, counted from the least significant bit of
- * `presenceLow`, represents sub-block i.
+ * block object (`base`, `baseIndex`). Bit i of the bitmap, counted from the least significant bit of `presenceLow`,
+ * represents sub-block i.
  */
 export interface PartialEntry {
   readonly generation: Generation;
   readonly base: Generation;
+  /** The index of the block itself, unless the entry was a placed one before its first write. */
+  readonly baseIndex: number;
   readonly presenceLow: number;
   readonly presenceHigh: number;
 }

@@ -12,8 +12,11 @@ import { decodePage, expectPosition, expectRoot } from './page.ts';
 export interface WalkVisitor {
   /** Called once for each reachable page, before it is read. */
   page(ref: PageRef): void;
-  /** Called for a reachable block object once for each page that references it, also as the base of a partial block. */
-  object(generation: Generation, index: number): void;
+  /**
+   * Called for each reference to a block object, also as the base of a partial block. `index` belongs to the name of
+   * the block object, and `block` is the index of the entry that refers to it.
+   */
+  object(generation: Generation, index: number, block: number): void;
 }
 
 export class PageWalk {
@@ -80,14 +83,15 @@ export class PageWalk {
 
   private visitLeaf(leaf: Leaf): void {
     for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
+      const block = leaf.first + slot;
       const value = leaf.get(slot);
       if (value !== PARTIAL) {
-        this.visitor.object(value as Generation, leaf.first + slot);
+        this.visitor.object(value as Generation, leaf.objectIndex(slot), block);
         continue;
       }
-      const { generation, base } = leaf.partial(slot);
-      this.visitor.object(generation, leaf.first + slot);
-      if (base !== 0) this.visitor.object(base, leaf.first + slot);
+      const { generation, base, baseIndex } = leaf.partial(slot);
+      this.visitor.object(generation, block, block);
+      if (base !== 0) this.visitor.object(base, baseIndex, block);
     }
   }
 }

@@ -86,7 +86,7 @@ class Inspection {
   };
   private readonly store: BlockStore;
   /** Blocks of the journal or of one page that are still to be looked up. */
-  private readonly pending: ObjectName[] = [];
+  private readonly pending: (ObjectName & { readonly block: number })[] = [];
   private journal: StoredJournal | null = null;
 
   constructor(store: BlockStore) {
@@ -101,8 +101,8 @@ class Inspection {
     this.journal = journal;
     this.report.hasCheckpoint = journal.checkpoint !== null;
     if (journal.isOfTable) this.report.content = 'table';
-    for (const [index, generations] of journal.blocks)
-      for (const generation of generations) this.visit(generation, index);
+    for (const [block, names] of journal.blocks)
+      for (const { generation, index } of names) this.visit(generation, index, block);
     return journal.checkpoint === null ? initialRoot : journal.checkpoint.root;
   }
 
@@ -139,14 +139,15 @@ class Inspection {
   }
 
   /** The owner has removed the objects of entries that the journal replaces. */
-  private readonly visitStored = (generation: Generation, index: number): void => {
+  private readonly visitStored = (generation: Generation, index: number, block: number): void => {
     const { journal } = this;
-    if (journal === null || (index < journal.droppedFrom && !journal.blocks.has(index))) this.visit(generation, index);
+    if (journal === null || (block < journal.droppedFrom && !journal.blocks.has(block)))
+      this.visit(generation, index, block);
   };
 
-  private visit(generation: Generation, index: number): void {
-    this.report.blocks = Math.max(this.report.blocks, index + 1);
-    if (generation > 0) this.pending.push({ generation, index });
+  private visit(generation: Generation, index: number, block: number): void {
+    this.report.blocks = Math.max(this.report.blocks, block + 1);
+    if (generation > 0) this.pending.push({ generation, index, block });
   }
 
   private async lookUpBlocks(): Promise<void> {
@@ -156,7 +157,7 @@ class Inspection {
       const exists = await Promise.all(batch.map((name) => this.store.objectExists(name)));
       const missing = batch[exists.indexOf(false)];
       if (missing !== undefined)
-        this.report.problem = `block ${missing.index}: its object of generation ${missing.generation} is missing`;
+        this.report.problem = `block ${missing.block}: its object of generation ${missing.generation} is missing`;
     }
   }
 }

@@ -251,7 +251,7 @@ async function recordPresence(
     setPlain(block, own);
     return;
   }
-  const entry: PartialEntry = { generation: own.generation, base: base.generation, ...presence };
+  const entry: PartialEntry = { generation: own.generation, base: base.generation, baseIndex: base.index, ...presence };
   await map.recordChange({ kind: 'partial', index: block.index, ...entry });
   block.partial = entry;
   block.base = base;

@@ -328,16 +328,18 @@ export class ServedVolume implements SplitOwner {
     if (generation === 0) return;
     const partial = generation === PARTIAL ? this.pages.partial(block.index) : null;
     const own = partial?.generation ?? (generation as Generation);
+    const objectIndex = this.pages.objectIndexOf(block.index);
     block.partial = partial;
-    if (partial) block.base = this.blockStore.immutableObject(partial.base, block.index);
+    if (partial) block.base = this.blockStore.immutableObject(partial.base, partial.baseIndex);
     if (this.owned?.map.isLive(own)) {
+      assert(objectIndex === block.index, 'a placed entry is never live');
       block.writable = this.owned.map.store.object(own, block.index);
       block.object = block.writable;
       if (partial) this.merger?.wanted();
       if (this.fencer !== null && this.owned.map.isUnclean(own) && !this.fencer.has(block.index))
         this.fence(block, block.writable);
     } else {
-      block.object = this.blockStore.immutableObject(own, block.index);
+      block.object = this.blockStore.immutableObject(own, objectIndex);
     }
   }
 

@@ -4,8 +4,20 @@ import type { PageRef } from '../../../src/base/index.ts';
 import { BlockMap, END, MISSING, PARTIAL } from '../../../src/mapper/core/block-map.ts';
 import { LoadedPages } from '../../../src/mapper/core/loaded-pages.ts';
 import { INDEX_LIMIT } from '../../../src/mapper/core/page.ts';
-import type { EntryChange } from '../../../src/mapper/core/types.ts';
-import { absent, codeOf, generation, NaiveMap, PageStore, partial, partialEntry, plain, truncate } from './support.ts';
+import {
+  absent,
+  type Change,
+  codeOf,
+  generation,
+  NaiveMap,
+  PageStore,
+  partial,
+  partialEntry,
+  placed,
+  placedPartial,
+  plain,
+  truncate,
+} from './support.ts';
 
 describe('a map', () => {
   it('is empty initially and after all entries are dropped', () => {
@@ -37,11 +49,11 @@ describe('a map', () => {
     );
     const check = (at: BlockMap) => {
       expect(store.get(at, 0)).toBe(4);
-      expect(store.get(at, 1)).toEqual(partialEntry(5, 4, 0xffff_ffff, 0x8000_0000));
+      expect(store.get(at, 1)).toEqual(partialEntry(1, 5, 4, 0xffff_ffff, 0x8000_0000));
       expect(at.generationOf(1)).toBe(PARTIAL);
       expect(store.get(at, 2)).toBe(0);
       expect(store.get(at, 1023)).toBe(2 ** 53 - 1);
-      expect(store.get(at, 1024)).toEqual(partialEntry(6, 0));
+      expect(store.get(at, 1024)).toEqual(partialEntry(1024, 6, 0));
       expect(store.get(at, INDEX_LIMIT - 1)).toBe(7);
       expect(at.blocks).toBe(5);
     };
@@ -90,7 +102,7 @@ describe('a map', () => {
   it('grows one level at a time, and loses levels when it shrinks', () => {
     const store = new PageStore();
     const map = new BlockMap(null);
-    const pagesOf = (...changes: EntryChange[]) => {
+    const pagesOf = (...changes: Change[]) => {
       store.apply(map, ...changes);
       return store.checkpoint(map).pages.length;
     };
@@ -310,7 +322,12 @@ const indexes = fc.oneof(
     .tuple(fc.constantFrom(1024, 2048, 2 ** 18, 2 ** 26, 2 ** 34, 2 ** 41), fc.integer({ min: -3, max: 3 }))
     .map(([border, offset]) => border + offset),
 );
-const changes: fc.Arbitrary<EntryChange> = fc.oneof(
+const changes: fc.Arbitrary<Change> = fc.oneof(
+  {
+    weight: 4,
+    arbitrary: fc.tuple(indexes, fc.nat(1), indexes).map(([index, value, at]) => placed(index, 1 + value, at)),
+  },
+  { weight: 2, arbitrary: fc.tuple(indexes, indexes).map(([index, at]) => placedPartial(index, 9, 1, at)) },
   {
     weight: 6,
     arbitrary: fc.tuple(indexes, fc.integer({ min: 1, max: 9 })).map(([index, value]) => plain(index, value)),
@@ -325,7 +342,7 @@ const changes: fc.Arbitrary<EntryChange> = fc.oneof(
   { weight: 1, arbitrary: indexes.map(truncate) },
 );
 type Step =
-  | { do: 'change'; change: EntryChange }
+  | { do: 'change'; change: Change }
   | { do: 'checkpoint' | 'evict' | 'reload' | 'startCheckpoint' | 'endCheckpoint' }
   | { do: 'read'; index: number };
 const steps: fc.Arbitrary<Step> = fc.oneof(
@@ -402,7 +419,8 @@ describe('a map and its reference model', () => {
           const twin = new NaiveMap();
           const map = new BlockMap(null);
           for (const [index, value, deep] of writes) {
-            const change = value === 0 ? absent(index) : deep ? partial(index, 1, 1, 7, value) : plain(index, value);
+            const whole = value > 3 ? placed(index, 1, value) : plain(index, value);
+            const change = value === 0 ? absent(index) : deep ? partial(index, 1, 1, 7, value) : whole;
             store.apply(map, change);
             twin.apply(change);
           }
@@ -411,6 +429,8 @@ describe('a map and its reference model', () => {
           expect(store.entries(new BlockMap(root))).toEqual(twin.sorted());
           store.apply(map, truncate(cut));
           twin.apply(truncate(cut));
+          store.apply(map, partial(1023, 1, 1));
+          twin.apply(partial(1023, 1, 1));
           expect(store.entries(map)).toEqual(twin.sorted());
           expect(map.blocks).toBe(twin.entries.size);
         },

@@ -323,7 +323,7 @@ describe('a journal', () => {
     segment.writer.begin();
     segment.writer.add(plain(1, 1));
     const inside = segment.writer as unknown as { view: DataView; frameAt: number };
-    inside.view.setUint8(inside.frameAt + 36, 6);
+    inside.view.setUint8(inside.frameAt + 36, 9);
     expect(codeOf(() => read([{ number: 1, bytes: segment.writer.finish(null) }]))).toBe('unsupported-version');
   });
 });

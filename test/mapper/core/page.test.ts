@@ -16,7 +16,14 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 function leafOf(entries: Record<number, number>, partial: number[] = [], first = 0): Leaf {
   const leaf = new Leaf(first);
   for (const [slot, value] of Object.entries(entries)) leaf.set(Number(slot), value);
-  for (const slot of partial) leaf.setPartial(slot, partialEntry(5, 4, 3, 0x8000_0000));
+  for (const slot of partial) leaf.setPartial(slot, partialEntry(first + slot, 5, 4, 3, 0x8000_0000));
+  return leaf;
+}
+
+function placedLeaf(): Leaf {
+  const leaf = leafOf({ 1: 6 });
+  leaf.set(2, 7, 0);
+  leaf.setPartial(9, partialEntry(0x2_0000_0001, 5, 4));
   return leaf;
 }
 
@@ -45,6 +52,30 @@ describe('a page', () => {
     );
   });
 
+  it('has version 2 only while an entry names another object index', () => {
+    const leaf = placedLeaf();
+    expect(hex(encodeLeaf(leaf))).toBe(
+      ['41725067', '0002', '00', '01', '0000000000000000', '0003', '0001', '0002', '0000'].join('') +
+        ['0001', '0000000000000006', '0002', '8000000000000007', '0009', 'c000000000000000'].join('') +
+        ['0000000000000005', '0000000000000004', '00000000', '00000001'].join('') +
+        ['0000000000000000', '0000000200000001'].join(''),
+    );
+    leaf.set(2, 7);
+    leaf.set(9, 5);
+    expect(encodeLeaf(leaf)).toEqual(encodeLeaf(leafOf({ 1: 6, 2: 7, 9: 5 })));
+  });
+
+  it('rejects object indexes that do not match its placed entries', () => {
+    const bytes = encodeLeaf(placedLeaf());
+    const damages = [
+      changed(bytes, 20, 2, 1),
+      changed(bytes, 26, 1, 0x80),
+      changed(bytes, 36, 1, 0),
+      changed(bytes, 40, 4, 0),
+    ];
+    for (const page of damages) expect(codeOf(() => decodePage(refOf(page, 3), page))).toBe('corrupt');
+  });
+
   it('uses the smaller of its two forms', () => {
     const leaf = new Leaf(0);
     const lengths: number[] = [];
@@ -62,7 +93,7 @@ describe('a page', () => {
     const bytes = encodeLeaf(leafOf({ 1: 1, 3: 3 }, [2]));
     const decode = (of: Uint8Array, blocks = 3) => codeOf(() => decodePage(refOf(of, blocks), of));
     expect(codeOf(() => decodePage(refOf(bytes, 3), changed(bytes, 30, 1, 77)))).toBe('corrupt');
-    expect(decode(changed(bytes, 4, 2, 2))).toBe('unsupported-version');
+    expect(decode(changed(bytes, 4, 2, 3))).toBe('unsupported-version');
     expect(decode(changed(bytes, 4, 2, 0))).toBe('corrupt');
     expect(decode(changed(bytes, 0, 4, 1))).toBe('corrupt');
     expect(decode(changed(bytes, 6, 1, 5))).toBe('corrupt');
@@ -93,19 +124,21 @@ describe('a page', () => {
       },
     );
     fc.assert(
-      fc.property(slots, fc.nat(1000), (entries, place) => {
+      fc.property(slots, fc.nat(1000), fc.nat(3), fc.maxSafeNat(), (entries, place, placedOfThree, objectIndex) => {
+        const indexOf = (slot: number) => (slot % 3 < placedOfThree ? objectIndex : place * 1024 + slot);
         const leaf = new Leaf(place * 1024);
         for (const [slot, value] of entries) {
-          if (value === 0) leaf.setPartial(slot, partialEntry(slot + 1, slot, slot * 7, slot));
-          else leaf.set(slot, value);
+          if (value === 0) leaf.setPartial(slot, partialEntry(indexOf(slot), slot + 1, slot, slot * 7, slot));
+          else leaf.set(slot, value, indexOf(slot));
         }
         const bytes = encodeLeaf(leaf);
         const back = decodePage(refOf(bytes, entries.length), bytes) as Leaf;
         expect(back.first).toBe(place * 1024);
         expect(back.count).toBe(entries.length);
         for (const [slot, value] of entries) {
-          if (value === 0) expect(back.partial(slot)).toEqual(partialEntry(slot + 1, slot, slot * 7, slot));
-          else expect(back.get(slot)).toBe(value);
+          if (value === 0)
+            expect(back.partial(slot)).toEqual(partialEntry(indexOf(slot), slot + 1, slot, slot * 7, slot));
+          else expect([back.get(slot), back.objectIndex(slot)]).toEqual([value, indexOf(slot)]);
         }
         expect(encodeLeaf(back)).toEqual(bytes);
       }),
@@ -119,6 +152,7 @@ describe('a page', () => {
       inner.children[slot] = { generation: generation(6), sequence: slot, checksum: slot, blocks: 4 };
     const samples = [
       { bytes: encodeLeaf(leafOf({ 1: 1, 3: 3, 1000: 9 }, [2, 700])), blocks: 5 },
+      { bytes: encodeLeaf(placedLeaf()), blocks: 3 },
       { bytes: encodeInner(inner), blocks: 12 },
     ];
     for (const { bytes, blocks } of samples) {

@@ -3,7 +3,13 @@ import { expect } from 'vitest';
 import { ArchipelagoError, type ErrorCode, type Generation, type PageRef } from '../../../src/base/index.ts';
 import { type BlockMap, END, MISSING, type MissingPage, PARTIAL } from '../../../src/mapper/core/block-map.ts';
 import type { Checkpoint } from '../../../src/mapper/core/checkpoint.ts';
+import type { BlockId } from '../../../src/mapper/core/id-set.ts';
 import type { EntryChange, PartialEntry } from '../../../src/mapper/core/types.ts';
+
+/** A journal record, or a placed entry. */
+export type Change = EntryChange | { readonly kind: 'placed'; readonly index: number; readonly object: BlockId };
+/** The generation of a plain entry, the block object of a placed one, or a partial entry. */
+export type Entry = number | BlockId | PartialEntry;
 
 export const generation = (value: number): Generation => value as Generation;
 export const plain = (index: number, value: number): EntryChange => ({
@@ -14,12 +20,27 @@ export const plain = (index: number, value: number): EntryChange => ({
 export const absent = (index: number): EntryChange => ({ kind: 'absent', index });
 export const truncate = (index: number): EntryChange => ({ kind: 'truncate', index });
 
-export function partialEntry(value: number, base: number, presenceLow = 1, presenceHigh = 0): PartialEntry {
-  return { generation: generation(value), base: generation(base), presenceLow, presenceHigh };
+export function placed(index: number, value: number, objectIndex: number): Change {
+  return { kind: 'placed', index, object: { generation: generation(value), index: objectIndex } };
+}
+
+/** A partial entry whose base has any index. */
+export function placedPartial(index: number, value: number, base: number, baseIndex: number, low = 1): EntryChange {
+  return { kind: 'partial', index, ...partialEntry(baseIndex, value, base, low) };
+}
+
+export function partialEntry(
+  baseIndex: number,
+  value: number,
+  base: number,
+  presenceLow = 1,
+  presenceHigh = 0,
+): PartialEntry {
+  return { generation: generation(value), base: generation(base), baseIndex, presenceLow, presenceHigh };
 }
 
 export function partial(index: number, value: number, base: number, presenceLow = 1, presenceHigh = 0): EntryChange {
-  return { kind: 'partial', index, ...partialEntry(value, base, presenceLow, presenceHigh) };
+  return { kind: 'partial', index, ...partialEntry(index, value, base, presenceLow, presenceHigh) };
 }
 
 export class PageStore {
@@ -53,9 +74,10 @@ export class PageStore {
     return checkpoint;
   }
 
-  apply(map: BlockMap, ...changes: EntryChange[]): void {
+  apply(map: BlockMap, ...changes: Change[]): void {
     for (const change of changes) {
-      for (let missing = map.apply(change); missing !== null; missing = map.apply(change)) this.load(map, missing);
+      const apply = () => (change.kind === 'placed' ? map.place(change.index, change.object) : map.apply(change));
+      for (let missing = apply(); missing !== null; missing = apply()) this.load(map, missing);
     }
   }
 
@@ -63,11 +85,13 @@ export class PageStore {
     map.install(missing, this.read(missing));
   }
 
-  /** Returns 0, a generation, or the partial entry. */
-  get(map: BlockMap, index: number): number | PartialEntry {
+  /** Returns 0 for an absent entry. */
+  get(map: BlockMap, index: number): Entry {
     for (;;) {
       const value = map.generationOf(index);
       if (value === PARTIAL) return map.partial(index);
+      if (value > 0 && map.objectIndexOf(index) !== index)
+        return { generation: generation(value), index: map.objectIndexOf(index) };
       if (value !== MISSING) return value;
       this.load(map, map.missing(index));
     }
@@ -82,8 +106,8 @@ export class PageStore {
   }
 
   /** Returns all entries of the map. */
-  entries(map: BlockMap): Map<number, number | PartialEntry> {
-    const entries = new Map<number, number | PartialEntry>();
+  entries(map: BlockMap): Map<number, Entry> {
+    const entries = new Map<number, Entry>();
     for (let index = this.next(map, 0); index !== END; index = this.next(map, index + 1))
       entries.set(index, this.get(map, index));
     return entries;
@@ -92,20 +116,22 @@ export class PageStore {
 
 /** The reference model of a map. */
 export class NaiveMap {
-  readonly entries = new Map<number, number | PartialEntry>();
+  readonly entries = new Map<number, Entry>();
 
-  apply(change: EntryChange): void {
+  apply(change: Change): void {
     if (change.kind === 'absent') this.entries.delete(change.index);
     else if (change.kind === 'plain') this.entries.set(change.index, change.generation);
+    else if (change.kind === 'placed')
+      this.entries.set(change.index, change.object.index === change.index ? change.object.generation : change.object);
     else if (change.kind === 'partial') {
-      const { generation, base, presenceLow, presenceHigh } = change;
-      this.entries.set(change.index, { generation, base, presenceLow, presenceHigh });
+      const { generation, base, baseIndex, presenceLow, presenceHigh } = change;
+      this.entries.set(change.index, { generation, base, baseIndex, presenceLow, presenceHigh });
     } else if (change.kind === 'truncate') {
       for (const index of this.entries.keys()) if (index >= change.index) this.entries.delete(index);
     }
   }
 
-  sorted(): Map<number, number | PartialEntry> {
+  sorted(): Map<number, Entry> {
     return new Map([...this.entries].sort((a, b) => a[0] - b[0]));
   }
 }

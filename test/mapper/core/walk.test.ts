@@ -3,9 +3,21 @@ import { describe, expect, it } from 'vitest';
 import type { PageRef } from '../../../src/base/index.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { type DiffRange, diffMaps } from '../../../src/mapper/core/diff.ts';
-import { type EntryChange, type PartialEntry, SUB_BLOCKS } from '../../../src/mapper/core/types.ts';
+import { SUB_BLOCKS } from '../../../src/mapper/core/types.ts';
 import { PageWalk } from '../../../src/mapper/core/walk.ts';
-import { absent, codeOf, NaiveMap, PageStore, partial, plain, truncate } from './support.ts';
+import {
+  absent,
+  type Change,
+  codeOf,
+  type Entry,
+  NaiveMap,
+  PageStore,
+  partial,
+  placed,
+  placedPartial,
+  plain,
+  truncate,
+} from './support.ts';
 
 function diff(store: PageStore, older: PageRef | null, newer: PageRef | null, start = 0): DiffRange[] {
   const ranges: DiffRange[] = [];
@@ -41,11 +53,14 @@ function walk(
   return { pages, objects, walk: walked };
 }
 
-/** Returns the generation that holds a sub-block, or 0 for none. */
-function sourceOf(entry: number | PartialEntry | undefined, sub: number): number {
-  if (entry === undefined || typeof entry === 'number') return entry ?? 0;
+/** Returns the block object that holds a sub-block, or null for none. */
+function sourceOf(index: number, entry: Entry | undefined, sub: number): string | null {
+  if (entry === undefined) return null;
+  if (typeof entry === 'number') return `${entry}.${index}`;
+  if ('index' in entry) return `${entry.generation}.${entry.index}`;
   const word = sub < 32 ? entry.presenceLow : entry.presenceHigh;
-  return ((word >>> (sub & 31)) & 1) === 1 ? entry.generation : entry.base;
+  if (((word >>> (sub & 31)) & 1) === 1) return `${entry.generation}.${index}`;
+  return entry.base === 0 ? null : `${entry.base}.${entry.baseIndex}`;
 }
 
 const subBlocksOf = ({ first, end, zero }: DiffRange) =>
@@ -58,7 +73,10 @@ const indexes = fc.oneof(
     .tuple(fc.constantFrom(1024, 2 ** 18, 2 ** 26, 2 ** 41), fc.integer({ min: -2, max: 2 }))
     .map(([border, offset]) => border + offset),
 );
-const change: fc.Arbitrary<EntryChange> = fc.oneof(
+const change: fc.Arbitrary<Change> = fc.oneof(
+  // Few blocks and objects, so that versions often differ only in the object index.
+  { weight: 4, arbitrary: fc.tuple(fc.nat(2), fc.nat(2)).map(([index, at]) => placed(index, 1, at)) },
+  { weight: 3, arbitrary: fc.tuple(fc.nat(2), fc.nat(3)).map(([index, at]) => placedPartial(index, 9, 1, at)) },
   {
     weight: 5,
     arbitrary: fc.tuple(indexes, fc.integer({ min: 1, max: 4 })).map(([index, value]) => plain(index, value)),
@@ -79,7 +97,7 @@ interface Version {
   readonly entries: NaiveMap['entries'];
 }
 
-function build(store: PageStore, changes: readonly EntryChange[][]): Version[] {
+function build(store: PageStore, changes: readonly Change[][]): Version[] {
   const map = new BlockMap(null);
   const twin = new NaiveMap();
   return changes.map((list) => {
@@ -105,10 +123,10 @@ describe('a diff', () => {
             )) {
               for (let sub = 0; sub < SUB_BLOCKS; sub++) {
                 const [before, after] = [
-                  sourceOf(older.entries.get(index), sub),
-                  sourceOf(newer.entries.get(index), sub),
+                  sourceOf(index, older.entries.get(index), sub),
+                  sourceOf(index, newer.entries.get(index), sub),
                 ];
-                if (before !== after) expected.push([index * SUB_BLOCKS + sub, after === 0]);
+                if (before !== after) expected.push([index * SUB_BLOCKS + sub, after === null]);
               }
             }
             const ranges = diff(store, older.root, newer.root);
@@ -173,9 +191,10 @@ describe('a walk', () => {
         for (const { entries } of built) {
           for (const [index, entry] of entries) {
             if (typeof entry === 'number') expected.add(`${entry}.${index}`);
+            else if ('index' in entry) expected.add(`${entry.generation}.${entry.index}`);
             else {
               expected.add(`${entry.generation}.${index}`);
-              if (entry.base !== 0) expected.add(`${entry.base}.${index}`);
+              if (entry.base !== 0) expected.add(`${entry.base}.${entry.baseIndex}`);
             }
           }
         }

@@ -1,7 +1,9 @@
 /** What a GC cycle removes and what it keeps: each rule, with the sequence of events that requires it. */
+
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import { ID_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
+import { placedPartial } from '../core/support.ts';
 import { GcFixture } from './fixture.ts';
 
 /**
@@ -188,6 +190,7 @@ describe('a cycle', () => {
       index: 3,
       generation: 2 as Generation,
       base: 1 as Generation,
+      baseIndex: 3,
       presenceLow: 1,
       presenceHigh: 0,
     } as const;
@@ -197,6 +200,19 @@ describe('a cycle', () => {
     await fixture.map(disk).checkpoint();
     await fixture.collect();
     expect(await fixture.stored()).toEqual(['1/1', '1/3', '2/2', '2/3']);
+  });
+
+  it('keeps the base that a journal record names, even if it has the index of another block', async () => {
+    const { fixture, disk, base } = await sharedDisk();
+    await fixture.map(disk).checkpoint();
+    await fixture.createObject(disk, 3);
+    await fixture.record(disk, placedPartial(3, 2, 1, 2));
+    fixture.remove(base);
+    await fixture.collect();
+    expect(await fixture.stored()).toContain('1/2');
+    await fixture.map(disk).checkpoint();
+    await fixture.collect();
+    expect(await fixture.stored()).toEqual(['1/1', '1/2', '2/2', '2/3']);
   });
 
   it("keeps a clone's initial root until the clone has its own map", async () => {

@@ -44,7 +44,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-does-not-keep-guest-away',
     mistake: 'a merge does not block guest I/O to its block',
-    seed: 36,
+    seed: 54,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {

@@ -1,0 +1,51 @@
+/** Planted bugs that each assume that a block object has the index of its block. They need a map with placed entries. */
+import type { WalkVisitor } from '../../../../src/mapper/core/walk.ts';
+import type { Bug } from './bug.ts';
+
+interface CollectorInside {
+  markTree(reached: { maps: { visitor: WalkVisitor } }, ...rest: unknown[]): Promise<void>;
+}
+
+export const PLACED_BUGS: readonly Bug[] = [
+  {
+    name: 'walk-ignores-placed-index',
+    mistake: 'GC marks the block object with the index of the block, not the one that a placed entry names',
+    seed: 243,
+    caughtBy: 'no-live-object-freed',
+    hooks: {
+      collection(collection) {
+        const inside = collection as unknown as CollectorInside;
+        const markTree = inside.markTree.bind(inside);
+        inside.markTree = (reached, ...rest) => {
+          const { page, object } = reached.maps.visitor;
+          reached.maps.visitor = { page, object: (generation, _index, block) => object(generation, block, block) };
+          return markTree(reached, ...rest);
+        };
+      },
+    },
+  },
+  {
+    name: 'journal-drops-base-index',
+    mistake: 'the record of a partial block does not name the index of its base',
+    seed: 18,
+    caughtBy: 'acknowledged-survives-death',
+    hooks: {
+      map(map) {
+        const record = map.recordChange.bind(map);
+        map.recordChange = (change) =>
+          record(change.kind === 'partial' ? { ...change, baseIndex: change.index } : change);
+      },
+    },
+  },
+  {
+    name: 'read-ignores-placed-index',
+    mistake: 'a volume opens the block object with the index of the block, not the one that a placed entry names',
+    seed: 18,
+    caughtBy: 'reads-are-current',
+    hooks: {
+      map(map) {
+        map.pages.objectIndexOf = (index) => index;
+      },
+    },
+  },
+];
