@@ -27,7 +27,7 @@ import {
   signalProcess,
 } from '../../src/node/local/processes.ts';
 import { CONTROL_NODE_FLAGS } from '../../src/node/runtime.ts';
-import { DATA_PID_FILE } from '../../src/node/start-checks.ts';
+import { DATA_PID_FILE, INDEX_PID_FILE } from '../../src/node/start-checks.ts';
 import { parseSize } from '../../src/terminal/sizes.ts';
 import type { AtEnd } from './ending.ts';
 import { type Ended, LAUNCHER, run, runToEnd } from './programs.ts';
@@ -293,6 +293,12 @@ export class Cluster {
   dataPid(name: string): number | null {
     const data = readPidFile(join(nodePaths(this.directory, name).directory, DATA_PID_FILE));
     return data !== null && isRunning(data) ? data.pid : null;
+  }
+
+  /** Returns the pid of a node's index process. */
+  indexPid(name: string): number | null {
+    const index = readPidFile(join(nodePaths(this.directory, name).directory, INDEX_PID_FILE));
+    return index !== null && isRunning(index) ? index.pid : null;
   }
 
   /** Returns the pid of a node's object gateway. */

@@ -4,21 +4,28 @@ import { checkFileStore, type NodeStore, openFileStore, openMemoryStore, openRad
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
 
-/** With `exists`, a missing store is not created. `takeovers` is for a process that takes over volumes. */
-export async function openStore(config: NodeConfig, exists: boolean, log: Log, takeovers?: Turns): Promise<NodeStore> {
+/** What a process does for a file store. `takeovers` is for a process whose event loop a takeover must not block. */
+export interface StoreRole {
+  readonly reserve: 'maintain' | 'use';
+  readonly takeovers?: Turns;
+}
+
+/** With `exists`, a missing store is not created. */
+export async function openStore(
+  config: NodeConfig,
+  exists: boolean,
+  log: Log,
+  role: StoreRole = { reserve: 'use' },
+): Promise<NodeStore> {
   const { store, clusterId } = config;
   if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
-  if (store.kind === 'file') {
-    const role =
-      takeovers === undefined ? ({ reserve: 'use' } as const) : ({ reserve: 'maintain', takeovers } as const);
-    return openFileStore({ ...store, clusterId, clock: systemClock, log, ...role });
-  }
+  if (store.kind === 'file') return openFileStore({ ...store, clusterId, clock: systemClock, log, ...role });
   if (store.kind === 'memory') return openMemoryStore();
   const onBlocklisted = () => {
     log.error(
       {},
       'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); ' +
-        'the next data process connects as a new client',
+        'the next process connects as a new client',
     );
     process.exit(1);
   };

@@ -254,15 +254,7 @@ export const CONTROL_PROCESS = {
   },
 };
 
-/** The object index, as a data process serves it on its Unix socket and to other nodes. */
-export const OBJECT_INDEX = {
-  name: DATA_PROCESS.name,
-  /** A forwarded request has a timeout. `IndexRequests` decides whether a request may be retried. */
-  methods: { files: method<IndexCall, unknown>({ timeoutMs: Number.POSITIVE_INFINITY }) },
-};
-
 export type VolumeMethods = typeof VOLUME_METHODS;
 export type NodeMethods = typeof NODE_METHODS;
 export type DataMethods = typeof DATA_PROCESS.methods;
 export type ControlMethods = typeof CONTROL_PROCESS.methods;
-export type IndexMethods = typeof OBJECT_INDEX.methods;

@@ -3,11 +3,10 @@
  * of that, and a data process keeps its buffers off the heap. Measured: 115 instead of 185 MiB for an idle node.
  */
 export const CONTROL_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=2'];
-/**
- * V8 also lets the old generation grow to four times its live size. Measured: 320 instead of 470 MiB with a million
- * stored objects.
- */
+/** V8 also lets the old generation grow to four times its live size. */
 export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4', '--heap-growing-percent=60'];
+/** The index process retains the changes since the last checkpoint, and allocates much for each request. */
+export const INDEX_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=8', '--heap-growing-percent=60'];
 /**
  * The object gateway retains little and allocates much, and no VM waits for it. Non-incremental garbage collection
  * saves a sixth of its CPU time.

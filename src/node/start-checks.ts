@@ -22,6 +22,7 @@ export function refuseRemoved({ name, dataDirectory }: Home): void {
 
 /** Exists from the first start on. */
 export const DATA_PID_FILE = 'data.pid';
+export const INDEX_PID_FILE = 'index.pid';
 
 /**
  * Throws `corrupt` if the Raft directory of a node that has run before is missing. The node would start as a new member

@@ -16,12 +16,14 @@ function identify(): string {
 
 const atStart = identify();
 
+export const wasUpgraded = (): boolean => identify() !== atStart;
+
 /**
  * Must be called before restarting a child process. Without systemd to restart the whole node, trying the new files is
  * better than exiting.
  */
 export function exitIfUpgraded(log: Log): void {
-  if (!process.env['NOTIFY_SOCKET'] || identify() === atStart) return;
+  if (!process.env['NOTIFY_SOCKET'] || !wasUpgraded()) return;
   log.error({}, 'stopping: a child process has ended after an upgrade; systemd restarts the node with the new version');
   process.exit(1);
 }

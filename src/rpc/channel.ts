@@ -1,6 +1,7 @@
 /**
  * Calls and notices between two processes of a node. The messages of one direction, responses included, arrive in
- * order: a caller that has its response has also received every earlier notice.
+ * order: a caller that has its response has also received every earlier notice. Over a `LinePort` or a `MemoryPort`,
+ * the parameters and the result of a call may be a `Uint8Array`, which is passed unchanged.
  */
 import { ArchipelagoError, type Clock, type ErrorBody } from '../base/index.ts';
 import { type Caller, dispatch, type Handlers, handlerOf, type MethodTable, type ParametersOf } from './methods.ts';
@@ -21,9 +22,9 @@ export interface ChannelPeer<Table> {
 }
 
 type Message =
-  | { kind: 'request'; id: number; method: string; parameters: unknown }
+  | { kind: 'request'; id: number; method: string; parameters?: unknown; bytes?: Uint8Array }
   | { kind: 'notice'; method: string; parameters: unknown }
-  | { kind: 'answer'; id: number; value?: unknown; error?: ErrorBody };
+  | { kind: 'answer'; id: number; value?: unknown; bytes?: Uint8Array; error?: ErrorBody };
 
 /** One end of a channel. It serves the methods of `Local` and calls those of `Remote`. */
 export class Channel<Local, Remote extends MethodTable> {
@@ -45,7 +46,11 @@ export class Channel<Local, Remote extends MethodTable> {
 
   readonly request: Caller<Remote> = (method, parameters, timeoutMs, signal) =>
     this.pending.start(this.peer, method, timeoutMs, signal, (id) => {
-      if (this.post({ kind: 'request', id, method, parameters })) return;
+      const message: Message =
+        parameters instanceof Uint8Array
+          ? { kind: 'request', id, method, bytes: parameters }
+          : { kind: 'request', id, method, parameters };
+      if (this.post(message)) return;
       throw new ArchipelagoError('unavailable', `${this.peer} has exited`, { hint: 'it restarts within seconds' });
     });
 
@@ -67,11 +72,13 @@ export class Channel<Local, Remote extends MethodTable> {
     } else if (message.kind === 'answer') {
       const call = this.pending.take(message.id);
       if (message.error) call?.reject(ArchipelagoError.fromBody(message.error));
-      else call?.resolve(message.value);
+      else call?.resolve(message.bytes ?? message.value);
     } else {
-      const { id, method, parameters } = message;
+      const { id, method, parameters, bytes } = message;
       const fail = (error: ArchipelagoError) => this.post({ kind: 'answer', id, error: error.toBody() });
-      dispatch(handlers, method, parameters, (value) => this.post({ kind: 'answer', id, value }), fail);
+      const respond = (value: unknown) =>
+        this.post(value instanceof Uint8Array ? { kind: 'answer', id, bytes: value } : { kind: 'answer', id, value });
+      dispatch(handlers, method, bytes ?? parameters, respond, fail);
     }
   }
 }

@@ -1,4 +1,7 @@
-/** A `MessagePort` over a socket, with one line of JSON per message. Writes are batched per event loop iteration. */
+/**
+ * A `MessagePort` over a socket, with one line of JSON per message. If a message has `bytes`, its line has their
+ * `byteLength` instead, and they follow it unchanged. Writes are batched per event loop iteration.
+ */
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { nextTurn } from '../base/index.ts';
@@ -6,11 +9,21 @@ import type { MessagePort } from './channel.ts';
 
 const LINE_FEED = 10;
 
+interface Envelope {
+  bytes?: Uint8Array | undefined;
+  byteLength?: number;
+}
+
 export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] }> implements MessagePort {
   private readonly socket: Socket;
-  /** The chunks of an incomplete line. */
+  /** The chunks of an incomplete line, or of incomplete bytes. */
   private parts: Buffer[] = [];
-  private unsent = '';
+  /** The message whose bytes are being received. */
+  private incomplete: Envelope | null = null;
+  private missingBytes = 0;
+  /** `unsentText` follows `unsent`. */
+  private unsent: (string | Uint8Array)[] = [];
+  private unsentText = '';
 
   constructor(socket: Socket) {
     super();
@@ -21,16 +34,30 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
     socket.on('close', () => this.emit('disconnect'));
   }
 
+  /** The caller must not modify the message's `bytes` afterwards. */
   send(message: object): boolean {
-    if (this.unsent === '') void nextTurn().then(() => this.flush());
-    this.unsent += `${JSON.stringify(message)}\n`;
+    if (this.unsentText === '' && this.unsent.length === 0) void nextTurn().then(() => this.flush());
+    const { bytes } = message as Envelope;
+    if (bytes instanceof Uint8Array) {
+      const line = JSON.stringify({ ...message, bytes: undefined, byteLength: bytes.byteLength });
+      this.unsent.push(`${this.unsentText}${line}\n`, bytes);
+      this.unsentText = '';
+    } else this.unsentText += `${JSON.stringify(message)}\n`;
     return true;
   }
 
   private flush(): void {
-    const { unsent } = this;
-    this.unsent = '';
-    if (unsent !== '') this.socket.write(unsent);
+    const { socket, unsent, unsentText } = this;
+    this.unsentText = '';
+    if (unsent.length === 0) {
+      if (unsentText !== '') socket.write(unsentText);
+      return;
+    }
+    this.unsent = [];
+    socket.cork();
+    for (const part of unsent) socket.write(part);
+    if (unsentText !== '') socket.write(unsentText);
+    socket.uncork();
   }
 
   /** Flushes pending messages, as far as the kernel accepts them at once, and closes the socket. */
@@ -39,30 +66,62 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
     this.socket.destroy();
   }
 
-  /** Parses lines. A peer that sends anything but JSON is not a process of this node, and is disconnected. */
   private receive(chunk: Buffer): void {
-    let start = 0;
-    for (let end = chunk.indexOf(LINE_FEED); end !== -1; end = chunk.indexOf(LINE_FEED, start)) {
-      const message = parseLine(this.lineIn(chunk, start, end));
-      start = end + 1;
-      if (message === undefined) {
-        this.close();
-        return;
-      }
-      this.emit('message', message);
-    }
-    if (start < chunk.length) this.parts.push(chunk.subarray(start));
+    for (let start = 0; start < chunk.length; )
+      start = this.incomplete === null ? this.receiveLine(chunk, start) : this.receiveBytes(chunk, start);
   }
 
-  private lineIn(chunk: Buffer, start: number, end: number): string {
-    if (this.parts.length === 0) return chunk.toString('utf8', start, end);
-    const line = Buffer.concat([...this.parts, chunk.subarray(start, end)]).toString();
+  /**
+   * Returns the offset after the consumed part of the chunk. A peer that sends anything but JSON is not a process of
+   * this node, and is disconnected.
+   */
+  private receiveLine(chunk: Buffer, start: number): number {
+    const end = chunk.indexOf(LINE_FEED, start);
+    if (end === -1) {
+      this.parts.push(chunk.subarray(start));
+      return chunk.length;
+    }
+    const line =
+      this.parts.length === 0 ? chunk.toString('utf8', start, end) : this.complete(chunk, start, end).toString();
+    const message = parseLine(line);
+    const byteLength = message?.byteLength;
+    if (message === undefined || (byteLength !== undefined && !(Number.isSafeInteger(byteLength) && byteLength >= 0))) {
+      this.close();
+      return chunk.length;
+    }
+    if (byteLength === undefined) {
+      this.emit('message', message);
+      return end + 1;
+    }
+    this.incomplete = message;
+    this.missingBytes = byteLength;
+    return this.receiveBytes(chunk, end + 1);
+  }
+
+  private receiveBytes(chunk: Buffer, start: number): number {
+    const end = start + this.missingBytes;
+    if (end > chunk.length) {
+      this.parts.push(chunk.subarray(start));
+      this.missingBytes = end - chunk.length;
+      return chunk.length;
+    }
+    const message = this.incomplete!;
+    this.incomplete = null;
+    message.bytes = this.complete(chunk, start, end);
+    this.emit('message', message);
+    return end;
+  }
+
+  /** Returns the stored parts, followed by a range of the chunk. */
+  private complete(chunk: Buffer, start: number, end: number): Buffer {
+    const { parts } = this;
+    if (parts.length === 0) return chunk.subarray(start, end);
     this.parts = [];
-    return line;
+    return Buffer.concat([...parts, chunk.subarray(start, end)]);
   }
 }
 
-function parseLine(line: string): unknown {
+function parseLine(line: string): Envelope | undefined {
   try {
     return JSON.parse(line);
   } catch {

@@ -2,12 +2,13 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, EMPTY, type VolumeId } from '../../src/base/index.ts';
-import type { Link, Responder } from '../../src/net/index.ts';
+import type { Handler, Link, Responder } from '../../src/net/index.ts';
 import { NODE_CODEC } from '../../src/node/control/cluster-links.ts';
 import { nodeHandlers } from '../../src/node/control/node-handlers.ts';
-import { INDEX_CODEC } from '../../src/node/data/index-routes.ts';
-import { NODE_METHODS, type NodeMethods, OBJECT_INDEX } from '../../src/node/protocol.ts';
-import { type Handlers, LinkCalls } from '../../src/rpc/index.ts';
+import { IndexRoutes } from '../../src/node/data/index-routes.ts';
+import { type IndexCall, NODE_METHODS, type NodeMethods } from '../../src/node/protocol.ts';
+import type { VolumeRecord } from '../../src/registry/index.ts';
+import { fromJson, type Handlers, LinkCalls, toJson } from '../../src/rpc/index.ts';
 
 const id = 7 as VolumeId;
 const text = (bytes: Uint8Array | null = null) => Buffer.from(bytes ?? EMPTY).toString();
@@ -94,12 +95,28 @@ describe('calls between control processes', () => {
 
 describe('calls to the owner of the object index', () => {
   const REQUEST = '{"name":"stamp","request":{}}';
-  const create = (result: unknown) =>
-    new LinkCalls(INDEX_CODEC, OBJECT_INDEX.methods, { files: ({ name }) => [name, result] }, new ManualClock());
+  const create = (result: unknown, link: Link | null = null) => {
+    const call = async (_: string, request: Uint8Array) => toJson([(fromJson(request) as IndexCall).name, result]);
+    const routes = new IndexRoutes({
+      config: { name: 'n1', dataDirectory: '' },
+      index: { call: call as never, isDrained: false, socket: null },
+      registry: { propose: () => Promise.reject(new Error('the index exists')) },
+      linkTo: () => link,
+      links: () => [],
+      level: () => 4,
+      clock: new ManualClock(),
+    });
+    routes.update({ owner: { node: 'n2' } } as VolumeRecord);
+    const { request } = routes.withFallback({} as Handler);
+    return {
+      routes,
+      serve: (payload: Uint8Array, responder: Responder) => request(link!, 32, Buffer.of(), payload, responder),
+    };
+  };
 
   it('are sent as in 0.3.0, and again if the response needs a larger reservation', async () => {
     const { link, frames } = linkReplying([1, ''], [0, '"long"']);
-    expect(await create(null).over(link)('files', { name: 'stamp', request: {} })).toBe('long');
+    expect(await create(null, link).routes.route({ name: 'stamp', request: {} })).toBe('long');
     expect(frames).toEqual([
       [32, '', REQUEST, 262_144],
       [32, '', REQUEST, 16_777_216],

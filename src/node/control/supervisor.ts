@@ -22,9 +22,12 @@ const HEALTHY_MS = 10_000;
 export abstract class Supervisor<Local, Remote extends MethodTable, Port extends MessagePort = MessagePort> {
   /** Null until `initialize` has resolved for the current child. */
   channel: Channel<Local, Remote> | null = null;
-  /** `identity` is null if the child exited before it could be read. */
-  protected child: { readonly pid: number; readonly port: Port; readonly identity: ProcessIdentity | null } | null =
-    null;
+  /** `pid` is null if the child runs within this process. `identity` is also null if it exited before being read. */
+  protected child: {
+    readonly pid: number | null;
+    readonly port: Port;
+    readonly identity: ProcessIdentity | null;
+  } | null = null;
   protected readonly clock: Clock;
   protected readonly log: Log;
   protected abstract readonly peer: ChannelPeer<Remote>;
@@ -37,7 +40,7 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
     this.log = log;
   }
 
-  protected abstract spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: Port }>;
+  protected abstract spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number | null; port: Port }>;
   /** Prepares a new child for use. A rejection kills it. */
   protected abstract initialize(channel: Channel<Local, Remote>): Promise<void>;
 
@@ -65,7 +68,7 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
     try {
       const env = { ...BYTES_ENVIRONMENT, ...process.env, ...(cache ? { NODE_COMPILE_CACHE: cache } : {}) };
       const { pid, port } = await this.spawn(env);
-      const child = { pid, port, identity: identityOf(pid) };
+      const child = { pid, port, identity: pid === null ? null : identityOf(pid) };
       spawned = child;
       this.child = child;
       port.on('disconnect', () => void this.exited(child, startedMs));
@@ -87,15 +90,24 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
     this.channel = null;
     if (this.stopping) return;
     this.log.error({ pid: child.pid }, `${this.peer.name} has exited: restarting it`);
-    await this.whenGone(child.identity);
+    await this.retire(child.identity);
     if (this.clock.nowMs() - startedMs > HEALTHY_MS) this.resetBackoff();
     this.launchLater();
+  }
+
+  /** Resolves when a child whose channel has closed may be replaced. */
+  protected retire(identity: ProcessIdentity | null): Promise<void> {
+    return this.whenGone(identity);
+  }
+
+  protected beforeRestart(): void {
+    exitIfUpgraded(this.log);
   }
 
   private launchLater(): void {
     this.clock.setTimer(this.restartMs, () => {
       if (this.stopping) return;
-      exitIfUpgraded(this.log);
+      this.beforeRestart();
       this.launch().catch(() => undefined); // logged, and the next attempt follows
     });
     this.restartMs = Math.min(this.restartMs * 2, MAX_RESTART_MS);

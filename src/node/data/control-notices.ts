@@ -1,18 +1,29 @@
-/** Applies the notices of the control process: registry changes, the liveness epoch and the lease deadline. */
+/**
+ * Applies the notices of the control process: registry changes, the liveness epoch and the lease deadline. The index
+ * process receives them in the same order.
+ */
 import type { LivenessEpoch } from '../../base/index.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
-import type { IndexOwner } from '../../objects/index.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../protocol.ts';
 import type { Disconnects } from './disconnects.ts';
+import type { IndexChild } from './index-child.ts';
+import type { IndexRoutes } from './index-routes.ts';
 import type { Peers } from './peers.ts';
+
+/** The receivers of notices that concern the object index and garbage collection. */
+interface IndexParts {
+  readonly index: Pick<IndexChild, 'notify'>;
+  readonly routes: Pick<IndexRoutes, 'update'>;
+}
 
 export class ControlNotices {
   livenessEpoch = 0 as LivenessEpoch;
   /** The cluster's feature level. It can lag behind the level of other nodes. */
   level = 0;
   private readonly volumes: Volumes;
-  private readonly files: Pick<IndexOwner, 'update'>;
+  private readonly index: IndexParts['index'];
+  private readonly routes: IndexParts['routes'];
   private readonly peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
@@ -20,7 +31,7 @@ export class ControlNotices {
 
   constructor(
     volumes: Volumes,
-    files: Pick<IndexOwner, 'update'>,
+    { index, routes }: IndexParts,
     peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
@@ -29,25 +40,28 @@ export class ControlNotices {
     this.servers = servers;
     this.disconnects = disconnects;
     this.volumes = volumes;
-    this.files = files;
+    this.index = index;
+    this.routes = routes;
     this.peers = peers;
     this.nodeLease = nodeLease;
   }
 
   table({ volumes, nodes, level }: RegistryTable): void {
+    this.index.notify('table', { volumes, nodes, level });
     this.level = level;
     this.peers.replaceAll(nodes);
     for (const volume of volumes) this.disconnects.update(volume);
     this.volumes.replaceAll(volumes);
-    this.files.update(volumes.find(({ kind }) => kind === 'table') ?? null);
+    this.routes.update(volumes.find(({ kind }) => kind === 'table') ?? null);
     this.checkSizes();
   }
 
   registry(notice: RegistryNotice): void {
+    this.index.notify('registry', notice);
     if ('volume' in notice) {
       this.disconnects.update(notice.volume);
       this.volumes.update(notice.volume);
-      if (notice.volume.kind === 'table') this.files.update(notice.volume);
+      if (notice.volume.kind === 'table') this.routes.update(notice.volume);
       this.checkSizes();
     } else if ('removed' in notice) {
       this.disconnects.remove(notice.removed);
@@ -62,10 +76,12 @@ export class ControlNotices {
   }
 
   lease({ livenessEpoch, deadlineMs }: LeaseNotice): void {
+    this.index.notify('lease', { livenessEpoch, deadlineMs });
     this.nodeLease.extend(livenessEpoch, deadlineMs);
   }
 
   liveness({ livenessEpoch }: LivenessNotice): void {
+    this.index.notify('liveness', { livenessEpoch });
     this.livenessEpoch = livenessEpoch;
     this.nodeLease.begin(livenessEpoch);
   }

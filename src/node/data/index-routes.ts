@@ -1,21 +1,24 @@
 /**
- * Routes requests to the owner of the object index: this process, or the data process of another node. A request is
- * forwarded at most once. Retries are left to the caller.
+ * Routes requests to the owner of the object index: this node's index process, or the data process of another node.
+ * Requests and responses pass as bytes, because parsing them would delay volume I/O. A request is forwarded at most
+ * once. Retries are left to the caller.
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type VolumeId } from '../../base/index.ts';
 import type { Handler, Link } from '../../net/index.ts';
-import { type IndexOwner, RECEIPTS_LEVEL } from '../../objects/index.ts';
+import { RECEIPTS_LEVEL } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { Channel, LinePort, LinkCalls, type LinkCodec, type None } from '../../rpc/index.ts';
+import { Channel, fromJson, type Handlers, LinePort, type LinkFormat, LinkRequests, toJson } from '../../rpc/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
+import { INDEX_CLIENT, INDEX_ROUTER, type IndexClientMethods, type IndexRouterMethods } from '../index/methods.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import { listenForOwner } from '../own-socket.ts';
-import { type IndexCall, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
+import type { IndexCall } from '../protocol.ts';
+import type { IndexChild } from './index-child.ts';
 
-export const INDEX_CODEC: LinkCodec = {
+const INDEX_FRAMES: LinkFormat = {
   // `src/volume/forwarding/wire.ts` has the other frame types of bulk links.
   frameType: 32,
   // The reservation competes with the I/O of VMs. Only listings exceed the first size, and they are safe to repeat.
@@ -24,19 +27,16 @@ export const INDEX_CODEC: LinkCodec = {
     new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', {
       hint: 'list fewer names at a time',
     }),
-  encode: (_method, request) => request,
-  decode: (request) => ({ method: 'files', parameters: request }),
 };
 /** An unresponsive owner loses its lease well within this time. */
 const TIMEOUT_MS = 10_000;
 
 /** Changes nothing. Like every request, it makes a node acquire an index that has no owner. */
-const PROBE: IndexCall = { name: 'keepGenerations', request: { generations: [], released: [] } };
+const PROBE = toJson({ name: 'keepGenerations', request: { generations: [], released: [] } } satisfies IndexCall);
 
 export interface IndexRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;
-  /** The index owner in this process. */
-  readonly owner: Pick<IndexOwner, 'handle' | 'update' | 'declines' | 'own'>;
+  readonly index: Pick<IndexChild, 'call' | 'isDrained' | 'socket'>;
   readonly registry: RegistryPort;
   readonly linkTo: (node: string) => Link | null;
   /** The links to all other nodes. */
@@ -47,45 +47,75 @@ export interface IndexRoutesOptions {
 }
 
 export class IndexRoutes {
+  /** The registry's record of the index, which is null until the index exists. */
+  record: VolumeRecord | null = null;
   private readonly options: IndexRoutesOptions;
-  private readonly calls: LinkCalls<IndexMethods>;
-  private record: VolumeRecord | null = null;
+  private readonly requests: LinkRequests;
+  private readonly clients = new Set<Channel<IndexRouterMethods, IndexClientMethods>>();
+  /** The socket that the clients were last directed to. */
+  private announced: string | null = null;
   private placing: Promise<Link | null> | null = null;
 
   constructor(options: IndexRoutesOptions) {
     this.options = options;
-    const files = (request: IndexCall) => this.serveLocally(request);
-    this.calls = new LinkCalls(INDEX_CODEC, OBJECT_INDEX.methods, { files }, options.clock);
+    this.requests = new LinkRequests(INDEX_FRAMES, INDEX_ROUTER.methods, options.clock);
   }
 
-  /** Applies the registry's record of the index, which is null until the index exists. */
   update(record: VolumeRecord | null): void {
     this.record = record;
-    this.options.owner.update(record);
+    this.announceOwner();
+  }
+
+  isIndex(id: VolumeId): boolean {
+    return this.record?.id === id;
+  }
+
+  /** Directs the clients to the index process while this node is the owner, and back to this process afterwards. */
+  announceOwner(): void {
+    const { config, index } = this.options;
+    const socket = this.record?.owner?.node === config.name ? index.socket : null;
+    if (socket === this.announced) return;
+    this.announced = socket;
+    for (const client of this.clients) client.notify('owner', { socket });
   }
 
   /** Listens for the object gateway and the control process. */
   async begin(): Promise<void> {
     const { config, clock } = this.options;
-    const handlers = { files: (request: IndexCall) => this.route(request) };
-    const client = { name: 'the client', methods: {} };
-    const server = createServer(
-      (socket) => new Channel<IndexMethods, None>(new LinePort(socket), handlers, client, clock),
-    );
+    const handlers: Handlers<IndexRouterMethods> = {
+      files: (call) => this.route(call),
+      relay: (request) => this.relay(request),
+    };
+    const server = createServer((socket) => {
+      const client = new Channel(new LinePort(socket), handlers, INDEX_CLIENT, clock);
+      this.clients.add(client);
+      socket.once('close', () => this.clients.delete(client));
+      client.notify('owner', { socket: this.announced });
+    });
     await listenForOwner(server, join(config.dataDirectory, FILES_SOCKET));
   }
 
+  /** Like `relay`, for a request that this node may have to answer itself: an owner of 0.3.0 has no `stamp`. */
+  async route(call: IndexCall): Promise<unknown> {
+    if (call.name === 'stamp' && this.options.level() < RECEIPTS_LEVEL) return null;
+    return fromJson(await this.relay(toJson(call)));
+  }
+
   /** Fails with `unavailable` or `stale-epoch` if nothing was done, and with `timeout` if the outcome is unknown. */
-  async route(request: IndexCall): Promise<unknown> {
-    if (request.name === 'stamp' && this.options.level() < RECEIPTS_LEVEL) return null;
+  private async relay(request: Uint8Array): Promise<Uint8Array> {
     if (this.record === null) await this.createTable();
-    const link = this.options.owner.declines ? await this.place() : this.linkToOwner();
+    const link = this.declines ? await this.place() : this.linkToOwner();
     return link === null ? this.serveLocally(request) : this.forward(link, request);
   }
 
   /** Gives the index an owner if it has none. Fails with `stale-epoch` if it has another one already. */
   async ensureOwner(): Promise<void> {
-    await (this.options.owner.declines ? this.place() : this.serveLocally(PROBE));
+    await (this.declines ? this.place() : this.serveLocally(PROBE));
+  }
+
+  /** True if the index has no owner, and another node should become it. */
+  private get declines(): boolean {
+    return this.options.index.isDrained && this.record?.owner === null;
   }
 
   /** Returns null if this node is the owner, or if there is none. */
@@ -126,7 +156,7 @@ export class IndexRoutes {
         if (code !== 'unavailable' && code !== 'timeout') throw error;
       }
     }
-    await this.options.owner.own();
+    await this.options.index.call('own', {});
     return null;
   }
 
@@ -135,12 +165,12 @@ export class IndexRoutes {
     return registry.propose<'createTable'>({ type: 'createTable', createdAt: new Date(clock.wallMs()).toISOString() });
   }
 
-  private serveLocally({ name, request }: IndexCall): Promise<unknown> {
-    return this.options.owner.handle(name, request as never);
+  private serveLocally(request: Uint8Array): Promise<Uint8Array> {
+    return this.options.index.call('relay', request);
   }
 
-  private forward(link: Link, request: IndexCall): Promise<unknown> {
-    return this.calls.over(link)('files', request, TIMEOUT_MS);
+  private forward(link: Link, request: Uint8Array): Promise<Uint8Array> {
+    return this.requests.send(link, 'files', request, (response) => response, TIMEOUT_MS);
   }
 
   /** Returns a handler that serves index requests from other nodes, and passes all other frames to `others`. */
@@ -148,8 +178,12 @@ export class IndexRoutes {
     return {
       message: (link, type, metadata, payload) => others.message(link, type, metadata, payload),
       request: (link, type, metadata, payload, responder) => {
-        if (type === INDEX_CODEC.frameType) this.calls.serve(payload, responder);
-        else others.request(link, type, metadata, payload, responder);
+        if (type === INDEX_FRAMES.frameType) {
+          this.serveLocally(payload).then(
+            (response) => this.requests.respond(responder, response),
+            (error: unknown) => responder.fail(ArchipelagoError.from(error, 'files')),
+          );
+        } else others.request(link, type, metadata, payload, responder);
       },
     };
   }

@@ -27,6 +27,7 @@ import { ControlNotices } from './control-notices.ts';
 import { CurrentNames } from './current-names.ts';
 import { Disconnects } from './disconnects.ts';
 import { FrontPort } from './front-port.ts';
+import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
 import { KeptClients } from './kept-clients.ts';
 import { maxNbdClients } from './open-files.ts';
 import { Peers } from './peers.ts';
@@ -83,6 +84,8 @@ control.on('disconnect', () => {
 });
 // It also exits with its parent, the front.
 process.on('disconnect', () => process.exit(0));
+// A stopped index process would not notice that its channel has closed.
+process.on('exit', () => running?.index.kill());
 // Ctrl-C and a terminal hangup reach the whole process group. Only the control process acts on them.
 process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
@@ -93,8 +96,9 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   dieOnBugs(log);
   const takeovers = new Turns();
   const [store, identity] = await Promise.all([
-    openStore(config, storeExists, log, takeovers),
+    openStore(config, storeExists, log, { reserve: 'maintain', takeovers }),
     loadOrCreateIdentity(config.identityFile),
+    endLeftoverIndex({ config, clock: systemClock, log }),
   ]);
   const net = await NetHost.start({
     identity,
@@ -111,6 +115,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     config,
     store,
     request: channel.request,
+    launchIndex: (env) => launchIndex({ config, store, clock: systemClock, log }, env),
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
     takeovers,
@@ -128,7 +133,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const names = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
   const servers = await serveNbd(config, names, log);
   const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));
-  const notices = new ControlNotices(volumes, routes, peers, lease, disconnects, servers);
+  const notices = new ControlNotices(volumes, services, peers, lease, disconnects, servers);
   const kept = new KeptClients({ front, servers, volumes, disconnects, clock: systemClock, log });
   const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
   running = { ...services, meter, peers, notices, statusRecord: record, mount, net, log, servers, kept };
@@ -180,7 +185,8 @@ async function stopClients({ keep }: { keep: boolean }): Promise<void> {
 
 /** The last step of a clean stop. */
 async function close(): Promise<void> {
-  const { net, store } = data();
+  const { index, net, store } = data();
+  await index.stop();
   await net.stop();
   await store.close();
 }

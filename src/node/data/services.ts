@@ -1,11 +1,10 @@
 /**
- * The parts of a data process that need no socket: volumes, the object index and garbage collection, and the requests
- * that they serve.
+ * The parts of a data process that need no socket: volumes, the supervisor of the index process, and the requests that
+ * they serve.
  */
 import type { NodeStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
-import { IndexOwner, IndexRepairs } from '../../objects/index.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
@@ -18,9 +17,9 @@ import {
 import type { NodeConfig } from '../config.ts';
 import type { ControlMethods, DataMethods } from '../protocol.ts';
 import type { ControlNotices } from './control-notices.ts';
-import { GcRuns } from './gc-runs.ts';
+import { IndexChild, type IndexChildOptions } from './index-child.ts';
 import { IndexRoutes } from './index-routes.ts';
-import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from './log-inspection.ts';
+import { blocksOf, epochOf, listLogs } from './log-inspection.ts';
 import type { Peers } from './peers.ts';
 import { readCopies, removeSets } from './registry-backups.ts';
 
@@ -35,20 +34,20 @@ export interface DataServicesOptions
   readonly links: () => readonly Link[];
   /** Sends a request to the control process. */
   readonly request: Caller<ControlMethods>;
+  readonly launchIndex: IndexChildOptions['launch'];
 }
 
 export interface DataServices {
   readonly store: NodeStore;
   readonly lease: NodeLease;
   readonly volumes: Volumes;
-  readonly files: IndexOwner;
-  readonly repairs: IndexRepairs;
+  readonly index: IndexChild;
   readonly routes: IndexRoutes;
-  readonly gcRuns: GcRuns;
 }
 
-export function createDataServices({ config, store, links, request, ...shared }: DataServicesOptions): DataServices {
-  const { bootId, clock, level, log, linkTo } = shared;
+export function createDataServices(options: DataServicesOptions): DataServices {
+  const { config, store, links, request, launchIndex, ...shared } = options;
+  const { bootId, clock, level, livenessEpoch, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
   // The method table cannot express which result type belongs to which command.
   const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
@@ -64,20 +63,25 @@ export function createDataServices({ config, store, links, request, ...shared }:
     ioTimeoutMs: config.ioTimeoutMs,
   };
   const volumes = new Volumes(context);
-  const files = new IndexOwner(context);
-  const routes = new IndexRoutes({ config, owner: files, registry, linkTo, links, level, clock });
-  const gcRuns = new GcRuns({
-    store,
+  const index: IndexChild = new IndexChild({
+    config,
     bootId,
-    volumes,
-    own: (id) => (files.isTable(id) ? routes.ensureOwner() : volumes.own(id)),
-    config: config.gc,
-    barrier: () => request('barrier', {}),
-    copied: () => request('copied', {}),
+    launch: launchIndex,
+    request,
+    state: () => ({
+      volumes: volumes.allRecords(),
+      level: level(),
+      livenessEpoch: livenessEpoch(),
+      deadlineMs: lease.current.deadline,
+    }),
+    record: () => routes.record,
+    ensureOwner: async (id) => void (await (routes.isIndex(id) ? routes.ensureOwner() : volumes.own(id))),
+    socketChanged: () => routes.announceOwner(),
     clock,
     log,
   });
-  return { store, lease, volumes, files, repairs: new IndexRepairs(context, files), routes, gcRuns };
+  const routes = new IndexRoutes({ config, index, registry, linkTo, links, level, clock });
+  return { store, lease, volumes, index, routes };
 }
 
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
@@ -93,7 +97,7 @@ export function serviceMethods(
     listLogs: () => listLogs(data().store),
     epochOf: ({ id }) => epochOf(data().store, id),
     blocksOf: (source) => blocksOf(data().store, source),
-    keptSnapshots: (query) => keptSnapshotsOf(data().store, query),
+    keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => data().notices.table(table),
     registry: (notice) => data().notices.registry(notice),
     lease: (notice) => data().notices.lease(notice),
@@ -101,24 +105,30 @@ export function serviceMethods(
     ping: () => undefined,
     snapshot: ({ id, name, volumeName }) => data().volumes.snapshot(id, name, volumeName),
     handOver: ({ id, to }) => data().volumes.handOver(id, data().peers.record(to)),
-    own: ({ id }) => (data().files.isTable(id) ? data().files.own() : data().volumes.own(id)),
+    own: ({ id }) => (data().routes.isIndex(id) ? data().index.call('own', {}) : data().volumes.own(id)),
     resize: ({ id, ...resize }) => data().volumes.resize(id, resize),
     remove: ({ id }) => data().volumes.removeVolume(id),
     check: ({ id }) => data().volumes.check(id),
-    checkIndex: ({ record }) => data().repairs.check(record),
-    repairIndex: ({ record }) => data().repairs.repair(record),
-    indexProgress: () => data().repairs.progress,
+    checkIndex: (request) => data().index.call('checkIndex', request),
+    repairIndex: (request) => data().index.call('repairIndex', request),
+    indexProgress: () => data().index.progress('indexProgress'),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),
-    collect: (cycle) => data().gcRuns.collect(cycle),
-    stopCollecting: () => data().gcRuns.stop(),
-    collection: () => data().gcRuns.progress,
-    collected: () => data().store.closeIdle(),
-    avoidIndex: () => data().files.stopAcquiring(),
-    owned: () => [...data().volumes.owned(), ...data().files.owned()],
-    release: ({ id }) => (data().files.isTable(id) ? data().files.release() : data().volumes.release(id)),
+    collect: (cycle) => data().index.call('collect', cycle),
+    stopCollecting: () => data().index.stopCollecting(),
+    collection: () => data().index.progress('collection'),
+    collected: () => {
+      data().store.closeIdle();
+      data().index.notify('collected', {});
+    },
+    avoidIndex: () => data().index.avoidIndex(),
+    owned: async () => {
+      const index = await data().index.owned();
+      return [...data().volumes.owned(), ...index];
+    },
+    release: ({ id }) => (data().routes.isIndex(id) ? data().index.release() : data().volumes.release(id)),
     storeStatus: () => data().store.status(),
   } satisfies Partial<Handlers<DataMethods>>;
 }

@@ -1,50 +1,96 @@
-/** Sends calls to the owner of the object index through the data process of this node. */
+/**
+ * Sends calls to the owner of the object index: to the index process while this node is the owner, and otherwise
+ * through the data process.
+ */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { type IndexCaller, IndexRequests, type ListQuery, listInParts } from '../../objects/index.ts';
-import { Channel, LinePort, type None } from '../../rpc/index.ts';
-import { type IndexCall, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
+import {
+  Channel,
+  type ChannelPeer,
+  fromJson,
+  type Handlers,
+  LinePort,
+  type MethodTable,
+  toJson,
+} from '../../rpc/index.ts';
+import {
+  INDEX_ROUTER,
+  type IndexClientMethods,
+  type IndexRouterMethods,
+  LOCAL_INDEX,
+  type LocalIndexMethods,
+} from '../index/methods.ts';
+import type { IndexCall } from '../protocol.ts';
 
 /** Well above the time that a failover of the owner takes. */
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = 50;
 
-type DataChannel = Channel<None, IndexMethods>;
-
 export class IndexClient {
   readonly call: IndexCaller;
-  private readonly socketPath: string;
-  private readonly clock: Clock;
-  private channel: Promise<DataChannel> | null = null;
+  private readonly router: Connection<IndexRouterMethods>;
+  private readonly local: Connection<LocalIndexMethods>;
+  private readonly routerPath: string;
+  /** The socket of the index process while this node is the owner. */
+  private localPath: string | null = null;
 
   constructor(socketPath: string, clock: Clock) {
-    this.socketPath = socketPath;
-    this.clock = clock;
+    this.routerPath = socketPath;
+    const owner = ({ socket }: { socket: string | null }) => {
+      this.localPath = socket;
+    };
+    this.router = new Connection(INDEX_ROUTER, { owner }, clock, () => owner({ socket: null }));
+    this.local = new Connection(LOCAL_INDEX, { owner }, clock, () => undefined);
     this.call = retrying((request) => this.send(request), clock);
   }
 
-  private async send(request: IndexCall): Promise<unknown> {
-    this.channel ??= this.connect();
-    return (await this.channel).request('files', request);
+  private async send(call: IndexCall): Promise<unknown> {
+    if (this.localPath !== null) return (await this.local.open(this.localPath)).request('files', call);
+    const router = await this.router.open(this.routerPath);
+    return call.name === 'stamp'
+      ? router.request('files', call)
+      : fromJson(await router.request('relay', toJson(call)));
+  }
+}
+
+/** A channel over a Unix socket. The first request after its end connects again. */
+class Connection<Remote extends MethodTable> {
+  private readonly peer: ChannelPeer<Remote>;
+  private readonly handlers: Handlers<IndexClientMethods>;
+  private readonly clock: Clock;
+  private readonly closed: () => void;
+  private channel: Promise<Channel<IndexClientMethods, Remote>> | null = null;
+
+  constructor(peer: ChannelPeer<Remote>, handlers: Handlers<IndexClientMethods>, clock: Clock, closed: () => void) {
+    this.peer = peer;
+    this.handlers = handlers;
+    this.clock = clock;
+    this.closed = closed;
   }
 
-  private async connect(): Promise<DataChannel> {
-    const socket = createConnection(this.socketPath);
-    // The next request reconnects.
+  open(path: string): Promise<Channel<IndexClientMethods, Remote>> {
+    this.channel ??= this.connect(path);
+    return this.channel;
+  }
+
+  private async connect(path: string): Promise<Channel<IndexClientMethods, Remote>> {
+    const socket = createConnection(path);
     socket.once('close', () => {
       this.channel = null;
+      this.closed();
     });
     try {
       await once(socket, 'connect');
     } catch (cause) {
-      throw new ArchipelagoError('unavailable', 'the data process of this node is starting', {
+      throw new ArchipelagoError('unavailable', `${this.peer.name} is starting`, {
         hint: 'try again in a second',
         cause,
       });
     }
-    return new Channel(new LinePort(socket), {}, OBJECT_INDEX, this.clock);
+    return new Channel(new LinePort(socket), this.handlers, this.peer, this.clock);
   }
 }
 

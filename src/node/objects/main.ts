@@ -2,8 +2,6 @@
  * The object gateway. It accesses the store directly, so that volume I/O never waits behind a download. It owns nothing
  * and may crash at any time: the control process supervises it and serves its registry queries.
  */
-import { readdirSync } from 'node:fs';
-import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
@@ -15,6 +13,7 @@ import { Authentication, GatewayGenerations, ObjectData, objectCalls } from '../
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
+import { lowerCpuPriority } from '../cpu-priority.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import { VERSION } from '../version.ts';
@@ -44,10 +43,7 @@ const handlers: Handlers<GatewayMethods> = {
 };
 const channel = new Channel<GatewayMethods, GatewayControlMethods>(process, handlers, GATEWAY_CONTROL, systemClock);
 
-// When CPU time is scarce, volume I/O in the data process takes precedence over object requests. On Linux each thread
-// has its own priority.
-const priority = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL);
-for (const thread of readdirSync('/proc/self/task')) setPriority(Number(thread), priority);
+lowerCpuPriority();
 
 // The gateway cannot serve without the control process.
 process.on('disconnect', () => process.exit(0));

@@ -6,10 +6,13 @@ import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
+import type { IndexProcessMethods } from '../../../src/node/index/methods.ts';
 import { IndexClient } from '../../../src/node/objects/index-client.ts';
 import { FILES_SOCKET } from '../../../src/node/objects/methods.ts';
+import type { IndexCall } from '../../../src/node/protocol.ts';
 import type { IndexCalls } from '../../../src/objects/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { type Caller, fromJson, toJson } from '../../../src/rpc/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';
 
 const QUERY = { limit: 500, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
@@ -35,11 +38,13 @@ async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promis
     onTestFinished(() => rmSync(dataDirectory, { recursive: true, force: true }));
     const routes = new IndexRoutes({
       config: { name, dataDirectory },
-      owner: {
-        update: () => undefined,
-        handle: (call) => answer(name, call) as Promise<never>,
-        declines: false,
-        own: () => Promise.reject(new Error('not drained')),
+      index: {
+        call: ((_, request) =>
+          answer(name, (fromJson(request as Uint8Array) as IndexCall).name).then(
+            toJson,
+          )) as Caller<IndexProcessMethods>,
+        isDrained: false,
+        socket: null,
       },
       registry: { propose: () => Promise.reject(new Error('there is a table')) },
       linkTo: () => linkBetween(member, place === 0 ? second : first),

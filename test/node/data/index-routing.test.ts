@@ -5,9 +5,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
 import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
+import type { IndexProcessMethods } from '../../../src/node/index/methods.ts';
 import { retrying } from '../../../src/node/objects/index-client.ts';
 import type { IndexCall } from '../../../src/node/protocol.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
+import { type Caller, fromJson, toJson } from '../../../src/rpc/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';
 import { CONTAINER, OwnerCluster } from '../../objects/owner-cluster.ts';
 import { settle } from '../../objects/support.ts';
@@ -24,9 +26,15 @@ async function threeNodes() {
   const nodes = members.map((member, place) => {
     const node = cluster.start(`n${place + 1}`);
     const links = members.flatMap((other) => (other === member ? [] : [linkBetween(member, other)]));
+    const call = (method: 'own' | 'relay', bytes: Uint8Array) => {
+      if (method === 'own') return node.owner.own();
+      const { name, request }: IndexCall = fromJson(bytes);
+      return node.owner.handle(name, request as never).then(toJson);
+    };
+    const index = { call: call as Caller<IndexProcessMethods>, isDrained: false, socket: null };
     const routes = new IndexRoutes({
       config: { name: node.name, dataDirectory: '' },
-      owner: node.owner,
+      index,
       registry: { propose: () => Promise.reject(new Error('the index exists')) },
       linkTo: (name) => links.find((link) => link.name === name) ?? null,
       links: () => links,
@@ -38,8 +46,16 @@ async function threeNodes() {
       routes.update(cluster.record);
       return routes.route(request);
     };
-    const drain = () => node.owner.stopAcquiring().then(() => node.owner.release());
-    return { node, member, links, routes, drain, ask: retrying(send, systemClock) };
+    const avoidIndex = () => {
+      index.isDrained = true;
+      return node.owner.stopAcquiring();
+    };
+    const drain = async () => {
+      await avoidIndex();
+      await node.owner.release();
+      routes.update(cluster.record);
+    };
+    return { node, member, links, routes, avoidIndex, drain, ask: retrying(send, systemClock) };
   });
   await Promise.all(nodes.flatMap(({ links }) => links.map((link) => link.waitUp(20_000))));
   type Node = (typeof nodes)[number];
@@ -51,7 +67,7 @@ describe('a drained node', () => {
   it('passes the index to another node, also with requests in flight', async () => {
     const { nodes, owner } = await threeNodes();
     const [n1] = nodes;
-    await n1.node.owner.stopAcquiring();
+    await n1.avoidIndex();
     const resume = n1.node.calls.hold('release');
     const released = n1.node.owner.release();
     await settle();

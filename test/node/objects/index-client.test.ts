@@ -6,9 +6,10 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
+import type { IndexRouterMethods } from '../../../src/node/index/methods.ts';
 import { IndexClient, retrying } from '../../../src/node/objects/index-client.ts';
-import type { IndexCall, IndexMethods } from '../../../src/node/protocol.ts';
-import { Channel, LinePort, type None } from '../../../src/rpc/index.ts';
+import type { IndexCall } from '../../../src/node/protocol.ts';
+import { Channel, fromJson, LinePort, type None, toJson } from '../../../src/rpc/index.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';
 
 it.each([
@@ -30,9 +31,9 @@ it.each([
     const path = join(temporaryDirectory(), 'files.sock');
     const sockets: Socket[] = [];
     const server = createServer((socket) => {
-      new Channel<IndexMethods, None>(
+      new Channel<IndexRouterMethods, None>(
         new LinePort(socket),
-        { files },
+        { files, relay: (request) => files(fromJson(request)).then(toJson) },
         { name: 'the client', methods: {} },
         systemClock,
       );

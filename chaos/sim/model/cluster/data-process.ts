@@ -9,6 +9,7 @@ import type { NodeConfig } from '../../../../src/node/config.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
 import { Disconnects } from '../../../../src/node/data/disconnects.ts';
+import { embedIndex } from '../../../../src/node/data/index-launcher.ts';
 import { createDataServices, type DataServices, serviceMethods } from '../../../../src/node/data/services.ts';
 import { CONTROL_PROCESS, type ControlMethods, DATA_PROCESS, type DataMethods } from '../../../../src/node/protocol.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
@@ -37,6 +38,7 @@ export class DataProcess {
       config,
       store,
       request: (method, parameters) => channel.request(method, parameters),
+      launchIndex: async () => embedIndex({ store, clock, log: silentLog }),
       livenessEpoch: () => notices.livenessEpoch,
       level: () => notices.level,
       takeovers: new Turns(),
@@ -46,7 +48,7 @@ export class DataProcess {
       linkTo: (node) => this.linkTo(node),
       links: () => registry.nodes().flatMap(({ name }) => (name === config.name ? [] : [this.linkTo(name)])),
     });
-    const { volumes, routes, lease } = this.services;
+    const { volumes, lease } = this.services;
     const peers = {
       replaceAll: () => undefined,
       update: () => undefined,
@@ -55,7 +57,7 @@ export class DataProcess {
     };
     const notices: ControlNotices = new ControlNotices(
       volumes,
-      routes,
+      this.services,
       peers,
       lease,
       new Disconnects(config.name, () => []),

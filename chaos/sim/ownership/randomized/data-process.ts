@@ -103,7 +103,7 @@ export class DataProcess {
     };
     this.notices = new ControlNotices(
       this.volumes,
-      { update: () => undefined },
+      { index: { notify: () => undefined }, routes: { update: () => undefined } },
       peers,
       this.lease,
       new Disconnects(name, () => []),

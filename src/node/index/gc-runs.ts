@@ -1,20 +1,18 @@
-/** Runs GC cycles in the data process, one at a time, at the request of the control process. */
+/** Runs GC cycles in the index process, one at a time, at the request of the control process. */
 import { ArchipelagoError, type Clock, type Log, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { ClosedLogs, GcCycle, type GcProgress } from '../../mapper/index.ts';
-import type { GcCycleStart } from '../../registry/index.ts';
-import type { Volumes } from '../../volume/index.ts';
+import type { GcCycleStart, VolumeRecord } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
 import type { GcResult } from '../protocol.ts';
 
 export interface GcRunsOptions {
   readonly store: BlockStore;
   readonly bootId: string;
-  readonly volumes: Volumes;
   readonly own: (id: VolumeId) => Promise<unknown>;
   readonly config: NodeConfig['gc'];
-  /** Resolves when this process has applied everything that the registry held at the call. */
-  readonly barrier: () => Promise<void>;
+  /** Returns all volumes and snapshots at a single registry index, which is no older than the call. */
+  readonly records: () => Promise<readonly VolumeRecord[]>;
   /** Resolves when the registry backup contains everything that was committed before the call. */
   readonly copied: () => Promise<void>;
   readonly clock: Clock;
@@ -33,12 +31,8 @@ export class GcRuns {
   /** Resolves when the cycle has ended, even if it failed. */
   async collect(begun: GcCycleStart): Promise<GcResult> {
     if (this.current) throw new ArchipelagoError('in-use', 'a GC cycle is already running on this node');
-    const { store, bootId, volumes, barrier, copied: mayRemove, clock, log } = this.options;
+    const { store, bootId, records, copied: mayRemove, clock, log } = this.options;
     const { maxOperationsPerSecond, memoryBytes } = this.options.config;
-    const records = async () => {
-      await barrier();
-      return volumes.allRecords();
-    };
     const takeOver = (id: VolumeId) => this.takeOver(id);
     const gcCycle = new GcCycle(begun, {
       store,

@@ -1,0 +1,153 @@
+/** The parts of an index process that need no socket: the object index, its repairs, and garbage collection. */
+import type { Clock, LivenessEpoch, Log, VolumeId } from '../../base/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
+import { PageCache } from '../../mapper/index.ts';
+import { IndexOwner, IndexRepairs, RECEIPTS_LEVEL } from '../../objects/index.ts';
+import type { Command, VolumeRecord } from '../../registry/index.ts';
+import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
+import { NodeLease, type RegistryPort } from '../../volume/index.ts';
+import { keptSnapshotsOf } from '../data/log-inspection.ts';
+import type { IndexCall, RegistryNotice, RegistryTable } from '../protocol.ts';
+import { GcRuns } from './gc-runs.ts';
+import {
+  INDEX_PARENT,
+  type IndexParentMethods,
+  type IndexProcessMethods,
+  type IndexState,
+  type StartIndex,
+} from './methods.ts';
+
+export interface IndexEnvironment {
+  readonly store: BlockStore;
+  readonly log: Log;
+  /** Serves the clients on this node. Returns the path of the socket, or null if there is none. */
+  readonly listen: (serve: (call: IndexCall) => Promise<unknown>) => Promise<string | null>;
+}
+
+/** Serves the data process at the other end of `port`. `open` is called for its `start`. */
+export function serveIndex(
+  port: MessagePort,
+  clock: Clock,
+  open: (start: StartIndex) => Promise<IndexEnvironment>,
+): void {
+  let running: IndexServices | null = null;
+  const index = (): IndexServices => {
+    if (running === null) throw new Error("the index process received a call before 'start'");
+    return running;
+  };
+  const handlers: Handlers<IndexProcessMethods> = {
+    async start(start) {
+      const { listen, ...environment } = await open(start);
+      running = new IndexServices({ ...start, ...environment, clock, request: channel.request });
+      return { socket: await listen((call) => index().serveClient(call)) };
+    },
+    activate: (state) => index().activate(state),
+    table: (table) => index().replaceAll(table),
+    registry: (notice) => index().update(notice),
+    lease: ({ livenessEpoch, deadlineMs }) => index().lease.extend(livenessEpoch, deadlineMs),
+    liveness: ({ livenessEpoch }) => index().begin(livenessEpoch),
+    ping: () => undefined,
+    relay: (request) => index().serve(fromJson(request)).then(toJson),
+    own: () => index().owner.own(),
+    release: () => index().owner.release(),
+    owned: () => index().owner.owned(),
+    avoidIndex: () => index().owner.stopAcquiring(),
+    checkIndex: ({ record }) => index().repairs.check(record),
+    repairIndex: ({ record }) => index().repairs.repair(record),
+    indexProgress: () => index().repairs.progress,
+    keptSnapshots: (query) => keptSnapshotsOf(index().store, query),
+    collect: (cycle) => index().gcRuns.collect(cycle),
+    stopCollecting: () => index().gcRuns.stop(),
+    collection: () => index().gcRuns.progress,
+    collected: () => index().store.closeIdle(),
+  };
+  const channel: Channel<IndexProcessMethods, IndexParentMethods> = new Channel(port, handlers, INDEX_PARENT, clock);
+}
+
+interface IndexServicesOptions extends StartIndex, Omit<IndexEnvironment, 'listen'> {
+  readonly clock: Clock;
+  /** Sends a request to the data process. */
+  readonly request: Caller<IndexParentMethods>;
+}
+
+class IndexServices {
+  readonly store: BlockStore;
+  readonly lease: NodeLease;
+  readonly owner: IndexOwner;
+  readonly repairs: IndexRepairs;
+  readonly gcRuns: GcRuns;
+  private readonly records = new Map<VolumeId, VolumeRecord>();
+  private livenessEpoch = 0 as LivenessEpoch;
+  private level = 0;
+
+  constructor({ config, bootId, store, clock, log, request }: IndexServicesOptions) {
+    this.store = store;
+    this.lease = new NodeLease(clock, config.ioTimeoutMs);
+    // The method table cannot express which result type belongs to which command.
+    const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
+    const context = {
+      node: config.name,
+      livenessEpoch: () => this.livenessEpoch,
+      level: () => this.level,
+      lease: () => this.lease.current,
+      registry,
+      blockStore: store,
+      pageCache: new PageCache(),
+      bootId,
+      clock,
+      log,
+    };
+    this.owner = new IndexOwner(context);
+    this.repairs = new IndexRepairs(context, this.owner);
+    this.gcRuns = new GcRuns({
+      store,
+      bootId,
+      records: async () => {
+        // The response follows the notices of all changes that were committed before the call.
+        await request('barrier', {});
+        return [...this.records.values()];
+      },
+      own: (id) => request('ensureOwner', { id }),
+      config: config.gc,
+      copied: () => request('copied', {}),
+      clock,
+      log,
+    });
+  }
+
+  activate({ livenessEpoch, deadlineMs, isDrained, ...table }: IndexState): void {
+    this.begin(livenessEpoch);
+    this.lease.extend(livenessEpoch, deadlineMs);
+    this.replaceAll(table);
+    if (isDrained) void this.owner.stopAcquiring();
+  }
+
+  begin(livenessEpoch: LivenessEpoch): void {
+    this.livenessEpoch = livenessEpoch;
+    this.lease.begin(livenessEpoch);
+  }
+
+  replaceAll({ volumes, level }: Omit<RegistryTable, 'nodes'>): void {
+    this.level = level;
+    this.records.clear();
+    for (const record of volumes) this.records.set(record.id, record);
+    this.owner.update(volumes.find(({ kind }) => kind === 'table') ?? null);
+  }
+
+  update(notice: RegistryNotice): void {
+    if ('volume' in notice) {
+      this.records.set(notice.volume.id, notice.volume);
+      if (notice.volume.kind === 'table') this.owner.update(notice.volume);
+    } else if ('removed' in notice) this.records.delete(notice.removed);
+    else if ('level' in notice) this.level = notice.level;
+  }
+
+  serve({ name, request }: IndexCall): Promise<unknown> {
+    return this.owner.handle(name, request as never);
+  }
+
+  /** Serves a client on this node, for which this node's feature level decides whether requests have ids. */
+  serveClient(call: IndexCall): Promise<unknown> {
+    return call.name === 'stamp' && this.level < RECEIPTS_LEVEL ? Promise.resolve(null) : this.serve(call);
+  }
+}
