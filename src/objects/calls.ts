@@ -1,11 +1,13 @@
 /** The calls from object gateways to the owner of the object index. Requests and responses are JSON. */
 
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
+import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { ObjectKey } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
+import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 
@@ -19,6 +21,8 @@ export type Refusal =
   | 'not-empty'
   /** The metadata would exceed `HEADER_LIMITS`. */
   | 'too-many-headers'
+  /** A block that the request wanted to share is no longer where it was found. */
+  | 'stale-source'
   /** The upload's generation was closed because its gateway seemed dead. The client must upload again. */
   | 'closed';
 
@@ -65,6 +69,8 @@ export interface Commit extends ObjectKey {
   readonly conditions: Conditions;
   /** Sent from feature level 4. It replaces `conditions`, and the metadata of the request. */
   readonly inPlace?: InPlaceCopy;
+  /** Sent from feature level 4. See `ObjectRecord.writer`. */
+  readonly writer?: string;
 }
 
 /**
@@ -77,12 +83,18 @@ export interface InPlaceCopy extends MetadataChange {
   readonly fromConditions: Conditions;
 }
 
-export interface UploadCommit extends Commit {
-  readonly headers: Headers;
-  readonly deleteAt: number | null;
+/** The content of a commit. `list` names a complete draft, which was built under the commit's generation. */
+export interface NewContent extends PieceContent<NewPiece> {
   readonly size: number;
   readonly blockBytes: number;
+  /** Empty if the content consists of pieces. */
   readonly blocks: readonly BlockRun[];
+  readonly merkle?: string;
+}
+
+export interface UploadCommit extends Commit, NewContent {
+  readonly headers: Headers;
+  readonly deleteAt: number | null;
   readonly etag: string;
   readonly contentType: string;
 }
@@ -145,7 +157,33 @@ export interface DeleteTarget {
 export const LISTED_AT_ONCE = 500;
 export const REMOVED_AT_ONCE = 500;
 
-export interface ObjectCalls {
+export interface PiecePage {
+  /** The offset of the first piece in the content. */
+  readonly start: number;
+  readonly pieces: readonly Piece[];
+  /** See `HeldBlock`. */
+  readonly holder: string;
+}
+
+/** Sent from feature level 4. All are idempotent. */
+export interface PieceCalls {
+  /** Adds a page to a draft, which has `offset` bytes so far. The first page creates the draft. */
+  appendPieces(request: {
+    readonly account: string;
+    readonly list: string;
+    readonly generation: Generation;
+    readonly offset: number;
+    readonly pieces: readonly NewPiece[];
+  }): Promise<Refused | null>;
+  /** Returns the page with the byte at `offset`. Fails with `not-found` if there is none. */
+  pieces(request: { readonly list: string; readonly offset: number }): Promise<PiecePage>;
+  /** Finds a block of any account. Only a caller that has the content itself may use the result. */
+  findBlock(request: { readonly account: string; readonly sha256: string }): Promise<HeldBlock | null>;
+  /** Removes a damaged block from the hash index of every account. */
+  forgetBlock(request: { readonly sha256: string; readonly block: ObjectName }): Promise<null>;
+}
+
+export interface ObjectCalls extends PieceCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -292,9 +330,20 @@ export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]
 type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;
 export type IndexCaller = <Name extends keyof IndexCalls>(name: Name, request: Request<Name>) => Reply<Name>;
 
+/** The calls of `ObjectCalls` that need no receipt. */
+const REPEATABLE = [
+  'look',
+  'containers',
+  'objects',
+  'appendPieces',
+  'pieces',
+  'findBlock',
+  'forgetBlock',
+] satisfies (keyof ObjectCalls)[];
+
 /** Returns an `ObjectCalls` that forwards each call to `ask`. */
 export function objectCalls(ask: IndexCaller): ObjectCalls {
-  const names = ['look', 'containers', 'objects', ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
+  const names = [...REPEATABLE, ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
   const calls = names.map((name) => [name, (request: never) => ask(name, request)]);
   return Object.fromEntries(calls) as ObjectCalls;
 }

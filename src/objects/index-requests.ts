@@ -27,6 +27,15 @@ export interface IndexRequest {
   readonly mayRetry: boolean;
 }
 
+/** Returns a function that reports whether the cluster has reached feature level 4, which it never leaves. */
+export function upgradeCheck(ask: IndexCaller): () => Promise<boolean> {
+  let isUpgraded = false;
+  return async () => {
+    if (!isUpgraded && (await ask('stamp', {})) !== null) isUpgraded = true;
+    return isUpgraded;
+  };
+}
+
 export class IndexRequests {
   private readonly ask: IndexCaller;
   private readonly ids: RequestIds;
@@ -88,8 +97,8 @@ class ChangeRequest implements IndexRequest {
 
   private async sendWithoutId(): Promise<unknown> {
     const { name } = this;
-    // `inPlace` needs feature level 4. The conditions of the request guard the copy instead.
-    const { inPlace: _, ...request } = this.request as Partial<Commit>;
+    // These fields need feature level 4. Without `inPlace`, the conditions of the request guard the copy.
+    const { inPlace: _inPlace, writer: _writer, ...request } = this.request as Partial<Commit>;
     try {
       return await this.ask(name, (this.isRetry ? request : withoutTombstoneCheck(name, request)) as never);
     } catch (error) {

@@ -15,7 +15,6 @@ export type {
   StatResult,
 } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
-export { snapshotTag } from './codec.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
@@ -29,7 +28,8 @@ export { ACCOUNT_USAGE_LEVEL } from './index/account-usage.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
-export { IndexRequests } from './index-requests.ts';
+export { IndexRequests, upgradeCheck } from './index-requests.ts';
+export { snapshotTag } from './object-codec.ts';
 export * from './operations/containers.ts';
 export {
   enforce,

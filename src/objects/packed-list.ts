@@ -5,8 +5,9 @@
 import { ArchipelagoError } from '../base/index.ts';
 import type { ByteString } from '../mapper/index.ts';
 import { LISTED_AT_ONCE, type ListedContainer, type ListedObject, type PackedList } from './calls.ts';
-import { listedContainer, listedObject } from './codec.ts';
+import { listedContainer } from './codec.ts';
 import type { ListQuery, Subdirectory } from './core/listing.ts';
+import { listedObject } from './object-codec.ts';
 
 /** An eighth of a full listing fits into a response even if every record has the largest size. */
 const PARTS = 8;

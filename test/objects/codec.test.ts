@@ -4,6 +4,7 @@ import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { TableEntry } from '../../src/mapper/index.ts';
 import * as codec from '../../src/objects/codec.ts';
 import type { ObjectRecord, Tombstone } from '../../src/objects/core/records.ts';
+import * as objectCodec from '../../src/objects/object-codec.ts';
 import { containersIn, objectsIn, packList } from '../../src/objects/packed-list.ts';
 
 const key = Buffer.from('k');
@@ -30,7 +31,7 @@ const object: ObjectRecord = {
 };
 const snapshotCopy: ObjectRecord = { ...object, blocks: [], etag: 'snapshot-9', snapshot: { id: snapshotId, root } };
 const tombstone: Tombstone = { epoch: 2, atMs: 3.5, snapshot: null, etag, modifiedAtMs: 5 };
-const tombstoneEntry = (at: Uint8Array, record: Tombstone) => codec.tombstoneEntry(at, record, []);
+const tombstoneEntry = (at: Uint8Array, record: Tombstone) => objectCodec.tombstoneEntry(at, record, []);
 
 function format<Record extends object>(
   name: string,
@@ -83,29 +84,29 @@ format(
 format(
   'an object',
   object,
-  codec.objectEntry,
-  codec.objectOf,
+  objectCodec.objectEntry,
+  objectCodec.objectOf,
   'AQoCdTERABAAAAAAcEIYgICAAiIQABEiM0RVZneImaq7zN3u/yoDYS9iMQCwB8WFMXpCOQAAAMDsT9xBQgkKA3gtYRICw6k=',
 );
 format(
   'an empty object',
   { ...object, size: 0, blocks: [], contentType: '', headers: {}, deleteAt: null },
-  codec.objectEntry,
-  codec.objectOf,
+  objectCodec.objectEntry,
+  objectCodec.objectOf,
   'AQoCdTEYgICAAiIQABEiM0RVZneImaq7zN3u/zEAsAfFhTF6Qg==',
 );
 format(
   'a snapshot copy',
   snapshotCopy,
-  codec.objectEntry,
-  codec.objectOf,
+  objectCodec.objectEntry,
+  objectCodec.objectOf,
   'AQoCdTERABAAAAAAcEIYgICAAioDYS9iMQCwB8WFMXpCOQAAAMDsT9xBQgkKA3gtYRICw6lKLAkAAAAAAAAiQBIhCQAAAAAAABRAEQAAAAAAABhAGP7///8PIQAAAAAAABxA',
 );
 format(
   'a copy of an empty snapshot',
   { ...snapshotCopy, snapshot: { id: snapshotId, root: null } },
-  codec.objectEntry,
-  codec.objectOf,
+  objectCodec.objectEntry,
+  objectCodec.objectOf,
   'AQoCdTERABAAAAAAcEIYgICAAioDYS9iMQCwB8WFMXpCOQAAAMDsT9xBQgkKA3gtYRICw6lKCQkAAAAAAAAiQA==',
 );
 format('a disk layout', { size, blockBytes: 4 << 20, blocks }, codec.diskEntry, codec.diskOf, 'AQkAEAAAAABwQhCAgIAC');
@@ -113,14 +114,14 @@ format(
   'a tombstone',
   tombstone,
   tombstoneEntry,
-  codec.tombstoneOf,
+  objectCodec.tombstoneOf,
   'AQkAAAAAAAAAQBEAAAAAAAAMQBoQABEiM0RVZneImaq7zN3u/yEAAAAAAAAUQA==',
 );
 format(
   'the tombstone of a snapshot copy',
   { ...tombstone, snapshot: snapshotId, etag: 'snapshot-9' },
   tombstoneEntry,
-  codec.tombstoneOf,
+  objectCodec.tombstoneOf,
   'AQkAAAAAAAAAQBEAAAAAAAAMQCEAAAAAAAAUQCkAAAAAAAAiQA==',
 );
 
@@ -135,9 +136,9 @@ describe('a packed listing', () => {
 
   it('keeps objects, snapshot copies and common prefixes apart', () => {
     const list = packList([
-      row('a', codec.objectEntry(key, object)),
+      row('a', objectCodec.objectEntry(key, object)),
       { subdir: 'b/' },
-      row('c', codec.objectEntry(key, snapshotCopy)),
+      row('c', objectCodec.objectEntry(key, snapshotCopy)),
     ]);
     const fields = { bytes: size, contentType: 'a/b', modifiedAtMs: object.modifiedAtMs };
     expect(objectsIn(list)).toEqual([

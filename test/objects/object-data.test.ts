@@ -7,9 +7,10 @@ import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Generation, isZero } from '../../src/base/index.ts';
 import { type NodeStore, openMemoryStore, storeCall } from '../../src/blocker/index.ts';
 import { PageCache } from '../../src/mapper/index.ts';
-import { BLOCK_BYTES } from '../../src/objects/data/body-blocks.ts';
+import { BLOCK_BYTES } from '../../src/objects/core/pieces.ts';
 import { DiskBlocks } from '../../src/objects/data/disk-blocks.ts';
 import { ObjectData, type WrittenObject } from '../../src/objects/data/object-data.ts';
+import { LEVEL_3, TARGET } from './support.ts';
 
 const MIB = 1 << 20;
 
@@ -35,7 +36,7 @@ function dataOf(uploadBytes: number): ObjectData {
     },
     release: (generation: Generation) => void open.delete(generation),
   };
-  return new ObjectData({ blockStore: store, names, clock, uploadBytes, pageCache: new PageCache() });
+  return new ObjectData({ ...LEVEL_3, blockStore: store, names, clock, uploadBytes, pageCache: new PageCache() });
 }
 
 /** All blocks differ, because the block size is not a multiple of the pattern's length. */
@@ -48,7 +49,7 @@ async function* inPieces(content: Uint8Array, pieceBytes = 100_000): AsyncGenera
   for (let at = 0; at < content.byteLength; at += pieceBytes) yield content.subarray(at, at + pieceBytes);
 }
 const put = (content: Uint8Array, length: number | null = content.byteLength) =>
-  data.write(inPieces(content), length, async (written) => written) as Promise<WrittenObject>;
+  data.write(inPieces(content), length, async (written) => written, TARGET) as Promise<WrittenObject>;
 async function readOf(written: WrittenObject, start = 0, end = written.size): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   for await (const piece of data.read(written, start, end)) pieces.push(Buffer.from(piece));
@@ -100,6 +101,7 @@ describe('an upload', () => {
       inPieces(bytes(5)),
       5,
       () => new Promise<object>((resolve) => (commit = () => resolve({}))),
+      TARGET,
     );
     await settled();
     clock.advance(120_000);
@@ -112,10 +114,15 @@ describe('an upload', () => {
   it('gets a new generation after the owner has closed the previous one', async () => {
     const generations: number[] = [];
     const refused = () =>
-      data.write(inPieces(bytes(5)), 5, async ({ generation }) => {
-        generations.push(generation);
-        return { refused: 'closed' as const };
-      });
+      data.write(
+        inPieces(bytes(5)),
+        5,
+        async ({ generation }) => {
+          generations.push(generation);
+          return { refused: 'closed' as const };
+        },
+        TARGET,
+      );
     expect(await refused()).toEqual({ refused: 'closed' });
     await refused();
     expect(generations).toEqual([1, 2]);
@@ -124,7 +131,7 @@ describe('an upload', () => {
   it('is not committed if its body differs from the declared length', async () => {
     let commits = 0;
     for (const said of [9, 11, BLOCK_BYTES + 5]) {
-      const written = data.write(inPieces(bytes(10)), said, async () => ({ commits: ++commits }));
+      const written = data.write(inPieces(bytes(10)), said, async () => ({ commits: ++commits }), TARGET);
       await expect(written, String(said)).rejects.toMatchObject({ code: 'invalid-argument' });
     }
     expect(commits).toBe(0);
@@ -169,7 +176,7 @@ describe('concurrent uploads', () => {
         next: () => new Promise<IteratorResult<Uint8Array>>((resolve) => (send = resolve)),
       }),
     };
-    const slow = data.write(body, null, async (written) => written);
+    const slow = data.write(body, null, async (written) => written, TARGET);
     const outcome = expect(slow).rejects.toMatchObject({ code: 'unavailable' });
     for (let piece = 0; piece < 4; piece++) {
       await settled();

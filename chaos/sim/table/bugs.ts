@@ -6,7 +6,7 @@ import type { IndexCalls } from '../../../src/objects/calls.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 import type { IndexClock } from '../../../src/objects/index/index-clock.ts';
 import type { IndexOwner } from '../../../src/objects/index/index-owner.ts';
-import type { ObjectService, ObjectServiceOptions } from '../../../src/objects/index/object-service.ts';
+import type { ObjectService } from '../../../src/objects/index/object-service.ts';
 import { Receipts } from '../../../src/objects/index/receipts.ts';
 import { findDisk } from '../../../src/objects/index/stored-disks.ts';
 import type { UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
@@ -100,8 +100,7 @@ export const BUGS: readonly Bug[] = [
     seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
-      const inside = service as unknown as { options: ObjectServiceOptions };
-      inside.options = { ...inside.options, isOpen: () => true };
+      Object.assign(service.options, { isOpen: () => true });
     }),
   },
   {

@@ -6,10 +6,10 @@ import { type ArchipelagoError, Prng, silentLog, type VolumeId } from '../../../
 import { storeCall } from '../../../src/blocker/index.ts';
 import { ClosedLogs } from '../../../src/mapper/index.ts';
 import { type DiskQuery, type IndexCaller, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
-import { snapshotTag } from '../../../src/objects/codec.ts';
 import type { ObjectRecord } from '../../../src/objects/core/records.ts';
 import { BlockIdAllocator, type BlockIdRange } from '../../../src/objects/data/block-ids.ts';
 import { GatewayGenerations } from '../../../src/objects/data/gateway-generations.ts';
+import { snapshotTag } from '../../../src/objects/object-codec.ts';
 import { isHidden } from '../../../src/registry/index.ts';
 import { checkOneWinner } from '../../checkers/exactly-once.ts';
 import { checkBlock, checkCount, checkObject } from '../../checkers/files-are-whole.ts';

@@ -23,6 +23,8 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'too-large': [413, 'An object must not exceed 5 TiB.'],
   'bad-range': [416, 'A copy takes a single range, which must be within the source.'],
   'md5-mismatch': [422, 'The ETag of the request does not match the MD5 of its body.'],
+  'needs-upgrade': [501, 'This feature is available after an administrator has run `cluster upgrade --finish`.'],
+  'stale-source': [503, 'The source of the data changed during the request. Send it again.'],
   closed: [503, 'The upload expired before it was committed. Send it again.'],
 };
 

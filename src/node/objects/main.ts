@@ -9,7 +9,7 @@ import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
 import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { Authentication, GatewayGenerations, ObjectData, objectCalls } from '../../objects/index.ts';
+import { Authentication, GatewayGenerations, ObjectData, objectCalls, upgradeCheck } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
@@ -65,16 +65,19 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const pageCache = new PageCache();
   const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
   const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
+  const index = objectCalls(files);
   const data = new ObjectData({
     blockStore,
     pageCache,
+    index,
+    isUpgraded: upgradeCheck(files),
     names: new GatewayGenerations(files, systemClock, log),
     clock: systemClock,
     uploadBytes: UPLOAD_BYTES,
   });
   disks.resolve(new DiskLayouts({ blockStore, data, files, clock: systemClock }));
   const authentication = new Authentication(users, systemClock);
-  const handler = new Swift({ authentication, index: objectCalls(files), data, virtual, clock: systemClock }, VERSION);
+  const handler = new Swift({ authentication, index, data, virtual, clock: systemClock }, VERSION);
   const objects = config.objects!;
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);

@@ -29,3 +29,8 @@ export function headersProblem(headers: Headers): string | null {
   if (count > HEADER_LIMITS.count) return `Metadata must not have more than ${HEADER_LIMITS.count} entries.`;
   return bytes > HEADER_LIMITS.bytes ? `Metadata must not exceed ${HEADER_LIMITS.bytes} bytes in total.` : null;
 }
+
+/** Metadata that does not grow can be changed on a full store, so that access can be revoked there. */
+export function hasGrown(before: Headers, after: Headers): boolean {
+  return Buffer.byteLength(JSON.stringify(after)) > Buffer.byteLength(JSON.stringify(before));
+}

@@ -6,9 +6,13 @@
  *     o ACCOUNT 0 CONTAINER 0 NAME
  *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    an overwritten or deleted object, see `Tombstone`
  *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk layout of an object that has been cloned
+ *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
+ *     l LIST                                   a piece list, see `PieceLists`; from feature level 4
+ *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
  *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
+ *     t LIST                                   a piece list that no record names; from feature level 4
  *     x SECONDS 0 ACCOUNT 0 CONTAINER 0 NAME   the expiry time of an object, in 12 digits
  *
  * The blanks are not stored. 0 is a zero byte, which no name contains. All other letters are unused.
@@ -31,6 +35,7 @@ export const TOMBSTONES = Buffer.from('g');
 export const TENURES = Buffer.from('q');
 export const RECEIPTS = Buffer.from('r');
 export const SNAPSHOTS = Buffer.from('s');
+export const UNHELD_LISTS = Buffer.from('t');
 export const EXPIRIES = Buffer.from('x');
 
 export const accountKey = (account: string): Uint8Array => key('a', account);
@@ -42,6 +47,23 @@ export const diskKey = ({ account, container, name }: ObjectKey, upload: string,
   key('d', account, container, name, upload, reading);
 export const expiryKey = (seconds: number, { account, container, name }: ObjectKey): Uint8Array =>
   key('x', digits(seconds), account, container, name);
+
+export const hashKey = (sha256: string, account: string): Uint8Array =>
+  key('h', Buffer.from(sha256, 'hex').toString('base64url'), account);
+/** Returns the key prefix of all accounts' entries for a hash. */
+export const hashesOf = (sha256: string): Uint8Array => hashKey(sha256, '');
+
+export const listKey = (list: string): Uint8Array => key('l', list);
+export const pageKey = (list: string, end: number): Uint8Array => key('l', list, String(end).padStart(ID_DIGITS, '0'));
+/** Returns the key prefix of a list's pages. */
+export const pagesOf = (list: string): Uint8Array => key('l', list, '');
+export const unheldKey = (list: string): Uint8Array => key('t', list);
+export const parseUnheldKey = (found: Uint8Array): string => textOf(found.subarray(UNHELD_LISTS.byteLength));
+
+export function parsePageKey(found: Uint8Array): { readonly list: string; readonly end: number } {
+  const [list = '', end = ''] = textOf(found.subarray(1)).split(SEPARATOR);
+  return { list, end: Number(end) };
+}
 
 export const receiptKey = (id: string): Uint8Array => key('r', id);
 /** The start of a request id. Stamps sort like their times, to the second. */

@@ -1,6 +1,7 @@
 /** The records of the object index. They are sent between processes as JSON. */
 import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
+import type { PieceContent } from './pieces.ts';
 
 /** Metadata that clients have set, by lower-case HTTP header name. Each character of a value is one byte. */
 export type Headers = Readonly<Record<string, string>>;
@@ -25,10 +26,11 @@ export interface ContainerRecord extends Counts {
   readonly modifiedAtMs: number;
 }
 
-/** An object's data in the store: the block objects of all runs in order. All but the last are full. */
-export interface ObjectBlocks {
+/** An object's data in the store. From feature level 4 it consists of pieces. */
+export interface ObjectBlocks extends PieceContent {
   readonly size: number;
   readonly blockBytes: number;
+  /** Content without pieces: the block objects of all runs in order. All but the last are full. */
   readonly blocks: readonly BlockRun[];
 }
 
@@ -44,8 +46,12 @@ export interface ObjectRecord extends ObjectBlocks {
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */
   readonly upload: string;
-  /** The MD5 in hex, or the tag of the snapshot. */
+  /** The MD5 in hex, the tag of the snapshot, or another unique tag of content whose MD5 is unknown. */
   readonly etag: string;
+  /** The Merkle hash in hex. Present if all pieces have a SHA-256, and all but the last are full. */
+  readonly merkle?: string;
+  /** `ACCOUNT:USER` of the request that created the object. Absent for a temporary URL, and below feature level 4. */
+  readonly writer?: string;
   readonly contentType: string;
   readonly headers: Headers;
   readonly modifiedAtMs: number;
@@ -72,7 +78,7 @@ export interface Tenure {
  * The tombstone of an object that was overwritten or deleted, with the time of that change. It keeps the blocks for
  * downloads in flight. Below feature level 4 it also identifies a retried request.
  */
-export interface Tombstone extends IndexTime {
+export interface Tombstone extends IndexTime, PieceContent {
   /** The object's snapshot, which is dropped with the tombstone. */
   readonly snapshot: VolumeId | null;
   /** The result of the upload, for the response to a retry. */

@@ -3,9 +3,9 @@
  */
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
+import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { UploadMemory } from './memory.ts';
 
-export const BLOCK_BYTES = 4 << 20;
 /**
  * While other uploads wait for memory, a client that fills a block more slowly than this is rejected after a grace
  * period.

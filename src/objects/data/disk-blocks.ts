@@ -2,7 +2,7 @@
 import type { Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { DiskLayout } from '../calls.ts';
-import { BLOCK_BYTES } from './body-blocks.ts';
+import { BLOCK_BYTES } from '../core/pieces.ts';
 
 export class DiskBlocks {
   private readonly blockStore: Pick<BlockStore, 'writeBlock'>;

@@ -1,23 +1,21 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 import { randomBytes } from 'node:crypto';
-import { assert, type Clock, EMPTY, type Generation, readAhead } from '../../base/index.ts';
-import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
-import type { PageCache } from '../../mapper/index.ts';
-import { readSnapshot } from '../../volume/index.ts';
-import type { Refused } from '../calls.ts';
-import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+import type { Clock, Generation } from '../../base/index.ts';
+import type { BlockStore, ObjectName } from '../../blocker/index.ts';
+import type { NewContent, PieceCalls, Refused } from '../calls.ts';
+import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
-import { BLOCK_BYTES, BodyBlocks } from './body-blocks.ts';
+import { BodyBlocks } from './body-blocks.ts';
+import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
 import { UploadMemory } from './memory.ts';
+import { DraftRefused, PieceDraft } from './piece-draft.ts';
+import { PieceWriter, type PieceWriterOptions } from './piece-writer.ts';
 
 /**
- * Objects of up to this many blocks share a generation. A larger one may be a disk image, whose blocks must start at 0.
+ * Objects of up to this many blocks share a generation. A larger one may be a disk image, which needs no placed map
+ * entries if its blocks start at 0.
  */
 const FEW_BLOCKS = 4;
-/** The total buffer memory of all downloads. With many downloads, each reads smaller chunks. */
-const DOWNLOAD_BYTES = 256 << 20;
-const LARGEST_PIECE_BYTES = 1 << 20;
-const SMALLEST_PIECE_BYTES = 64 << 10;
 
 /** The ids under which an object is committed. */
 export interface CommitIds {
@@ -25,27 +23,46 @@ export interface CommitIds {
   readonly generation: Generation;
 }
 
-export interface WrittenObject extends ObjectBlocks, CommitIds {
+export interface WrittenObject extends NewContent, CommitIds {
   readonly etag: string;
 }
 
-export interface ObjectDataOptions {
+export interface UploadTarget {
+  /** The account that gets the object. */
+  readonly account: string;
+  /** The account whose share of the upload memory the request uses. */
+  readonly tenant: string;
+  /** False saves the time for SHA-256, and the object shares no block. */
+  readonly isDeduplicated: boolean;
+}
+
+/** Stores one block of a body, and calls `release` when it no longer needs the bytes. */
+type StoreBlock = (block: ObjectName, bytes: Uint8Array, release: () => void) => Promise<void>;
+
+export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
+  readonly index: PieceCalls;
+  /** Whether the cluster has reached feature level 4. Below it, objects are stored without pieces. */
+  readonly isUpgraded: () => Promise<boolean>;
   readonly names: GenerationSource;
   readonly clock: Clock;
-  readonly pageCache: PageCache;
   /** The total buffer memory of all uploads. Each has up to two blocks in flight. */
   readonly uploadBytes: number;
 }
 
 export class ObjectData {
+  readonly reader: ContentReader;
+  readonly isUpgraded: () => Promise<boolean>;
+  private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
   private readonly names: BlockIdAllocator;
   private readonly memory: UploadMemory;
-  private downloads = 0;
 
   constructor(options: ObjectDataOptions) {
     this.options = options;
+    this.isUpgraded = options.isUpgraded;
+    this.reader = new ContentReader(options);
+    this.writer = new PieceWriter(options, this.reader);
     this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
     this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES);
   }
@@ -58,12 +75,13 @@ export class ObjectData {
     body: AsyncIterable<Uint8Array>,
     length: number | null,
     commit: (written: WrittenObject) => Promise<Result | Refused>,
-    tenant?: string,
+    target: UploadTarget,
   ): Promise<Result | Refused> {
     const { memory } = this;
     const { uploads } = this.options.blockStore;
     if (uploads !== undefined) await uploads.admitData(length ?? 0);
-    const blocks = new BodyBlocks({ body, length, memory, tenant, clock: this.options.clock });
+    const hasPieces = await this.isUpgraded();
+    const blocks = new BodyBlocks({ body, length, memory, tenant: target.tenant, clock: this.options.clock });
     try {
       const first = await blocks.next();
       const isOne = first === null || first.byteLength < BLOCK_BYTES;
@@ -71,21 +89,58 @@ export class ObjectData {
         length === null && !isOne
           ? Number.POSITIVE_INFINITY
           : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
-      return await this.withIds(count, async ({ generation, first: from, ...names }) => {
-        const written = await this.store(generation, from, first, blocks);
-        const runs = written === 0 ? [] : [{ generation, first: from, count: written }];
-        return commit({
-          ...names,
-          generation,
-          size: blocks.size,
-          blockBytes: BLOCK_BYTES,
-          blocks: runs,
-          etag: blocks.md5(),
-        });
+      return await this.withIds(count, async ({ upload, generation, first: index }) => {
+        const storeAll = (store: StoreBlock) => storeBlocks({ generation, index }, first, blocks, store);
+        const content = hasPieces
+          ? await this.storePieces(storeAll, target, { upload, generation })
+          : await this.storeRun(storeAll, { generation, index }, blocks);
+        return commit({ upload, generation, ...content, etag: blocks.md5() });
       });
     } finally {
       await blocks.end();
     }
+  }
+
+  private async storePieces(
+    storeAll: (store: StoreBlock) => Promise<number>,
+    { account, isDeduplicated }: UploadTarget,
+    { upload, generation }: CommitIds,
+  ): Promise<NewContent> {
+    const draft = new PieceDraft(this.options.index, { account, list: upload, generation });
+    await storeAll(async (block, bytes, release) => {
+      const piece = await this.writer.write(block, bytes, isDeduplicated).finally(release);
+      await draft.add(await this.writer.deduplicate(piece, account, draft));
+    });
+    return draft.finish();
+  }
+
+  /** The format of version 0.3.0. */
+  private async storeRun(
+    storeAll: (store: StoreBlock) => Promise<number>,
+    { generation, index: first }: ObjectName,
+    body: BodyBlocks,
+  ): Promise<NewContent> {
+    const { blockStore } = this.options;
+    const count = await storeAll(({ index }, bytes, release) =>
+      blockStore.writeBlock(generation, index, bytes).finally(release),
+    );
+    return { size: body.size, blockBytes: BLOCK_BYTES, blocks: count === 0 ? [] : [{ generation, first, count }] };
+  }
+
+  /**
+   * Calls `commit` for new content of `account` whose blocks are all in the store already. The result is the refusal
+   * `stale-source` if the holder of a block has released it meanwhile. Needs feature level 4.
+   */
+  assemble<Result extends object>(
+    account: string,
+    pieces: AsyncIterable<NewPiece> | Iterable<NewPiece>,
+    commit: (assembled: NewContent & CommitIds) => Promise<Result | Refused>,
+  ): Promise<Result | Refused> {
+    return this.withIds(0, async ({ upload, generation }) => {
+      const draft = new PieceDraft(this.options.index, { account, list: upload, generation });
+      for await (const piece of pieces) await draft.add(piece);
+      return commit({ upload, generation, ...(await draft.finish()) });
+    });
   }
 
   /** Calls `commit` for an object that needs no new blocks. */
@@ -110,7 +165,11 @@ export class ObjectData {
     const { generation, first, end } = await this.names.take(count <= FEW_BLOCKS ? count : null);
     let isRefused = false;
     try {
-      const result = await commit({ upload: randomBytes(12).toString('base64url'), generation, first });
+      const upload = randomBytes(12).toString('base64url');
+      const result = await commit({ upload, generation, first }).catch((error: unknown) => {
+        if (error instanceof DraftRefused) return error.refusal;
+        throw error;
+      });
       isRefused = 'refused' in result && result.refused === 'closed';
       return result;
     } finally {
@@ -118,85 +177,34 @@ export class ObjectData {
     }
   }
 
-  /** Writes each block while the next one is received. Returns the number of blocks. */
-  private async store(
-    generation: Generation,
-    from: number,
-    first: Uint8Array | null,
-    blocks: BodyBlocks,
-  ): Promise<number> {
-    let count = 0;
-    let writing: Promise<void> = Promise.resolve();
-    try {
-      for (let block = first; block !== null; block = await blocks.next()) {
-        await writing;
-        const bytes = block;
-        // A failed write must return its memory too: this upload may be waiting for memory for its next block.
-        writing = this.options.blockStore.writeBlock(generation, from + count, bytes).finally(() => blocks.written());
-        // The error is thrown when the next block has arrived.
-        writing.catch(() => undefined);
-        count++;
-      }
-      await writing;
-      return count;
-    } finally {
-      // The store uses the buffer until the write has settled. An error is already propagating.
-      await writing.catch(() => undefined);
-    }
-  }
-
-  /** Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. */
-  async *read(
-    data: ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot'>>,
-    start: number,
-    end: number,
-  ): AsyncGenerator<Uint8Array> {
-    if (data.snapshot) {
-      yield* readSnapshot(
-        { root: data.snapshot.root, sizeBytes: data.size, blockSizeBytes: data.blockBytes },
-        this.options,
-        start,
-        end,
-      );
-      return;
-    }
-    this.downloads++;
-    // One buffer is sent while the other is filled.
-    let [sent, filled] = [EMPTY, EMPTY];
-    try {
-      yield* readAhead(start, end, async (offset) => {
-        const length = this.pieceAt(data, offset, end);
-        [sent, filled] = [filled, sent.byteLength < length ? Buffer.allocUnsafeSlow(length) : sent];
-        return this.fill(data, offset, filled.subarray(0, length));
-      });
-    } finally {
-      this.downloads--;
-    }
-  }
-
-  private pieceAt({ blockBytes }: ObjectBlocks, offset: number, end: number): number {
-    const share = DOWNLOAD_BYTES / 2 / Math.max(1, this.downloads);
-    const pieceBytes = Math.min(LARGEST_PIECE_BYTES, Math.max(SMALLEST_PIECE_BYTES, 2 ** Math.floor(Math.log2(share))));
-    return Math.min(pieceBytes - (offset % pieceBytes), blockBytes - (offset % blockBytes), end - offset);
-  }
-
-  private async fill({ blocks, blockBytes }: ObjectBlocks, offset: number, into: Uint8Array): Promise<Uint8Array> {
-    const { generation, index } = blockAt(blocks, Math.floor(offset / blockBytes));
-    const object = this.options.blockStore.immutableObject(generation, index);
-    try {
-      await storeCall((waiter) => object.read(offset % blockBytes, into, waiter));
-    } finally {
-      object.release();
-    }
-    return into;
+  /** See `ContentReader.read`. */
+  read(content: Content, start: number, end: number): AsyncGenerator<Uint8Array> {
+    return this.reader.read(content, start, end);
   }
 }
 
-function blockAt(runs: ObjectBlocks['blocks'], place: number): ObjectName {
-  let before = 0;
-  for (const { generation, first, count } of runs) {
-    if (place < before + count) return { generation, index: first + place - before };
-    before += count;
+/** Stores each block while the next one is received. Returns the number of blocks. */
+async function storeBlocks(
+  { generation, index }: ObjectName,
+  first: Uint8Array | null,
+  body: BodyBlocks,
+  store: StoreBlock,
+): Promise<number> {
+  let count = 0;
+  let storing: Promise<void> = Promise.resolve();
+  try {
+    for (let block = first; block !== null; block = await body.next()) {
+      await storing;
+      // A failed write must return its memory too: this upload may be waiting for memory for its next block.
+      storing = store({ generation, index: index + count }, block, () => body.written());
+      // The error is thrown when the next block has arrived.
+      storing.catch(() => undefined);
+      count++;
+    }
+    await storing;
+    return count;
+  } finally {
+    // The store uses the buffer until the write has settled. An error is already propagating.
+    await storing.catch(() => undefined);
   }
-  assert(false, 'an object has all of its blocks');
 }

@@ -1,7 +1,8 @@
 /** The space that each account uses, read from the object index by its owner. */
 import type { Table, TableEntry } from '../../mapper/index.ts';
-import { accountOf, diskOf, objectOf } from '../codec.ts';
+import { accountOf, diskOf } from '../codec.ts';
 import { accountKey, diskKey, next, objectKey, parseTombstoneKey, prefixEnd } from '../core/keys.ts';
+import { objectOf } from '../object-codec.ts';
 
 /** Nodes of version 0.3.0 do not implement the call `accountUsage`. */
 export const ACCOUNT_USAGE_LEVEL = 4;

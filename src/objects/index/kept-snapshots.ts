@@ -7,8 +7,8 @@ import type { StoredTable, Table } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
 import { LISTED_AT_ONCE } from '../calls.ts';
-import { objectOf } from '../codec.ts';
 import { parseSnapshotKey, prefixEnd, SNAPSHOTS } from '../core/keys.ts';
+import { objectOf } from '../object-codec.ts';
 
 type KeptSnapshot = Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>;
 

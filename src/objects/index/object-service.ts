@@ -2,47 +2,43 @@
  * The rules for accounts, containers and objects. The owner of the object index applies them in serial atomic steps.
  * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
-import { ArchipelagoError, assert, type Clock, type Generation } from '../../base/index.ts';
-import { type Decision, type Table, type TableEntry, toText } from '../../mapper/index.ts';
-import type { Commit, ObjectCalls, PackedList, Refusal } from '../calls.ts';
+import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
+import { type Table, type TableEntry, toText } from '../../mapper/index.ts';
+import type { Commit, NewContent, ObjectCalls, PackedList, Refusal } from '../calls.ts';
 import { type Attempt, type Committed, LISTED_AT_ONCE, REMOVED_AT_ONCE, type Refused, type Request } from '../calls.ts';
-import {
-  accountEntry,
-  accountOf,
-  bareEntry,
-  containerEntry,
-  containerOf,
-  objectEntry,
-  objectOf,
-  snapshotTag,
-  tombstoneOf,
-} from '../codec.ts';
-import { updateCounts } from '../core/changes.ts';
+import { accountOf, containerOf } from '../codec.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import { mergeMetadata } from '../core/copies.ts';
-import { headersProblem, mergeHeaders } from '../core/headers.ts';
+import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
 import {
   accountKey,
   containerKey,
   containersOf,
+  listKey,
   type ObjectKey,
   objectKey,
   objectsOf,
   parseExpiryKey,
   prefixEnd,
   RECEIPTS,
-  snapshotKey,
   stampOf,
   TOMBSTONES,
   tombstoneKey,
 } from '../core/keys.ts';
 import { Listing, type ListQuery } from '../core/listing.ts';
-import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Tombstone } from '../core/records.ts';
+import { lengthOf } from '../core/pieces.ts';
+import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
+import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
-import { dueExpiries, unexpired, updateExpiryKeys } from './expiry.ts';
+import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
+import { dueExpiries, unexpired } from './expiry.ts';
+import { HashIndex, newPieceKeys } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
+import { PieceLists } from './piece-lists.ts';
 import { Receipts } from './receipts.ts';
+import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
+import { type Step, type StepOptions, Steps } from './step.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
 
@@ -52,46 +48,35 @@ import { KEPT_OPEN_MS } from './upload-generations.ts';
  */
 const RECORD_EVERY_MS = KEPT_OPEN_MS;
 
-export interface ObjectServiceOptions {
+export interface ObjectServiceOptions extends StepOptions {
   readonly table: Table;
   readonly clock: Clock;
   /** The epoch of this ownership. */
   readonly epoch: number;
-  /** Called in the step that commits. A closed generation never reopens. */
-  readonly isOpen: (generation: Generation) => boolean;
   readonly snapshots: KeptSnapshots;
-  /**
-   * Called in each step that makes the index grow, with the size of its new data. Throws `no-space` to refuse the step.
-   */
-  readonly admit?: (dataBytes: number) => void;
-}
-
-/** The records that a step on an object reads. */
-interface StepRecords {
-  readonly container: ContainerRecord | null;
-  readonly object: ObjectRecord | null;
-  /** Like `object`, but includes an expired object. */
-  readonly before: ObjectRecord | null;
-}
-
-/** `after` is the object's new record, or null to remove it. Without `after`, nothing changes. */
-interface Step<Result> {
-  readonly result: Result;
-  readonly after?: ObjectRecord | null;
 }
 
 export class ObjectService implements ObjectCalls {
-  readonly tombstones: Tombstones;
   readonly options: ObjectServiceOptions;
+  readonly clock: Clock;
+  readonly steps: Steps;
+  readonly hashes: HashIndex;
+  readonly lists: PieceLists;
+  readonly tombstones: Tombstones;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
   private recordedMs: number;
 
   constructor(options: ObjectServiceOptions) {
+    const { table } = options;
     this.options = options;
+    this.clock = options.clock;
     this.indexClock = new IndexClock(options);
-    this.receipts = new Receipts(options.table, this.indexClock);
-    this.tombstones = new Tombstones(options, this.indexClock);
+    this.receipts = new Receipts(table, this.indexClock);
+    this.steps = new Steps(this.receipts, options);
+    this.hashes = new HashIndex(table, this.steps);
+    this.lists = new PieceLists(table, this.steps, this.hashes);
+    this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
     this.recordedMs = this.indexClock.beganMs;
   }
 
@@ -138,206 +123,156 @@ export class ObjectService implements ObjectCalls {
     return packList(listing.found);
   }
 
-  changeAccount(
-    { account, headers }: Request<'changeAccount'>,
-    attempt: Attempt | null = null,
-  ): Promise<Refused | null> {
-    const key = accountKey(account);
-    return this.receipts.change(attempt, [key], ([found = null]) => {
-      const before = this.accountIn(found);
-      const after = { ...before, headers: mergeHeaders(before.headers, headers) };
-      if (headersProblem(after.headers) !== null) return done(refusal('too-many-headers'));
-      if (found === null || hasGrown(before.headers, after.headers)) this.options.admit?.(0);
-      return done(null, [accountEntry(key, after)]);
+  appendPieces = (request: Request<'appendPieces'>) => this.lists.append(request);
+  pieces = (request: Request<'pieces'>) => this.lists.page(request);
+  findBlock = (request: Request<'findBlock'>) => this.hashes.find(request);
+  forgetBlock = (request: Request<'forgetBlock'>) => this.hashes.forget(request);
+
+  changeAccount(request: Request<'changeAccount'>, attempt: Attempt | null = null) {
+    return this.steps.run(attempt, [accountKey(request.account)], (step) => changeAccount(step, this.clock, request));
+  }
+
+  changeContainer(request: Request<'changeContainer'>, attempt: Attempt | null = null) {
+    return this.steps.run(attempt, containerKeys(request), (step) => changeContainer(step, this.clock, request));
+  }
+
+  removeContainer(request: Request<'removeContainer'>, attempt: Attempt | null = null) {
+    return this.steps.run(attempt, containerKeys(request), (step) => removeContainer(step, this.clock, request));
+  }
+
+  commit(request: Request<'commit'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
+    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle } = request;
+    const keys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
+    return this.commitObject(request, attempt, keys, (step) => {
+      const content = this.acceptContent(step, request);
+      if ('refused' in content) return content;
+      step.grow(content.size);
+      const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt };
+      return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
     });
   }
 
-  changeContainer(
-    { account, container, headers, mayCreate }: Request<'changeContainer'>,
-    attempt: Attempt | null = null,
-  ): Promise<Refused | { isNew: boolean }> {
-    const [accountAt, containerAt] = [accountKey(account), containerKey(account, container)];
-    return this.receipts.change<Refused | { isNew: boolean }>(
-      attempt,
-      [accountAt, containerAt],
-      ([accountFound = null, containerFound = null]) => {
-        const before = containerOf(containerFound);
-        const isNew = before === null;
-        if (isNew && !mayCreate) return done(refusal('no-container'));
-        const now = this.options.clock.wallMs();
-        const after: ContainerRecord = {
-          ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
-          headers: mergeHeaders(before?.headers ?? {}, headers),
-          modifiedAtMs: now,
-        };
-        if (headersProblem(after.headers) !== null) return done(refusal('too-many-headers'));
-        if (isNew || hasGrown(before.headers, after.headers)) this.options.admit?.(0);
-        const put = [containerEntry(containerAt, after)];
-        const counted = this.accountIn(accountFound);
-        if (isNew) put.push(accountEntry(accountAt, { ...counted, containers: counted.containers + 1 }));
-        return done({ isNew }, put);
-      },
+  /** Returns the content as a record stores it. The step must have checked that the generation is open. */
+  acceptContent(step: Step, request: NewContent & Pick<Commit, 'account' | 'generation'>): ObjectBlocks | Refused {
+    const { size, blockBytes, blocks, list, generation } = request;
+    const content = { size, blockBytes, blocks };
+    assert(
+      blocks.every((run) => run.generation === generation),
+      'all blocks of an upload are in one generation',
     );
+    if (list !== undefined)
+      return this.lists.isComplete(step, list, request) ? { ...content, list } : refusal('closed');
+    if (request.pieces === undefined) return content;
+    assert(lengthOf(request.pieces) === size, 'the pieces of an object add up to its size');
+    const pieces = this.hashes.resolve(step, request.pieces, generation);
+    return 'refused' in pieces ? pieces : { ...content, pieces };
   }
 
-  removeContainer(
-    { account, container }: Request<'removeContainer'>,
-    attempt: Attempt | null = null,
-  ): Promise<Refused | null> {
-    const [accountAt, containerAt] = [accountKey(account), containerKey(account, container)];
-    return this.receipts.change(attempt, [accountAt, containerAt], ([accountFound = null, containerFound = null]) => {
-      const before = containerOf(containerFound);
-      if (before === null) return done(refusal('no-container'));
-      if (before.objects > 0) return done(refusal('not-empty'));
-      const counted = this.accountIn(accountFound);
-      assert(counted.containers > 0, 'the account counts its container');
-      return done(null, [accountEntry(accountAt, { ...counted, containers: counted.containers - 1 })], [containerAt]);
-    });
-  }
-
-  commit(
-    { size, blockBytes, blocks, etag, contentType, headers, deleteAt, ...request }: Request<'commit'>,
-    attempt: Attempt | null = null,
-  ): Promise<Refused | Committed> {
-    const { upload, generation } = request;
-    const isNamed = blocks.every((run) => run.generation === generation);
-    assert(isNamed, 'all blocks of an upload are in one generation');
-    return this.commitObject(request, attempt, null, (modifiedAtMs) => {
-      this.options.admit?.(size);
-      return {
-        upload,
-        size,
-        blockBytes,
-        blocks,
-        snapshot: null,
-        etag,
-        contentType,
-        headers: mergeHeaders({}, headers),
-        deleteAt,
-        modifiedAtMs,
-      };
-    });
-  }
-
-  copy(
-    { from, fromConditions, isFresh, contentType, headers, deleteAt, ...request }: Request<'copy'>,
-    attempt: Attempt | null = null,
-  ): Promise<Refused | Committed> {
-    const { upload } = request;
-    return this.commitObject(request, attempt, from, (modifiedAtMs, source) => {
+  copy(request: Request<'copy'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
+    const { from, fromConditions } = request;
+    return this.commitObject(request, attempt, [objectKey(from)], (step) => {
+      const source = this.unlessExpired(objectOf(step.get(objectKey(from))));
       if (source === null) return refusal('no-object');
       if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
-      // Each object must have its own snapshot.
-      if (source.snapshot !== null)
-        throw new ArchipelagoError('conflict', 'the source object has become a copy of a snapshot', {
+      // Each object must have its own snapshot, and each account its own lists.
+      if (source.snapshot !== null || (source.list !== undefined && from.account !== request.account))
+        throw new ArchipelagoError('conflict', 'the source object was replaced by one that cannot be shared', {
           hint: 'copy it again',
         });
-      const metadata = mergeMetadata({ isFresh, contentType, headers, deleteAt }, source);
+      const metadata = mergeMetadata(request, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
-      this.options.admit?.(0);
-      return { ...source, ...metadata, upload, modifiedAtMs };
+      step.grow();
+      const { writer: _, ...content } = source;
+      return { ...content, ...metadata };
     });
   }
 
-  async copySnapshot(
-    { snapshotId, headers, contentType, deleteAt, ...request }: Request<'copySnapshot'>,
-    attempt: Attempt | null = null,
-  ): Promise<Refused | Committed> {
+  async copySnapshot(request: Request<'copySnapshot'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
+    const { snapshotId, headers, contentType, deleteAt } = request;
     const { snapshots } = this.options;
     // The snapshot may have been removed after an earlier attempt succeeded.
     const kept = await snapshots.keep(snapshotId).catch((error: unknown) => {
       if (ArchipelagoError.from(error, 'copying a snapshot').code !== 'not-found') throw error;
       return null;
     });
-    let isNamed = false;
-    const result = await this.commitObject(request, attempt, null, (modifiedAtMs) => {
+    let naming: Step | null = null;
+    // A step that a receipt or a refusal has ended does not name the snapshot.
+    const dropUnlessNamed = () => (kept === null || naming?.hasChanged ? undefined : snapshots.drop([kept.id]));
+    const result = await this.commitObject(request, attempt, [], (step) => {
       if (kept === null) return refusal('no-object');
-      this.options.admit?.(0);
-      isNamed = true;
+      step.grow();
+      naming = step;
       const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = kept;
       const data = { size, blockBytes, blocks: [], snapshot: { id, root }, etag: snapshotTag(id) };
-      return {
-        upload: request.upload,
-        ...data,
-        contentType,
-        headers: mergeHeaders({}, headers),
-        deleteAt,
-        modifiedAtMs,
-      };
+      return { ...data, contentType, headers: mergeHeaders({}, headers), deleteAt };
     }).catch(async (error: unknown) => {
-      if (kept !== null && !isNamed && ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space')
-        await snapshots.drop([kept.id]);
+      // After another failure the outcome is unknown, and the next owner cleans up.
+      if (ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space') await dropUnlessNamed();
       throw error;
     });
-    // After another failure the outcome is unknown, and the next owner cleans up.
-    if (kept !== null && !isNamed) await snapshots.drop([kept.id]);
+    await dropUnlessNamed();
     return result;
   }
 
+  /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
   private commitObject(
-    { upload, generation, conditions, inPlace, ...place }: Commit,
+    { account, container, name, upload, generation, conditions, inPlace, writer }: Commit,
     attempt: Attempt | null,
-    from: ObjectKey | null,
-    recordOf: (modifiedAtMs: number, source: ObjectRecord | null) => ObjectRecord | Refused,
+    keys: readonly Uint8Array[],
+    recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
   ): Promise<Refused | Committed> {
-    const sources = from === null ? [] : [objectKey(from)];
-    const keys = [...sources, ...tombstoneKeys(place, upload, attempt)];
-    return this.step<Refused | Committed>(place, attempt, keys, ({ container, before, object }, more) => {
-      const [source = null, tombstone = null] = from === null ? [null, ...more] : more;
+    const key = { account, container, name };
+    const allKeys = [...keys, ...tombstoneKeys(key, upload, attempt)];
+    return this.onObject<Refused | Committed>(key, attempt, allKeys, (step, state) => {
+      const { before, object } = state;
       // A retry without an id: only this request can have stored its upload.
-      const done = before?.upload === upload ? before : tombstoneOf(tombstone);
-      if (done !== null) return { result: committed(done) };
-      if (!this.options.isOpen(generation)) return { result: refusal('closed') };
-      if (container === null) return { result: refusal('no-container') };
-      if (inPlace !== undefined && object?.etag !== inPlace.etag) return { result: refusal('unmet') };
-      if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met')
-        return { result: refusal('unmet') };
+      const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
+      if (done !== null) return committed(done);
+      if (!step.isOpen(generation)) return refusal('closed');
+      if (state.container === null) return refusal('no-container');
+      if (inPlace !== undefined && object?.etag !== inPlace.etag) return refusal('unmet');
+      if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
       const metadata = inPlace && mergeMetadata(inPlace, object!);
-      if (metadata && headersProblem(metadata.headers) !== null) return { result: refusal('too-many-headers') };
-      const record = recordOf(this.options.clock.wallMs(), this.unlessExpired(objectOf(source)));
-      return 'refused' in record
-        ? { result: record }
-        : { result: committed(record), after: { ...record, ...metadata } };
+      if (metadata && headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
+      const record = recordOf(step);
+      if ('refused' in record) return record;
+      const after = { ...record, ...metadata, upload, modifiedAtMs: this.clock.wallMs(), ...(writer && { writer }) };
+      replaceObject(this, step, state, after);
+      return committed(after);
     });
   }
 
   changeObject(
-    { upload, headers, contentType, deleteAt, conditions, ...place }: Request<'changeObject'>,
+    { upload, headers, contentType, deleteAt, conditions, ...key }: Request<'changeObject'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
-    return this.step<Refused | Committed>(
-      place,
-      attempt,
-      tombstoneKeys(place, upload, attempt),
-      ({ object }, [entry = null]) => {
-        const tombstone = matchingTombstone(entry, conditions);
-        if (tombstone !== null) return { result: committed(tombstone) };
-        if (object === null) return { result: refusal('no-object') };
-        if (evaluateConditions(conditions, object) !== 'met') return { result: refusal('unmet') };
-        const changed = {
-          headers: mergeHeaders({}, headers),
-          deleteAt,
-          contentType: contentType ?? object.contentType,
-        };
-        if (
-          hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType })
-        )
-          this.options.admit?.(0);
-        const after = { ...object, ...changed, modifiedAtMs: this.options.clock.wallMs() };
-        return { result: committed(after), after };
-      },
-    );
+    return this.onObject<Refused | Committed>(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
+      const { object } = state;
+      const tombstone = matchingTombstone(retryProof(step, key, upload, attempt), conditions);
+      if (tombstone !== null) return committed(tombstone);
+      if (object === null) return refusal('no-object');
+      if (evaluateConditions(conditions, object) !== 'met') return refusal('unmet');
+      const changed = { headers: mergeHeaders({}, headers), deleteAt, contentType: contentType ?? object.contentType };
+      if (hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType }))
+        step.grow();
+      const after = { ...object, ...changed, modifiedAtMs: this.clock.wallMs() };
+      replaceObject(this, step, state, after);
+      return committed(after);
+    });
   }
 
-  remove({ upload, conditions, ...place }: Request<'remove'>, attempt: Attempt | null = null): Promise<Refused | null> {
-    return this.step<Refused | null>(
-      place,
-      attempt,
-      tombstoneKeys(place, upload, attempt),
-      ({ object }, [entry = null]) => {
-        return matchingTombstone(entry, conditions) === null ? decideRemoval(object, conditions) : { result: null };
-      },
-    );
+  remove({ upload, conditions, ...key }: Request<'remove'>, attempt: Attempt | null = null): Promise<Refused | null> {
+    return this.onObject(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
+      const isDone = matchingTombstone(retryProof(step, key, upload, attempt), conditions) !== null;
+      return isDone ? null : this.removeObject(step, state, conditions);
+    });
+  }
+
+  private removeObject(step: Step, state: ObjectState, conditions: Conditions): Refused | null {
+    if (state.object === null) return refusal('no-object');
+    if (evaluateConditions(conditions, state.object) !== 'met') return refusal('unmet');
+    replaceObject(this, step, state, null);
+    return null;
   }
 
   async removeAll(
@@ -350,8 +285,8 @@ export class ObjectService implements ObjectCalls {
     const objects = targets.map(({ container, name }, index) => {
       return name === null
         ? null
-        : this.step<Refused | null>({ account, container, name }, partOf(index), [], ({ object }) =>
-            decideRemoval(object, {}),
+        : this.onObject({ account, container, name }, partOf(index), [], (step, state) =>
+            this.removeObject(step, state, {}),
           );
     });
     const results = await Promise.all(objects);
@@ -369,7 +304,9 @@ export class ObjectService implements ObjectCalls {
     const { table, clock } = this.options;
     const over = await dueExpiries(table, clock.wallMs(), limit);
     await Promise.all(over.entries.map(({ key }) => this.expire(key)));
-    return (await this.tombstones.purgeExpired(limit, atMs)) || over.next !== null;
+    const hasMore = (await this.tombstones.purgeExpired(limit, atMs)) || over.next !== null;
+    if (!hasMore) await this.lists.dismantleUnheld();
+    return hasMore;
   }
 
   /**
@@ -387,50 +324,22 @@ export class ObjectService implements ObjectCalls {
     await this.receipts.removeExpired(atMs);
   }
 
-  private expire(key: Uint8Array): Promise<null> {
+  private expire(key: Uint8Array): Promise<void> {
     const { seconds, place } = parseExpiryKey(key);
-    return this.step(place, null, [], ({ before }) =>
-      before?.deleteAt === seconds ? { result: null, after: null } : { result: null },
-    );
-  }
-
-  /** Runs one atomic step on an object, together with its counts, tombstone, snapshot reference and expiry key. */
-  private step<Result>(
-    place: ObjectKey,
-    attempt: Attempt | null,
-    more: readonly Uint8Array[],
-    decide: (found: StepRecords, more: readonly (TableEntry | null)[]) => Step<Result>,
-  ): Promise<Result> {
-    const [accountAt, containerAt, objectAt] = [
-      accountKey(place.account),
-      containerKey(place.account, place.container),
-      objectKey(place),
-    ];
-    const keys = [accountAt, containerAt, objectAt, ...more];
-    return this.receipts.change(attempt, keys, ([account = null, counting = null, there = null, ...rest]) => {
-      const [container, before] = [containerOf(counting), objectOf(there)];
-      const { result, after } = decide({ container, before, object: this.unlessExpired(before) }, rest);
-      if (after === undefined) return done(result);
-      assert(container !== null, 'an object is in a container');
-      const put = after === null ? [] : [objectEntry(objectAt, after)];
-      const remove = after === null ? [objectAt] : [];
-      if (before === null || after === null || before.size !== after.size) {
-        const counted = updateCounts({ account: this.accountIn(account), container }, before, after);
-        put.push(accountEntry(accountAt, counted.account), containerEntry(containerAt, counted.container));
-      }
-      if (before !== null && before.upload !== after?.upload) put.push(this.tombstones.entryFor(place, before));
-      if (after !== null && after.snapshot !== null && after.snapshot.id !== before?.snapshot?.id)
-        put.push(bareEntry(snapshotKey(after.snapshot.id)));
-      updateExpiryKeys(place, [before, after], { put, remove });
-      return done(result, put, remove);
+    return this.onObject(place, null, [], (step, state) => {
+      if (state.before?.deleteAt === seconds) replaceObject(this, step, state, null);
     });
   }
 
-  /** An account gets its record with the first change that must be stored. */
-  private accountIn(entry: TableEntry | null): AccountRecord {
-    return (
-      accountOf(entry) ?? { containers: 0, objects: 0, bytes: 0, createdAtMs: this.options.clock.wallMs(), headers: {} }
-    );
+  /** Runs one step on an object. `keys` are those that `decide` reads besides the object's own. */
+  onObject<Result>(
+    key: ObjectKey,
+    attempt: Attempt | null,
+    keys: readonly Uint8Array[],
+    decide: (step: Step, state: ObjectState) => Result,
+  ): Promise<Result> {
+    const allKeys = [...objectKeys(key), ...keys];
+    return this.steps.run(attempt, allKeys, (step) => decide(step, readObject(step, key, this.clock)));
   }
 
   private unlessExpired(object: ObjectRecord | null): ObjectRecord | null {
@@ -438,35 +347,23 @@ export class ObjectService implements ObjectCalls {
   }
 }
 
+function containerKeys({ account, container }: Omit<ObjectKey, 'name'>): Uint8Array[] {
+  return [accountKey(account), containerKey(account, container)];
+}
+
 /** A request without an id is recognized by a tombstone instead of a receipt. */
 function tombstoneKeys(place: ObjectKey, upload: string, attempt: Attempt | null): Uint8Array[] {
   return attempt === null ? [tombstoneKey(place, upload)] : [];
+}
+
+function retryProof(step: Step, place: ObjectKey, upload: string, attempt: Attempt | null): TableEntry | null {
+  return attempt === null ? step.get(tombstoneKey(place, upload)) : null;
 }
 
 /** Returns the tombstone only if a request with these conditions could have been applied to its object. */
 function matchingTombstone(entry: TableEntry | null, { match }: Conditions): Tombstone | null {
   const tombstone = tombstoneOf(entry);
   return match === undefined || evaluateConditions({ match }, tombstone) === 'met' ? tombstone : null;
-}
-
-/** Metadata that does not grow can be changed on a full store, so that access can be revoked there. */
-function hasGrown(before: Headers, after: Headers): boolean {
-  return Buffer.byteLength(JSON.stringify(after)) > Buffer.byteLength(JSON.stringify(before));
-}
-
-function decideRemoval(object: ObjectRecord | null, conditions: Conditions): Step<Refused | null> {
-  if (object === null) return { result: refusal('no-object') };
-  return evaluateConditions(conditions, object) === 'met'
-    ? { result: null, after: null }
-    : { result: refusal('unmet') };
-}
-
-function done<Result>(
-  result: Result,
-  put: readonly TableEntry[] = [],
-  remove: readonly Uint8Array[] = [],
-): Decision<Result> {
-  return { result, put, remove };
 }
 
 function refusal(refused: Refusal): Refused {

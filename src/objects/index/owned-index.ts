@@ -115,6 +115,7 @@ export class OwnedIndex {
     const startedMs = this.context.clock.nowMs();
     await this.generations.closeMaps();
     await this.service.tombstones.releaseData(startedMs);
+    await this.service.lists.dismantleUnheld();
     // GC keeps all blocks that the journal refers to.
     await this.space.checkpoint();
     return null;

@@ -1,9 +1,8 @@
 /** The disk layouts of objects, which the object index keeps for clones. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DiskLayout, DiskQuery, LayOut, Refused, SnapshotDisk } from '../calls.ts';
-import { diskEntry, diskOf, objectOf } from '../codec.ts';
-import { diskKey, objectKey } from '../core/keys.ts';
-import { unexpired } from './expiry.ts';
+import { diskEntry, diskOf } from '../codec.ts';
+import { diskKey } from '../core/keys.ts';
 import type { ObjectService } from './object-service.ts';
 
 /** Returns null if the disk in the object has not been laid out yet. */
@@ -20,15 +19,13 @@ export async function findDisk(
 }
 
 export function storeDisk(service: ObjectService, { upload, reading, disk, ...place }: LayOut) {
-  const { table, clock, isOpen } = service.options;
   const key = diskKey(place, upload, reading);
-  return table.change<Refused | null>([objectKey(place), key], ([entry = null, before = null]) => {
-    const object = unexpired(objectOf(entry), clock.wallMs());
-    const unchanged = (result: Refused | null) => ({ result, put: [], remove: [] });
-    if (object?.upload !== upload) return unchanged({ refused: 'no-object' });
+  return service.onObject<Refused | null>(place, null, [key], (step, { object }) => {
+    if (object?.upload !== upload) return { refused: 'no-object' };
     // The first layout stays, because volumes may have been cloned from it.
-    if (before !== null) return unchanged(null);
-    if (disk !== null && !isOpen(disk.generation)) return unchanged({ refused: 'closed' });
-    return { result: null, put: [diskEntry(key, disk ?? object)], remove: [] };
+    if (step.get(key) !== null) return null;
+    if (disk !== null && !step.isOpen(disk.generation)) return { refused: 'closed' };
+    step.put(diskEntry(key, disk ?? object));
+    return null;
   });
 }

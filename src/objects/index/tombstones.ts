@@ -1,7 +1,5 @@
 /** Tombstones keep the data of replaced and deleted objects for downloads in flight, until they are purged. */
 import type { TableEntry } from '../../mapper/index.ts';
-import { LISTED_AT_ONCE } from '../calls.ts';
-import { tombstoneEntry, tombstoneOf } from '../codec.ts';
 import {
   diskKey,
   type ObjectKey,
@@ -11,9 +9,14 @@ import {
   TOMBSTONES,
   tombstoneKey,
 } from '../core/keys.ts';
+import { hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { isMd5, tombstoneEntry, tombstoneOf } from '../object-codec.ts';
 import { type IndexClock, isAfter } from './index-clock.ts';
 import type { ObjectServiceOptions } from './object-service.ts';
+import { contentKeys, type PieceLists } from './piece-lists.ts';
+import { entryPages } from './scans.ts';
+import type { Steps } from './step.ts';
 
 /** The longest time that a download may take. It is longer than any client retries an upload. */
 export const TOMBSTONE_MS = 2 * 3_600_000;
@@ -23,18 +26,28 @@ const SCAN_EVERY_MS = 10 * 60_000;
 export class Tombstones {
   private readonly options: ObjectServiceOptions;
   private readonly indexClock: IndexClock;
+  private readonly steps: Steps;
+  private readonly lists: PieceLists;
   /** The key at which the current pass continues. */
   private cursor: Uint8Array = TOMBSTONES;
   private nextScanMs = 0;
 
-  constructor(options: ObjectServiceOptions, indexClock: IndexClock) {
+  constructor(options: ObjectServiceOptions, indexClock: IndexClock, steps: Steps, lists: PieceLists) {
     this.options = options;
     this.indexClock = indexClock;
+    this.steps = steps;
+    this.lists = lists;
   }
 
-  entryFor(place: ObjectKey, { upload, etag, modifiedAtMs, blocks, snapshot }: ObjectRecord): TableEntry {
-    const tombstone = { ...this.indexClock.now(), snapshot: snapshot?.id ?? null, etag, modifiedAtMs };
-    return tombstoneEntry(tombstoneKey(place, upload), tombstone, blocks);
+  /** The tombstone becomes the holder of the object's content. */
+  entryFor(place: ObjectKey, object: ObjectRecord): TableEntry {
+    const { upload, etag, modifiedAtMs, blocks, snapshot, pieces, list } = object;
+    const content = { snapshot: snapshot?.id ?? null, ...(pieces && { pieces }), ...(list && { list }) };
+    return tombstoneEntry(
+      tombstoneKey(place, upload),
+      { ...this.indexClock.now(), ...content, etag, modifiedAtMs },
+      blocks,
+    );
   }
 
   /** Scans up to `limit` tombstones and removes those that had expired at `atMs`. Returns true if the pass has more. */
@@ -44,7 +57,7 @@ export class Tombstones {
     const { entries, next } = await table.scan({ from: this.cursor, to: prefixEnd(TOMBSTONES), limit });
     const newestExpired = await this.indexClock.before(TOMBSTONE_MS, atMs);
     const expired = entries.filter((entry) => !isAfter(tombstoneOf(entry)!, newestExpired));
-    await this.purge(expired, () => null);
+    await this.purge(expired, false);
     this.cursor = next ?? TOMBSTONES;
     if (next === null) this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
     return next !== null;
@@ -53,31 +66,42 @@ export class Tombstones {
   /** Releases the data of all tombstones from before `atMs`. The records stay, because they identify retries. */
   async releaseData(atMs: number): Promise<void> {
     const { table, epoch } = this.options;
-    for (let from: Uint8Array | null = TOMBSTONES; from !== null; ) {
-      const { entries, next } = await table.scan({ from, to: prefixEnd(TOMBSTONES), limit: LISTED_AT_ONCE });
+    for await (const entries of entryPages(table, TOMBSTONES)) {
       const withData = entries.filter((entry) => {
         const tombstone = tombstoneOf(entry)!;
-        return (entry.blocks.length > 0 || tombstone.snapshot !== null) && isAfter({ epoch, atMs }, tombstone);
+        const hasData = entry.blocks.length > 0 || tombstone.snapshot !== null || hasPieces(tombstone);
+        return hasData && isAfter({ epoch, atMs }, tombstone);
       });
-      await this.purge(withData, (entry) => tombstoneEntry(entry.key, { ...tombstoneOf(entry)!, snapshot: null }, []));
-      from = next;
+      await this.purge(withData, true);
     }
   }
 
-  /** Removes the disk layouts and snapshots of the tombstones. `remainder` returns the record that stays of each. */
-  private async purge(entries: readonly TableEntry[], remainder: (entry: TableEntry) => TableEntry | null) {
+  /** Releases the content of the tombstones, and removes their disk layouts and snapshots. */
+  private async purge(entries: readonly TableEntry[], keepsRecords: boolean) {
     if (entries.length === 0) return;
-    const disks = entries.flatMap(({ key }) => {
-      const { place, upload } = parseTombstoneKey(key);
-      return ['auto', 'raw'].map((reading) => diskKey(place, upload, reading));
-    });
-    const snapshots = entries.flatMap((entry) => tombstoneOf(entry)?.snapshot ?? []);
-    const keys = [...entries.map(({ key }) => key), ...disks, ...snapshots.map(snapshotKey)];
-    await this.options.table.change(keys, (found) => {
-      const stored = found.filter((entry) => entry !== null);
-      const put = stored.filter(({ key }) => key[0] === TOMBSTONES[0]).flatMap((entry) => remainder(entry) ?? []);
-      const kept = new Set(put.map(({ key }) => key));
-      return { result: null, put, remove: stored.map(({ key }) => key).filter((key) => !kept.has(key)) };
+    const purged = entries.map((entry) => ({
+      key: entry.key,
+      ...parseTombstoneKey(entry.key),
+      ...tombstoneOf(entry)!,
+    }));
+    const snapshots = purged.flatMap(({ snapshot }) => snapshot ?? []);
+    const dependents = [
+      ...purged.flatMap(({ place, upload }) => ['auto', 'raw'].map((reading) => diskKey(place, upload, reading))),
+      ...snapshots.map(snapshotKey),
+    ];
+    const keys = purged.flatMap((each) => [each.key, ...contentKeys(each.place.account, each)]);
+    await this.steps.run(null, [...keys, ...dependents], (step) => {
+      for (const { key, place } of purged) {
+        const tombstone = tombstoneOf(step.get(key));
+        if (tombstone === null) continue;
+        this.lists.release(step, place.account, tombstone);
+        const { epoch, atMs, etag, modifiedAtMs } = tombstone;
+        // The tag of a snapshot cannot be stored without the snapshot below feature level 4.
+        const remainder = { epoch, atMs, modifiedAtMs, snapshot: null, etag: isMd5(etag) ? etag : '' };
+        if (keepsRecords) step.put(tombstoneEntry(key, remainder, []));
+        else step.remove(key);
+      }
+      for (const key of dependents) if (step.get(key) !== null) step.remove(key);
     });
     // The index no longer refers to these snapshots. If the call fails, the next owner drops them.
     if (snapshots.length > 0) await this.options.snapshots.drop(snapshots);

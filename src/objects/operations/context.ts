@@ -65,6 +65,11 @@ export async function openOther<Target extends Resource>(context: RequestContext
   return admit({ ...context, action, resource, found: await lookUp(context.core, resource) });
 }
 
+/** Must precede every use of a feature that version 0.3.0 lacks. */
+export async function requireUpgrade({ data }: ObjectCore): Promise<void> {
+  if (!(await data.isUpgraded())) throw new ObjectError('needs-upgrade');
+}
+
 export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
   container !== null && virtual.has(container);
 

@@ -4,9 +4,10 @@ import type { Committed, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
-import type { ObjectKey } from '../core/keys.ts';
+import { type ObjectKey, objectKey } from '../core/keys.ts';
+import { holderOf } from '../core/pieces.ts';
 import { isVirtual, openOther } from './context.ts';
-import { checkTarget, getObject, type ObjectContext, tenantOf } from './objects.ts';
+import { checkTarget, getObject, type ObjectContext, targetOf, writerOf } from './objects.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
 /** For a source that other clients keep replacing. */
@@ -50,19 +51,21 @@ async function copy(
   checkTarget(target, options);
   if (range === null) throw new ObjectError('bad-range');
   const { start, end } = range;
-  const { bytes, etag, modifiedAtMs, contentType, metadata } = source;
+  const { bytes, etag, modifiedAtMs, contentType, metadata, record } = source;
   const isWhole = end - start === bytes;
-  if (isWhole && metadata !== undefined && source.snapshotId === undefined) {
-    // The index owner reads the source and writes the target in one step. `conflict` means that the source has become a
-    // copy of a snapshot.
+  // Each account has its own piece lists.
+  const foreign = isWhole && record?.list !== undefined && from.account !== to.account ? record : null;
+  if (isWhole && record?.snapshot === null && foreign === null) {
+    // The index owner reads the source and writes the target in one step. `conflict` means that the source has become
+    // one that needs the code below.
     return data
-      .copy<Committed>((names) => index.copy({ from, ...options, ...to, ...names }))
+      .copy<Committed>((names) => index.copy({ from, ...options, ...to, ...names, ...writerOf(target) }))
       .catch((error: unknown) => {
         if (error instanceof ArchipelagoError && error.code === 'conflict') return null;
         throw error;
       });
   }
-  // The owner does not read the source of a range or a snapshot, so the source may change before the commit.
+  // The owner does not read the source in the step that commits, so the source may change before that.
   const { conditions, fromConditions, ...change } = options;
   const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
   if (
@@ -77,18 +80,26 @@ async function copy(
     conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
   };
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
-  const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard };
+  const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard, ...writerOf(target) };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
   const snapshotId = isWhole ? source.snapshotId : undefined;
-  const copied = await (snapshotId === undefined
-    ? data.write<Committed>(
-        source.read(start, end),
-        end - start,
-        (written) => index.commit({ ...commit, ...written }),
-        tenantOf(target),
-      )
-    : data.copy((names) => index.copySnapshot({ ...commit, ...names, snapshotId })));
+  let copied: Refused | Committed;
+  if (snapshotId !== undefined)
+    copied = await data.copy((ids) => index.copySnapshot({ ...commit, ...ids, snapshotId }));
+  else if (foreign !== null) {
+    const pieces = data.reader.pieces(foreign, holderOf(objectKey(from)));
+    copied = await data.assemble(to.account, pieces, (content) => index.commit({ ...commit, ...content, etag }));
+  } else {
+    const body = source.read(start, end);
+    copied = await data.write(
+      body,
+      end - start,
+      (written) => index.commit({ ...commit, ...written }),
+      targetOf(target),
+    );
+  }
   const refusal = 'refused' in copied ? copied.refused : null;
+  if (refusal === 'stale-source') return null;
   // The snapshot of a replaced object is dropped with its tombstone.
   return (isInPlace && refusal === 'unmet') || (metadata !== undefined && refusal === 'no-object') ? null : copied;
 }

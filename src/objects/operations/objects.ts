@@ -1,10 +1,12 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
-import type { Committed } from '../calls.ts';
+import type { Commit, Committed } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import type { UploadTarget } from '../data/object-data.ts';
+import { isMd5 } from '../object-codec.ts';
 import { enforce, isVirtual, NOT_LOOKED_UP, type RequestContext, whileAuthorized } from './context.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
@@ -25,7 +27,7 @@ export async function getObject(context: ObjectContext): Promise<StoredObject> {
   }
   const record = existingRecord(context);
   const { size: bytes, etag, contentType, modifiedAtMs, snapshot } = record;
-  const content = { hasMd5: snapshot === null, ...(snapshot !== null && { snapshotId: snapshot.id }) };
+  const content = { hasMd5: isMd5(etag), record, ...(snapshot !== null && { snapshotId: snapshot.id }) };
   const read = (start: number, end: number) => core.data.read(record, start, end);
   return { name, bytes, etag, contentType, modifiedAtMs, ...content, metadata: record, read };
 }
@@ -49,9 +51,9 @@ export async function putObject(context: ObjectContext, { body, length, md5, ...
     (written) => {
       if (written.size > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
       if (md5 !== undefined && md5 !== written.etag) throw new ObjectError('md5-mismatch');
-      return core.index.commit({ ...resource, ...written, ...fields });
+      return core.index.commit({ ...resource, ...written, ...fields, ...writerOf(context) });
     },
-    tenantOf(context),
+    targetOf(context),
   );
   return unlessRefused(result);
 }
@@ -86,8 +88,15 @@ export function checkTarget(context: ObjectContext, { headers, conditions }: Pic
   if (evaluateConditions(conditions, found.object) !== 'met') throw new ObjectError('unmet');
 }
 
-/** Returns the account whose share of the upload memory a request uses: the client's, or else the target's. */
-export const tenantOf = ({ principal, resource }: RequestContext) => principal.identity?.account ?? resource.account;
+/** A request uses the upload memory of the client's account, or else of the target's. */
+export function targetOf({ principal, resource: { account } }: RequestContext): UploadTarget {
+  return { account, tenant: principal.identity?.account ?? account, isDeduplicated: true };
+}
+
+/** Returns the field of a commit that names the client. */
+export function writerOf({ principal: { identity, temporaryUrl } }: RequestContext): Pick<Commit, 'writer'> {
+  return identity === null || temporaryUrl !== null ? {} : { writer: `${identity.account}:${identity.user}` };
+}
 
 function existingRecord({ found }: ObjectContext): ObjectRecord {
   if (found.object === null) throw new ObjectError(found.container === null ? 'no-container' : 'no-object');

@@ -3,10 +3,11 @@ import type { VolumeId } from '../../base/index.ts';
 import type { Identity } from '../auth/authentication.ts';
 import type { ListedContainer, ListedObject, Refusal, Refused } from '../calls.ts';
 import type { Metadata } from '../core/copies.ts';
+import type { ObjectRecord } from '../core/records.ts';
 
 export type ObjectErrorReason =
   | Refusal
-  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'revoked' | 'read-only')
+  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'revoked' | 'read-only' | 'needs-upgrade')
   | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range');
 
 /** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */
@@ -35,6 +36,8 @@ export interface StoredObject extends ListedObject {
   readonly snapshotId?: VolumeId;
   /** Absent in a virtual container. */
   readonly metadata?: Metadata;
+  /** The record in the object index, if that has the content. */
+  readonly record?: ObjectRecord;
   /** Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. */
   read(start: number, end: number): AsyncIterable<Uint8Array>;
 }

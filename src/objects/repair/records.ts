@@ -4,7 +4,8 @@
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
-import { accountOf, containerOf, diskOf, objectOf, receiptOf, tenuresOf, tombstoneOf } from '../codec.ts';
+import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
+import { objectOf, tombstoneOf } from '../object-codec.ts';
 
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {

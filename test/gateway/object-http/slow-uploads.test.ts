@@ -4,7 +4,7 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { type ObjectServerOptions, startObjectServer } from '../../../src/gateway/object-http/server.ts';
-import { BLOCK_BYTES } from '../../../src/objects/data/body-blocks.ts';
+import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
 import { settle, stateOf, TestClock } from '../../objects/support.ts';
 import { type RequestHeaders, send } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';

@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type ErrorCode, type Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore, storeCall } from '../../../src/blocker/index.ts';
-import { BLOCK_BYTES } from '../../../src/objects/data/body-blocks.ts';
+import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
 import { type Request, send } from './client.ts';
 import { Users } from './users.ts';

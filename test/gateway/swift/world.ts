@@ -80,6 +80,7 @@ export interface WorldParts {
   readonly names: GenerationSource;
   readonly isOpen: ObjectServiceOptions['isOpen'];
   readonly uploadBytes: number;
+  readonly isUpgraded: () => Promise<boolean>;
 }
 
 let lastGeneration = 0;
@@ -97,6 +98,8 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
   const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots });
   const data = new ObjectData({
     blockStore,
+    index: objects,
+    isUpgraded: parts.isUpgraded ?? (async () => true),
     names,
     clock,
     uploadBytes: parts.uploadBytes ?? 64 << 20,

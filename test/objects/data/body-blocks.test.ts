@@ -1,7 +1,8 @@
 /** Splitting the body of an upload into blocks. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AssertionFailure } from '../../../src/base/index.ts';
-import { BLOCK_BYTES, BodyBlocks } from '../../../src/objects/data/body-blocks.ts';
+import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
+import { BodyBlocks } from '../../../src/objects/data/body-blocks.ts';
 import { UploadMemory } from '../../../src/objects/data/memory.ts';
 import { stateOf, TestClock } from '../support.ts';
 

@@ -1,7 +1,7 @@
 /** Writing an unpacked disk image as blocks: the cases at block boundaries. */
 import { describe, expect, it } from 'vitest';
 import { type Generation, isZero } from '../../../src/base/index.ts';
-import { BLOCK_BYTES } from '../../../src/objects/data/body-blocks.ts';
+import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
 import { DiskBlocks } from '../../../src/objects/data/disk-blocks.ts';
 import { Interceptor, stateOf } from '../support.ts';
 

@@ -3,9 +3,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } from '../../../src/base/index.ts';
 import { type BlockStore, type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
-import { BLOCK_BYTES } from '../../../src/objects/data/body-blocks.ts';
+import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
 import { ObjectData, type WrittenObject } from '../../../src/objects/data/object-data.ts';
-import { Interceptor, settle, stateOf, TestClock } from '../support.ts';
+import { Interceptor, LEVEL_3, settle, stateOf, TARGET, TestClock } from '../support.ts';
 
 const KIB = 1 << 10;
 const MIB = 1 << 20;
@@ -33,6 +33,7 @@ beforeEach(() => {
     release: (each: Generation) => void released.push(each),
   };
   data = new ObjectData({
+    ...LEVEL_3,
     blockStore,
     names,
     clock: new TestClock(),
@@ -48,7 +49,7 @@ async function* zeros(length: number, error?: Error): AsyncGenerator<Uint8Array>
 }
 const commit = (written: WrittenObject) => calls.run('commit', () => written);
 const put = (size: number, length: number | null = size) =>
-  data.write(zeros(size), length, commit) as Promise<WrittenObject>;
+  data.write(zeros(size), length, commit, TARGET) as Promise<WrittenObject>;
 
 describe('an upload', () => {
   it('writes one block at a time, and commits only after the last write', async () => {
@@ -86,6 +87,7 @@ describe('an upload', () => {
       zeros(BLOCK_BYTES, new ArchipelagoError('unavailable', 'the client has disconnected')),
       null,
       commit,
+      TARGET,
     );
     expect([await stateOf(upload), released]).toEqual(['pending', []]);
     resume();
@@ -102,7 +104,7 @@ describe('an upload', () => {
     }
     calls.fail('take');
     const resume = calls.hold('cancel');
-    const upload = data.write(body(), null, commit);
+    const upload = data.write(body(), null, commit, TARGET);
     expect([await stateOf(upload), calls.count('cancel')]).toEqual(['pending', 1]);
     resume();
     expect(await stateOf(upload)).toBe('io-error');
@@ -118,7 +120,7 @@ describe('an upload', () => {
     calls.fail('write 0');
     process.on('unhandledRejection', record);
     try {
-      await expect(data.write(slow(), null, commit)).rejects.toMatchObject({ code: 'io-error' });
+      await expect(data.write(slow(), null, commit, TARGET)).rejects.toMatchObject({ code: 'io-error' });
     } finally {
       process.off('unhandledRejection', record);
     }
@@ -136,7 +138,7 @@ describe('an upload', () => {
   });
 
   it('keeps the shared generation after a failure or a refusal for another reason', async () => {
-    await data.write(zeros(1), 1, async () => ({ refused: 'unmet' as const }));
+    await data.write(zeros(1), 1, async () => ({ refused: 'unmet' as const }), TARGET);
     calls.fail('commit');
     await expect(put(1)).rejects.toMatchObject({ code: 'io-error' });
     expect((await put(1)).blocks).toEqual([{ generation: 1, first: 2, count: 1 }]);

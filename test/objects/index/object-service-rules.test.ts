@@ -255,11 +255,11 @@ describe('an upload', () => {
     expect(await retry()).toEqual(original);
   });
 
-  it('must not refer to blocks of another generation than the one that is checked', () => {
+  it('must not refer to blocks of another generation than the one that is checked', async () => {
     const request = uploadOf('x');
-    expect(() =>
+    await expect(
       service.commit({ ...request, blocks: [...request.blocks, { generation: CLOSED, first: 0, count: 1 }] }),
-    ).toThrow(AssertionFailure);
+    ).rejects.toThrow(AssertionFailure);
   });
 });
 

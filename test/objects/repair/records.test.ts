@@ -126,6 +126,6 @@ it('drops a record that cannot be decoded, and keeps one of an unknown kind', as
 
 it('refuses to check a record of a newer version', async () => {
   const index = await withAllKinds();
-  await tamper(index, [raw(objectKey(placeOf('expiring')), 2)]);
+  await tamper(index, [raw(objectKey(placeOf('expiring')), 3)]);
   await expect(index.repair()).rejects.toMatchObject({ code: 'unsupported-version' });
 });

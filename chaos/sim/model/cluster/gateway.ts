@@ -15,7 +15,13 @@ import type { IndexCall } from '../../../../src/node/protocol.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
-import { GatewayGenerations, type IndexCaller, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
+import {
+  GatewayGenerations,
+  type IndexCaller,
+  ObjectData,
+  objectCalls,
+  upgradeCheck,
+} from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
 import { VERSION } from './config.ts';
@@ -84,6 +90,8 @@ export class Gateway {
     const data = new ObjectData({
       blockStore,
       pageCache,
+      index: objectCalls(this.ask),
+      isUpgraded: upgradeCheck(this.ask),
       names: new GatewayGenerations(this.ask, clock, silentLog),
       clock,
       uploadBytes: 128 << 20,

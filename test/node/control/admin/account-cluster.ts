@@ -6,13 +6,12 @@
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
 import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts';
-import { PageCache } from '../../../../src/mapper/index.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { accountUsage } from '../../../../src/objects/index/account-usage.ts';
 import { findDisk, storeDisk } from '../../../../src/objects/index/stored-disks.ts';
-import { type DiskQuery, type IndexCaller, ObjectData } from '../../../../src/objects/index.ts';
+import type { DiskQuery, IndexCaller } from '../../../../src/objects/index.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';
@@ -81,7 +80,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     clock,
   );
   const names = { take: openGeneration, release: () => undefined };
-  const { swift, objects, table, blockStore } = newWorld(clock, { authentication, names });
+  const { swift, objects, table, blockStore, core } = newWorld(clock, { authentication, names });
   const indexCalls = Object.assign(Object.create(objects), {
     accountUsage: (request: { after: string }) => accountUsage(table, request),
     keepGenerations: async () => null,
@@ -92,8 +91,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     },
   });
   const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as IndexCaller;
-  const data = new ObjectData({ blockStore, names, clock, uploadBytes: 8 << 20, pageCache: new PageCache() });
-  const layouts = new DiskLayouts({ blockStore, data, files, clock });
+  const layouts = new DiskLayouts({ blockStore, data: core.data, files, clock });
   const access = fakeClusterAccess({
     clock,
     registry,

@@ -1,0 +1,76 @@
+/** Block hashes and Merkle hashes as Pithos defines them, and the checksums that verify reads. */
+import { createHash, hash } from 'node:crypto';
+import { crc32, isZero } from '../../base/index.ts';
+import { CHECKSUM_BYTES, ZERO_HASH } from './pieces.ts';
+
+const CRC_BYTES = 4;
+/** Zeros are skipped in steps of this size, then byte by byte. */
+const ZERO_STEP_BYTES = 4096;
+
+export function withoutTrailingZeros(bytes: Uint8Array): Uint8Array {
+  let end = bytes.byteLength;
+  while (end >= ZERO_STEP_BYTES && bytes[end - 1] === 0 && isZero(bytes.subarray(end - ZERO_STEP_BYTES, end)))
+    end -= ZERO_STEP_BYTES;
+  while (end > 0 && bytes[end - 1] === 0) end--;
+  return bytes.subarray(0, end);
+}
+
+/** Returns the SHA-256 of a block without its trailing zeros, in hex. */
+export const blockHash = (bytes: Uint8Array): string => hash('sha256', withoutTrailingZeros(bytes));
+
+/** Returns the value of `Piece.checksums`. */
+export function checksumsOf(bytes: Uint8Array): string {
+  const checksums = Buffer.allocUnsafe(CRC_BYTES * Math.ceil(bytes.byteLength / CHECKSUM_BYTES));
+  for (let unit = 0; unit * CHECKSUM_BYTES < bytes.byteLength; unit++)
+    checksums.writeUInt32BE(
+      crc32(bytes.subarray(unit * CHECKSUM_BYTES, (unit + 1) * CHECKSUM_BYTES)),
+      unit * CRC_BYTES,
+    );
+  return checksums.toString('base64');
+}
+
+/** The number of bytes in the checksums of a piece with data. */
+export const checksumsLength = (pieceLength: number): number => CRC_BYTES * Math.ceil(pieceLength / CHECKSUM_BYTES);
+
+/**
+ * `bytes` are whole checksum units of a piece, from `offset` on. Returns the offset of the first unit that differs from
+ * its checksum, or null.
+ */
+export function findMismatch(checksums: string, offset: number, bytes: Uint8Array): number | null {
+  const expected = Buffer.from(checksums, 'base64');
+  for (let at = 0; at < bytes.byteLength; at += CHECKSUM_BYTES) {
+    const checksum = expected.readUInt32BE(((offset + at) / CHECKSUM_BYTES) * CRC_BYTES);
+    if (crc32(bytes.subarray(at, at + CHECKSUM_BYTES)) !== checksum) return offset + at;
+  }
+  return null;
+}
+
+/** The root of a binary tree over block hashes, padded with zero leaves. Its memory is logarithmic in their number. */
+export class MerkleHash {
+  /** The root of a complete subtree of each height that waits for its right sibling. */
+  private readonly waiting: (Buffer | null)[] = [];
+
+  add(sha256: string): void {
+    let node: Buffer = Buffer.from(sha256, 'hex');
+    let height = 0;
+    for (let left = this.waiting[0]; left; left = this.waiting[++height]) {
+      node = parentOf(left, node);
+      this.waiting[height] = null;
+    }
+    this.waiting[height] = node;
+  }
+
+  digest(): string {
+    let node: Buffer | null = null;
+    let padding: Buffer = Buffer.alloc(32);
+    for (const [height, left] of this.waiting.entries()) {
+      if (node === null && height === this.waiting.length - 1) return left!.toString('hex');
+      if (left !== null) node = parentOf(left, node ?? padding);
+      else if (node !== null) node = parentOf(node, padding);
+      padding = parentOf(padding, padding);
+    }
+    return node?.toString('hex') ?? ZERO_HASH;
+  }
+}
+
+const parentOf = (left: Buffer, right: Buffer): Buffer => createHash('sha256').update(left).update(right).digest();

@@ -1,0 +1,158 @@
+/** Reads the content of objects from the store, and verifies every byte of a piece before it is returned. */
+import { ArchipelagoError, assert, EMPTY, readAhead } from '../../base/index.ts';
+import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
+import type { PageCache } from '../../mapper/index.ts';
+import { readSnapshot } from '../../volume/index.ts';
+import type { PieceCalls } from '../calls.ts';
+import { findMismatch } from '../core/hashes.ts';
+import { CHECKSUM_BYTES, hasPieces, type NewPiece, type Piece } from '../core/pieces.ts';
+import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+
+/** The total buffer memory of all downloads. With many downloads, each reads smaller chunks. */
+const DOWNLOAD_BYTES = 256 << 20;
+const LARGEST_CHUNK_BYTES = 1 << 20;
+/** All downloads share these, so a consumer must not modify a chunk. */
+const ZEROS = Buffer.alloc(LARGEST_CHUNK_BYTES);
+
+export type Content = ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot'>>;
+
+export interface ContentReaderOptions {
+  readonly blockStore: BlockStore;
+  readonly pageCache: PageCache;
+  readonly index: Pick<PieceCalls, 'pieces'>;
+}
+
+/** A piece at its offset in the content. A block of version 0.3.0 has no checksums. */
+interface Extent {
+  readonly start: number;
+  readonly piece: Pick<Piece, 'length' | 'block'> & { readonly checksums: string | null };
+}
+
+export class ContentReader {
+  /** The number of reads that have failed a checksum. */
+  mismatches = 0;
+  private readonly options: ContentReaderOptions;
+  private downloads = 0;
+
+  constructor(options: ContentReaderOptions) {
+    this.options = options;
+  }
+
+  /**
+   * Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. Fails with
+   * `corrupt` instead of yielding damaged bytes.
+   */
+  async *read(content: Content, start: number, end: number): AsyncGenerator<Uint8Array> {
+    if (content.snapshot) {
+      const snapshot = { root: content.snapshot.root, sizeBytes: content.size, blockSizeBytes: content.blockBytes };
+      yield* readSnapshot(snapshot, this.options, start, end);
+      return;
+    }
+    const extentAt = hasPieces(content) ? this.cursor(content) : (offset: number) => blockAt(content, offset);
+    // One buffer is sent while the other is filled.
+    let [sent, filled] = [EMPTY, EMPTY];
+    const nextBuffer = (length: number) => {
+      [sent, filled] = [filled, sent.byteLength < length ? Buffer.allocUnsafeSlow(length) : sent];
+      return filled.subarray(0, length);
+    };
+    this.downloads++;
+    try {
+      yield* readAhead(start, end, async (offset) => {
+        const { start: first, piece } = await extentAt(offset);
+        return this.readChunk(piece, offset - first, Math.min(piece.length, end - first), nextBuffer);
+      });
+    } finally {
+      this.downloads--;
+    }
+  }
+
+  /** Resolves if the store has the content of the piece. */
+  async verify(piece: Piece): Promise<void> {
+    const content = { size: piece.length, blockBytes: piece.length, blocks: [], pieces: [piece] };
+    for await (const _ of this.read(content, 0, piece.length));
+  }
+
+  /**
+   * Yields the pieces of the content, each ready for a request that shares its block. `holder` is that of the record,
+   * for pieces that it contains itself.
+   */
+  async *pieces({ size, pieces = [], list }: ObjectBlocks, holder: string): AsyncGenerator<NewPiece> {
+    let page = { pieces, holder };
+    for (let offset = 0; offset < size; ) {
+      if (list !== undefined) page = await this.options.index.pieces({ list, offset });
+      assert(page.pieces.length > 0, 'the content consists of pieces');
+      for (const piece of page.pieces) {
+        yield piece.block === null ? piece : { ...piece, shared: { block: piece.block, holder: page.holder } };
+        offset += piece.length;
+      }
+    }
+  }
+
+  /** Returns a function that finds the piece at an offset. Offsets must not decrease. */
+  private cursor({ pieces: inline = [], list }: ObjectBlocks): (offset: number) => Promise<Extent> {
+    let [start, pieces, place] = [0, inline, 0];
+    return async (offset) => {
+      for (;;) {
+        const piece = pieces[place];
+        if (piece === undefined) {
+          assert(list !== undefined, 'an object has all of its pieces');
+          ({ start, pieces } = await this.options.index.pieces({ list, offset }));
+          place = 0;
+        } else if (offset < start + piece.length) return { start, piece };
+        else [start, place] = [start + piece.length, place + 1];
+      }
+    };
+  }
+
+  /** Returns the first chunk of the piece's bytes from `start` to `end`. */
+  private async readChunk(
+    { length, block, checksums }: Extent['piece'],
+    start: number,
+    end: number,
+    nextBuffer: (length: number) => Uint8Array,
+  ): Promise<Uint8Array> {
+    const chunkBytes = this.chunkBytes();
+    const chunkEnd = Math.min(end, start - (start % chunkBytes) + chunkBytes);
+    if (block === null) return ZEROS.subarray(0, chunkEnd - start);
+    if (checksums === null) return this.fill(block, start, nextBuffer(chunkEnd - start));
+    const from = start - (start % CHECKSUM_BYTES);
+    const to = Math.min(length, Math.ceil(chunkEnd / CHECKSUM_BYTES) * CHECKSUM_BYTES);
+    const units = await this.fill(block, from, nextBuffer(to - from));
+    const mismatch = findMismatch(checksums, from, units);
+    if (mismatch === null) return units.subarray(start - from, chunkEnd - from);
+    this.mismatches++;
+    throw new ArchipelagoError(
+      'corrupt',
+      `block object ${block.index} of generation ${block.generation} fails its checksum at byte ${mismatch}`,
+      { hint: '`archipelago scrub run` names the damaged objects; upload them again' },
+    );
+  }
+
+  private chunkBytes(): number {
+    const share = DOWNLOAD_BYTES / 2 / Math.max(1, this.downloads);
+    return Math.min(LARGEST_CHUNK_BYTES, Math.max(CHECKSUM_BYTES, 2 ** Math.floor(Math.log2(share))));
+  }
+
+  private async fill({ generation, index }: ObjectName, offset: number, into: Uint8Array): Promise<Uint8Array> {
+    const object = this.options.blockStore.immutableObject(generation, index);
+    try {
+      await storeCall((waiter) => object.read(offset, into, waiter));
+    } finally {
+      object.release();
+    }
+    return into;
+  }
+}
+
+function blockAt({ blocks, blockBytes }: ObjectBlocks, offset: number): Extent {
+  const place = Math.floor(offset / blockBytes);
+  let before = 0;
+  for (const { generation, first, count } of blocks) {
+    if (place < before + count) {
+      const block = { generation, index: first + place - before };
+      return { start: place * blockBytes, piece: { length: blockBytes, block, checksums: null } };
+    }
+    before += count;
+  }
+  assert(false, 'an object has all of its blocks');
+}

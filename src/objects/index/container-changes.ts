@@ -1,0 +1,64 @@
+/** The steps that change accounts and containers. */
+import { assert, type Clock } from '../../base/index.ts';
+import type { Refused, Request } from '../calls.ts';
+import { accountEntry, containerEntry, containerOf } from '../codec.ts';
+import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
+import { accountKey, containerKey } from '../core/keys.ts';
+import type { ContainerRecord } from '../core/records.ts';
+import { readAccount } from './replace-object.ts';
+import type { Step } from './step.ts';
+
+export function changeAccount(
+  step: Step,
+  clock: Clock,
+  { account, headers }: Request<'changeAccount'>,
+): Refused | null {
+  const before = readAccount(step, account, clock);
+  const after = { ...before, headers: mergeHeaders(before.headers, headers) };
+  if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
+  if (step.get(accountKey(account)) === null || hasGrown(before.headers, after.headers)) step.grow();
+  step.put(accountEntry(accountKey(account), after));
+  return null;
+}
+
+export function changeContainer(
+  step: Step,
+  clock: Clock,
+  { account, container, headers, mayCreate }: Request<'changeContainer'>,
+): Refused | { isNew: boolean } {
+  const key = containerKey(account, container);
+  const before = containerOf(step.get(key));
+  const isNew = before === null;
+  if (isNew && !mayCreate) return { refused: 'no-container' };
+  const now = clock.wallMs();
+  const after: ContainerRecord = {
+    ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
+    headers: mergeHeaders(before?.headers ?? {}, headers),
+    modifiedAtMs: now,
+  };
+  if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
+  if (isNew || hasGrown(before.headers, after.headers)) step.grow();
+  step.put(containerEntry(key, after));
+  if (isNew) countContainer(step, clock, account, 1);
+  return { isNew };
+}
+
+export function removeContainer(
+  step: Step,
+  clock: Clock,
+  { account, container }: Request<'removeContainer'>,
+): Refused | null {
+  const key = containerKey(account, container);
+  const before = containerOf(step.get(key));
+  if (before === null) return { refused: 'no-container' };
+  if (before.objects > 0) return { refused: 'not-empty' };
+  step.remove(key);
+  countContainer(step, clock, account, -1);
+  return null;
+}
+
+function countContainer(step: Step, clock: Clock, account: string, change: 1 | -1): void {
+  const before = readAccount(step, account, clock);
+  assert(before.containers + change >= 0, 'the account counts its container');
+  step.put(accountEntry(accountKey(account), { ...before, containers: before.containers + change }));
+}

@@ -1,0 +1,87 @@
+/**
+ * The hash index, which finds a stored block by its SHA-256. Each account has its own entries. An entry refers to its
+ * block like any other, and so does each piece: a wrong count can waste space, but cannot lose data.
+ */
+
+import type { Generation } from '../../base/index.ts';
+import type { Table } from '../../mapper/index.ts';
+import type { Refused, Request } from '../calls.ts';
+import { hashesOf, hashKey } from '../core/keys.ts';
+import {
+  type HeldBlock,
+  holderOf,
+  includesBlock,
+  isDeduplicated,
+  isSameBlock,
+  keyOfHolder,
+  type NewPiece,
+  type Piece,
+} from '../core/pieces.ts';
+import { hashEntry, hashOf } from '../piece-codec.ts';
+import { entryPages, firstEntry } from './scans.ts';
+import type { Step, Steps } from './step.ts';
+
+export class HashIndex {
+  private readonly table: Table;
+  private readonly steps: Steps;
+
+  constructor(table: Table, steps: Steps) {
+    this.table = table;
+    this.steps = steps;
+  }
+
+  /** Prefers the account's own block, so that its pieces agree with its entry. */
+  async find({ account, sha256 }: Request<'findBlock'>): Promise<HeldBlock | null> {
+    const entry = (await this.table.get(hashKey(sha256, account))) ?? (await firstEntry(this.table, hashesOf(sha256)));
+    return entry && { block: hashOf(entry)!.block, holder: holderOf(entry.key) };
+  }
+
+  async forget({ sha256, block }: Request<'forgetBlock'>): Promise<null> {
+    for await (const entries of entryPages(this.table, hashesOf(sha256))) {
+      const keys = entries.map(({ key }) => key);
+      await this.steps.run(null, keys, (step) => {
+        for (const key of keys) if (includesBlock(step.get(key)?.blocks ?? [], block)) step.remove(key);
+      });
+    }
+    return null;
+  }
+
+  /** Chooses the block of each piece. The step must have checked that `generation` is open. */
+  resolve(step: Step, pieces: readonly NewPiece[], generation: Generation): Piece[] | Refused {
+    const resolved: Piece[] = [];
+    for (const { shared, ...piece } of pieces) {
+      if (shared !== undefined && this.isHeld(step, shared)) resolved.push({ ...piece, block: shared.block });
+      else if (piece.block === null || piece.block.generation === generation) resolved.push(piece);
+      else return { refused: 'stale-source' };
+    }
+    return resolved;
+  }
+
+  private isHeld(step: Step, { block, holder }: HeldBlock): boolean {
+    return includesBlock(step.get(keyOfHolder(holder))?.blocks ?? [], block);
+  }
+
+  /** Counts pieces that enter an account (1) or leave it (-1). A piece counts only towards an entry with its block. */
+  count(step: Step, account: string, pieces: readonly Piece[], change: 1 | -1): void {
+    step.need(hashKeys(account, pieces));
+    for (const { sha256, block } of pieces.filter(isDeduplicated)) {
+      const key = hashKey(sha256, account);
+      const before = hashOf(step.get(key));
+      if (before === null ? change < 0 : !isSameBlock(before.block, block)) continue;
+      const count = (before?.pieces ?? 0) + change;
+      if (count > 0) step.put(hashEntry(key, { block, pieces: count }));
+      else step.remove(key);
+    }
+  }
+}
+
+/** Returns the keys that `count` reads. */
+export function hashKeys(account: string, pieces: readonly Piece[] = []): Uint8Array[] {
+  return pieces.filter(isDeduplicated).map(({ sha256 }) => hashKey(sha256, account));
+}
+
+/** Returns the keys that `resolve` and `count` read. */
+export function newPieceKeys(account: string, pieces: readonly NewPiece[] = []): Uint8Array[] {
+  const holders = new Set(pieces.flatMap(({ shared }) => shared?.holder ?? []));
+  return [...[...holders].map(keyOfHolder), ...hashKeys(account, pieces)];
+}

@@ -1,0 +1,139 @@
+/**
+ * Atomic steps on the object index. A step reads entries, decides, and changes entries; no other step interleaves.
+ *
+ * GC relies on one rule, which is asserted here: an entry may refer to a block only if the block's generation is open,
+ * or if an entry that this very step has read refers to it. A block that has become unreachable thus stays unreachable.
+ */
+import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
+import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
+import type { Attempt } from '../calls.ts';
+import type { Receipts } from './receipts.ts';
+
+/** A step whose keys keep changing under concurrent requests fails after this many runs. */
+const MAX_RUNS = 32;
+
+export interface StepOptions {
+  /** A closed generation never reopens under the same owner. */
+  readonly isOpen: (generation: Generation) => boolean;
+  /** Throws `no-space` to refuse a step that makes the index grow. `dataBytes` is the size of its new data. */
+  readonly admit?: (dataBytes: number) => void;
+}
+
+/** Ends one run of a step. */
+class KeysNeeded extends Error {
+  readonly keys: readonly Uint8Array[];
+
+  constructor(keys: readonly Uint8Array[]) {
+    super('the step needs more keys');
+    this.keys = keys;
+  }
+}
+
+export class Step {
+  /** Whether this run has ended with changes. They may still fail to become durable. */
+  hasChanged = false;
+  readonly isOpen: StepOptions['isOpen'];
+  private readonly admit: StepOptions['admit'];
+  private readonly read = new Map<ByteString, TableEntry | null>();
+  private readonly written = new Map<ByteString, { readonly key: Uint8Array; readonly entry: TableEntry | null }>();
+  private newDataBytes: number | null = null;
+
+  constructor({ isOpen, admit }: StepOptions, keys: readonly Uint8Array[], found: readonly (TableEntry | null)[]) {
+    this.isOpen = isOpen;
+    this.admit = admit;
+    for (const [place, key] of keys.entries()) this.read.set(toByteString(key), found[place] ?? null);
+  }
+
+  /** Returns an entry, with this step's own changes. If the key was not loaded, the step starts again with it. */
+  get(key: Uint8Array): TableEntry | null {
+    const name = toByteString(key);
+    const written = this.written.get(name);
+    const entry = written === undefined ? this.read.get(name) : written.entry;
+    if (entry === undefined) throw new KeysNeeded([key]);
+    return entry;
+  }
+
+  /** Loads many keys with one new start, instead of one for each `get`. */
+  need(keys: readonly Uint8Array[]): void {
+    const missing = keys.filter((key) => !this.read.has(toByteString(key)));
+    if (missing.length > 0) throw new KeysNeeded(missing);
+  }
+
+  put(entry: TableEntry): void {
+    this.written.set(toByteString(entry.key), { key: entry.key, entry });
+  }
+
+  remove(key: Uint8Array): void {
+    this.written.set(toByteString(key), { key, entry: null });
+  }
+
+  /** Marks the step as one that a full store refuses. */
+  grow(dataBytes = 0): void {
+    this.newDataBytes = (this.newDataBytes ?? 0) + dataBytes;
+  }
+
+  /** A step whose result is a refusal changes nothing, so a refusal may follow tentative changes. */
+  decision<Result>(result: Result): Decision<Result> {
+    const [put, remove]: [TableEntry[], Uint8Array[]] = [[], []];
+    if (typeof result === 'object' && result !== null && 'refused' in result) return { result, put, remove };
+    for (const { key, entry } of this.written.values()) {
+      if (entry === null) remove.push(key);
+      else put.push(entry);
+    }
+    for (const { blocks } of put)
+      for (const run of blocks) assert(this.mayReferTo(run), 'a step refers only to blocks that GC must keep');
+    if (this.newDataBytes !== null) this.admit?.(this.newDataBytes);
+    this.hasChanged = this.written.size > 0;
+    return { result, put, remove };
+  }
+
+  private mayReferTo({ generation, first, count }: BlockRun): boolean {
+    if (this.isOpen(generation)) return true;
+    const known = [...this.read.values()].flatMap((entry) => entry?.blocks ?? []);
+    for (let index = first; index < first + count; ) {
+      const at = index;
+      const run = known.find(
+        (each) => each.generation === generation && each.first <= at && at < each.first + each.count,
+      );
+      if (run === undefined) return false;
+      index = run.first + run.count;
+    }
+    return true;
+  }
+}
+
+export class Steps {
+  private readonly receipts: Receipts;
+  private readonly options: StepOptions;
+
+  constructor(receipts: Receipts, options: StepOptions) {
+    this.receipts = receipts;
+    this.options = options;
+  }
+
+  /**
+   * Runs `decide` as one step, at most once for all attempts with one id, and resolves when its changes are durable.
+   * `decide` must have no effects outside the step, because it starts again whenever it needs a key beyond `keys`. Each
+   * new start may wait for a journal sync, so `keys` should have all keys that are known in advance.
+   */
+  async run<Result>(
+    attempt: Attempt | null,
+    keys: readonly Uint8Array[],
+    decide: (step: Step) => Result,
+  ): Promise<Result> {
+    for (let loaded = keys, runs = 0; runs < MAX_RUNS; runs++) {
+      try {
+        return await this.receipts.change(attempt, loaded, (found) => {
+          const step = new Step(this.options, loaded, found);
+          return step.decision(decide(step));
+        });
+      } catch (error) {
+        if (!(error instanceof KeysNeeded)) throw error;
+        loaded = [...loaded, ...error.keys];
+      }
+    }
+    throw new ArchipelagoError('unavailable', 'other requests kept changing the records that this request needs', {
+      hint: 'try again',
+    });
+  }
+}

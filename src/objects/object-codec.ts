@@ -1,0 +1,174 @@
+/** The stored form of objects and tombstones. Version 1 is the format of 0.3.0, which feature level 3 still writes. */
+import { EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
+import type { TableEntry } from '../mapper/index.ts';
+import type { ListedObject } from './calls.ts';
+import { hasPieces, runsOf } from './core/pieces.ts';
+import type { KeptSnapshot, ObjectRecord, Tombstone } from './core/records.ts';
+import { CONTENT_MESSAGES, contentOf, type StoredContent, storedContent } from './piece-codec.ts';
+import { encodeBytes, recordCodec } from './record-codec.ts';
+
+const OPTIONS = {
+  newestVersion: 2,
+  messages: {
+    ...CONTENT_MESSAGES,
+    Snapshot: { fields: { id: { id: 1, type: 'double' }, root: { id: 2, type: 'Root' } } },
+    Root: {
+      fields: {
+        generation: { id: 1, type: 'double' },
+        sequence: { id: 2, type: 'double' },
+        checksum: { id: 3, type: 'uint32' },
+        blocks: { id: 4, type: 'double' },
+      },
+    },
+  },
+};
+
+/** The fields of an object that a listing shows. Decoding skips the others. */
+const LISTED_FIELDS = {
+  size: { id: 2, type: 'double' },
+  md5: { id: 4, type: 'bytes' },
+  contentType: { id: 5, type: 'string' },
+  modifiedAtMs: { id: 6, type: 'double' },
+  snapshot: { id: 9, type: 'Snapshot' },
+  etag: { id: 11, type: 'string' },
+};
+const OBJECT_FIELDS = {
+  ...LISTED_FIELDS,
+  upload: { id: 1, type: 'string' },
+  blockBytes: { id: 3, type: 'uint32' },
+  deleteAt: { id: 7, type: 'double' },
+  headers: { id: 8, keyType: 'string', type: 'string' },
+  content: { id: 10, type: 'Content' },
+  merkle: { id: 12, type: 'bytes' },
+  writer: { id: 13, type: 'string' },
+};
+const TOMBSTONE_FIELDS = {
+  epoch: { id: 1, type: 'double' },
+  atMs: { id: 2, type: 'double' },
+  md5: { id: 3, type: 'bytes' },
+  modifiedAtMs: { id: 4, type: 'double' },
+  snapshot: { id: 5, type: 'double' },
+  content: { id: 6, type: 'Content' },
+  etag: { id: 7, type: 'string' },
+};
+
+/** An MD5 is stored as bytes, the tag of a snapshot not at all, and any other ETag as text. */
+interface StoredTag {
+  readonly md5: Uint8Array;
+  readonly etag?: string;
+}
+
+interface StoredSnapshot {
+  readonly id: VolumeId;
+  readonly root?: PageRef;
+}
+
+interface StoredObject
+  extends StoredTag,
+    Pick<ObjectRecord, 'upload' | 'size' | 'blockBytes' | 'contentType' | 'headers' | 'modifiedAtMs' | 'writer'> {
+  readonly deleteAt?: number;
+  readonly snapshot?: StoredSnapshot;
+  readonly content?: StoredContent;
+  readonly merkle?: Uint8Array;
+}
+
+interface StoredTombstone extends StoredTag, Pick<Tombstone, 'epoch' | 'atMs' | 'modifiedAtMs'> {
+  readonly snapshot?: VolumeId;
+  readonly content?: StoredContent;
+}
+
+const objects = recordCodec<StoredObject>('object', OBJECT_FIELDS, OPTIONS);
+const listedObjects = recordCodec<Pick<StoredObject, keyof typeof LISTED_FIELDS>>('object', LISTED_FIELDS, OPTIONS);
+const tombstones = recordCodec<StoredTombstone>('tombstone', TOMBSTONE_FIELDS, OPTIONS);
+
+/** Returns the ETag of a snapshot. A snapshot never changes, so its id serves as well as a checksum. */
+export const snapshotTag = (id: VolumeId): string => `snapshot-${id}`;
+
+export const isMd5 = (etag: string): boolean => /^[0-9a-f]{32}$/.test(etag);
+
+export function objectOf(entry: TableEntry | null): ObjectRecord | null {
+  if (entry === null) return null;
+  const stored = objects.decode(entry.value);
+  const { upload, size, blockBytes, contentType, modifiedAtMs, deleteAt, headers, content, merkle, writer } = stored;
+  const snapshot = stored.snapshot ? snapshotOf(stored.snapshot) : null;
+  return {
+    upload,
+    size,
+    blockBytes,
+    blocks: content ? [] : entry.blocks,
+    snapshot,
+    etag: etagOf(stored, snapshot?.id),
+    contentType,
+    headers,
+    modifiedAtMs,
+    deleteAt: deleteAt || null,
+    ...(content && contentOf(content, entry.blocks)),
+    ...(merkle?.length && { merkle: encodeBytes(merkle) }),
+    ...(writer && { writer }),
+  };
+}
+
+export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
+  const { upload, size, blockBytes, contentType, headers, modifiedAtMs, deleteAt, snapshot, merkle, writer } = record;
+  const { md5, ...otherTag } = storedTag(record);
+  const version1 = {
+    upload,
+    size,
+    blockBytes,
+    md5,
+    contentType,
+    headers,
+    modifiedAtMs,
+    ...(deleteAt !== null && { deleteAt }),
+    ...(snapshot !== null && { snapshot: { id: snapshot.id, ...(snapshot.root !== null && { root: snapshot.root }) } }),
+  };
+  const version2 = {
+    ...otherTag,
+    ...(hasPieces(record) && { content: storedContent(record) }),
+    ...(merkle !== undefined && { merkle: Buffer.from(merkle, 'hex') }),
+    ...(writer !== undefined && { writer }),
+  };
+  const value = objects.encode({ ...version1, ...version2 }, versionWith(version2));
+  return { key, value, blocks: record.pieces === undefined ? record.blocks : runsOf(record.pieces) };
+}
+
+export function listedObject(name: string, records: Buffer, start: number, end: number): ListedObject {
+  const stored = listedObjects.decode(records, start, end);
+  const { size, contentType, modifiedAtMs, snapshot } = stored;
+  return { name, bytes: size, etag: etagOf(stored, snapshot?.id), contentType, modifiedAtMs };
+}
+
+export function tombstoneOf(entry: TableEntry | null): Tombstone | null {
+  if (entry === null) return null;
+  const stored = tombstones.decode(entry.value);
+  const { epoch, atMs, modifiedAtMs, snapshot, content } = stored;
+  const fields = { epoch, atMs, snapshot: snapshot || null, etag: etagOf(stored, snapshot), modifiedAtMs };
+  return content ? { ...fields, ...contentOf(content, entry.blocks) } : fields;
+}
+
+/** `blocks` are those of content that does not consist of pieces. */
+export function tombstoneEntry(key: Uint8Array, tombstone: Tombstone, blocks: TableEntry['blocks']): TableEntry {
+  const { epoch, atMs, modifiedAtMs, snapshot, pieces } = tombstone;
+  const { md5, ...otherTag } = storedTag(tombstone);
+  const version1 = { epoch, atMs, md5, modifiedAtMs, ...(snapshot !== null && { snapshot }) };
+  const version2 = { ...otherTag, ...(hasPieces(tombstone) && { content: storedContent(tombstone) }) };
+  const value = tombstones.encode({ ...version1, ...version2 }, versionWith(version2));
+  return { key, value, blocks: pieces === undefined ? blocks : runsOf(pieces) };
+}
+
+const versionWith = (newFields: object): number => (Object.keys(newFields).length === 0 ? 1 : 2);
+
+function storedTag({ etag, snapshot }: ObjectRecord | Tombstone): StoredTag {
+  if (snapshot !== null) return { md5: EMPTY };
+  return isMd5(etag) ? { md5: Buffer.from(etag, 'hex') } : { md5: EMPTY, ...(etag !== '' && { etag }) };
+}
+
+function etagOf({ md5, etag }: StoredTag, snapshot: VolumeId | undefined): string {
+  return snapshot ? snapshotTag(snapshot) : etag || encodeBytes(md5);
+}
+
+function snapshotOf({ id, root }: StoredSnapshot): KeptSnapshot {
+  if (!root) return { id, root: null };
+  const { generation, sequence, checksum, blocks } = root;
+  return { id, root: { generation, sequence, checksum, blocks } };
+}
