@@ -55,6 +55,11 @@ export class PageCache {
     return read;
   }
 
+  /** Like `read`, for a page that is needed only once: it displaces no other page. */
+  async readOnce(store: Pick<BlockStore, 'readPage'>, ref: PageRef): Promise<Uint8Array> {
+    return this.stored.get(`${ref.generation}/${ref.sequence}`) ?? store.readPage(ref.generation, ref.sequence);
+  }
+
   /** Evicts decoded pages above the limit, as far as possible. */
   shrink(): void {
     if (this.loaded.bytes > LOADED_BYTES) this.loaded.evict(LOADED_BYTES);

@@ -7,8 +7,8 @@ import type { ByteString } from './core/byte-string.ts';
 import type { KeyChange } from './core/change.ts';
 import { DAMAGE_HINT, TablePage } from './core/page.ts';
 
-/** About 10 MiB, for four million keys. Beyond that the oldest filter is evicted, and its leaf is read again. */
-const MAX_FILTERS = 16_384;
+/** About 100 MiB, for twenty million keys. Beyond that the oldest filter is evicted, and its leaf is read again. */
+const MAX_FILTERS = 200_000;
 /** Small, because a listing with a delimiter may need only one row. */
 const ROWS_AT_ONCE = 16;
 
@@ -48,8 +48,9 @@ export class KeyTree {
     this.known = known;
   }
 
-  /** Returns the tree at another root, with the same caches. */
-  at(root: PageRef | null): KeyTree {
+  /** Returns the tree at another root, with the same caches. `replaced` lists leaves that the new tree lacks. */
+  at(root: PageRef | null, replaced: readonly PageRef[] = []): KeyTree {
+    for (const leaf of replaced) this.known.filters.delete(filterKey(leaf));
     return new KeyTree(this.store, this.cache, root, this.known);
   }
 
@@ -64,6 +65,11 @@ export class KeyTree {
     return page;
   }
 
+  /** Like `page`, for a leaf that a checkpoint is about to replace. */
+  async pageOnce(ref: PageRef): Promise<TablePage> {
+    return new TablePage(ref, await this.cache.readOnce(this.store, ref).catch(missingAsCorrupt));
+  }
+
   /**
    * Returns the cell of a key, or null. Most lookups are for new keys, for which the Bloom filter avoids reading the
    * leaf.
@@ -74,7 +80,7 @@ export class KeyTree {
       if (filter?.mayHave(hashOf(key)) === false) break;
       const page = await this.page(ref);
       if (page.level === 0) {
-        if (filter === undefined) this.cacheFilter(ref, page);
+        if (filter === undefined) this.cacheFilter(ref, page.filter());
         const row = page.lowerBound(key);
         return row < page.count && page.key(row) === key ? page.cell(row) : null;
       }
@@ -84,10 +90,21 @@ export class KeyTree {
   }
 
   /** Caches the Bloom filter of a leaf, which is about 1% of the leaf's size. */
-  cacheFilter(ref: PageRef, page: TablePage): void {
+  cacheFilter(ref: PageRef, filter: BloomFilter): void {
     const { filters } = this.known;
-    if (page.level === 0) filters.set(filterKey(ref), page.filter());
+    filters.set(filterKey(ref), filter);
     if (filters.size > MAX_FILTERS) filters.delete(filters.keys().next().value!);
+  }
+
+  /**
+   * Returns the cached Bloom filter of a leaf after adding keys to it, or null if there is none with enough space. The
+   * filter stays valid for that leaf, because additional keys cause only false positives.
+   */
+  extendFilter(ref: PageRef, keys: readonly ByteString[]): BloomFilter | null {
+    const filter = this.known.filters.get(filterKey(ref));
+    if (filter === undefined || filter.spareKeys < keys.length) return null;
+    for (const key of keys) filter.add(hashOf(key));
+    return filter;
   }
 
   /** Returns the leaf that covers `key`. */

@@ -5,7 +5,7 @@ import type { ByteString } from './core/byte-string.ts';
 import { encodePage, type Row, rowBytes } from './core/page.ts';
 
 /** A page below this share of a full page should absorb the rows that follow. */
-const SMALL_PART = 1 / 4;
+export const SMALL_PART = 1 / 4;
 
 /** A page that was written or reused, with the lowest key that it may contain. */
 export interface Child {

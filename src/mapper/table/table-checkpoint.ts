@@ -1,29 +1,36 @@
 /**
  * Checkpoints changes into a table's tree: writes new pages for the leaves that they touch and for the ancestors of
- * those leaves. Keys arrive in any order, so a checkpoint may touch every leaf. Pages are therefore produced lazily,
- * each after the previous one was consumed.
+ * those leaves. Keys arrive in any order, so a checkpoint may touch every leaf, most of them with one or two
+ * changes. Pages are therefore produced lazily, and a leaf that neither splits nor merges is patched in its stored form.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { CheckpointPage } from '../core/checkpoint.ts';
 import type { LogCheckpoint } from '../open-log-types.ts';
+import type { BloomFilter } from './core/bloom-filter.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { overlay } from './core/overlay.ts';
 import { encodeRef, type Row, TablePage } from './core/page.ts';
 import type { SortedMap } from './core/sorted-map.ts';
 import type { KeyTree } from './key-tree.ts';
-import { type Child, Packing, type PackingOptions } from './packing.ts';
+import { type Child, Packing, type PackingOptions, SMALL_PART } from './packing.ts';
 
 /** An upper bound on the pages of one checkpoint. Their sequence numbers are reserved before the count is known. */
 export const MAX_PAGES = 2 ** 24;
 
+type NamedPage = ReturnType<PackingOptions['name']>;
+
 export class TableCheckpoint implements LogCheckpoint {
   root: PageRef | null = null;
   readonly nextSequence: number;
+  /** The leaves that the new tree lacks. */
+  replaced: PageRef[] = [];
   private readonly tree: KeyTree;
   private readonly changes: SortedMap<ByteString | null>;
   private readonly generation: Generation;
   private readonly firstSequence: number;
   private sequence: number;
+  /** The new inner pages with a single child, by sequence number. The store may not have them yet. */
+  private readonly singles = new Map<number, TablePage>();
   private readonly packing: PackingOptions;
 
   /** `changes` must not be modified afterwards. */
@@ -49,6 +56,7 @@ export class TableCheckpoint implements LogCheckpoint {
 
   private async *write(): AsyncGenerator<CheckpointPage> {
     this.sequence = this.firstSequence;
+    this.replaced = [];
     const { root } = this.tree;
     if (this.changes.size === 0) {
       this.root = root;
@@ -63,8 +71,9 @@ export class TableCheckpoint implements LogCheckpoint {
   /** Returns the root after removing top pages that have a single child. */
   private async lowerRoot(root: PageRef | null): Promise<PageRef | null> {
     for (let top = root; top !== null; ) {
-      const page = await this.tree.page(top);
-      if (page.level === 0 || page.count > 1) return top;
+      const isNew = top.generation === this.generation && top.sequence >= this.firstSequence;
+      const page: TablePage | undefined = isNew ? this.singles.get(top.sequence) : await this.tree.page(top);
+      if (page === undefined || page.level === 0 || page.count > 1) return top;
       top = page.child(0);
     }
     return null;
@@ -79,7 +88,7 @@ export class TableCheckpoint implements LogCheckpoint {
   ): AsyncGenerator<CheckpointPage, Child[]> {
     if (ref === null || level === 0) {
       const leaves = new Packing(this.packing, 0, from);
-      yield* leaves.add(await this.rows(ref, from, to));
+      yield* leaves.add(this.rows(ref && (await this.replace(ref)), from, to));
       return yield* leaves.end();
     }
     const page = await this.tree.page(ref);
@@ -90,23 +99,40 @@ export class TableCheckpoint implements LogCheckpoint {
       const end = row + 1 < page.count ? page.key(row + 1) : to;
       const child = page.child(row);
       const isChanged = this.changes.hasIn(first, end);
-      if (leaves !== null && !isChanged && !leaves.isSmall) {
+      if (leaves !== null && !leaves.isSmall) {
         children.push(...(yield* leaves.end()));
         leaves = null;
       }
       if (!isChanged && leaves === null) children.push({ key: first, ref: child });
       else if (level > 1) children.push(...(yield* this.rewrite(child, level - 1, first, end)));
       else {
-        leaves ??= new Packing(this.packing, 0, first);
-        yield* leaves.add(await this.rows(child, first, end));
+        const leaf = await this.replace(child);
+        const patched = leaves === null ? this.patch(child, leaf, first, end) : null;
+        if (patched === null) {
+          leaves ??= new Packing(this.packing, 0, first);
+          yield* leaves.add(this.rows(leaf, first, end));
+        } else {
+          children.push({ key: first, ref: patched.ref });
+          yield patched.page;
+        }
       }
     }
     if (leaves !== null) children.push(...(yield* leaves.end()));
     return yield* this.pack(level, children);
   }
 
-  private async rows(ref: PageRef | null, from: ByteString, to: ByteString | null): Promise<Iterable<Row>> {
-    const page = ref === null ? null : await this.tree.page(ref);
+  private replace(leaf: PageRef): Promise<TablePage> {
+    this.replaced.push(leaf);
+    return this.tree.pageOnce(leaf);
+  }
+
+  private patch(ref: PageRef, leaf: TablePage, from: ByteString, to: ByteString | null): NamedPage | null {
+    const { pageBytes } = this.packing;
+    const patched = leaf.patch(this.changes.range(from, to), pageBytes * SMALL_PART, pageBytes);
+    return patched && this.name(patched.bytes, patched.count, this.tree.extendFilter(ref, patched.added));
+  }
+
+  private rows(page: TablePage | null, from: ByteString, to: ByteString | null): Iterable<Row> {
     return present(overlay(page?.rows(0, page.count) ?? [], this.changes.range(from, to), 'ascending'));
   }
 
@@ -117,11 +143,13 @@ export class TableCheckpoint implements LogCheckpoint {
     return yield* pages.end();
   }
 
-  private name(bytes: Uint8Array, keyCount: number): { page: CheckpointPage; ref: PageRef } {
+  private name(bytes: Uint8Array, keyCount: number, filter: BloomFilter | null = null): NamedPage {
     assert(this.sequence < this.nextSequence, 'a checkpoint has reserved enough sequence numbers');
     const name = { generation: this.generation, sequence: this.sequence++ };
     const ref = { ...name, checksum: crc32(bytes), blocks: keyCount };
-    this.tree.cacheFilter(ref, new TablePage(ref, bytes));
+    const page = new TablePage(ref, bytes, ref.checksum);
+    if (page.level === 0) this.tree.cacheFilter(ref, filter ?? page.filter());
+    else if (page.count === 1) this.singles.set(ref.sequence, page);
     return { page: { ...name, bytes }, ref };
   }
 }

@@ -23,8 +23,8 @@ export class TableContent implements LogContent<KeysChange> {
    */
   readonly checkpointAfterBytes: number;
   readonly smallJournalBytes: number;
-  /** Encoding a page takes CPU time, so other work must be able to run between pages. */
-  readonly pageWrites = 1;
+  /** A large table has tens of thousands of pages in a checkpoint, and each write waits for the disk or the network. */
+  readonly pageWrites = 8;
   readonly isOrdered = true;
   readonly isSelfContained = true;
   tree: KeyTree;
@@ -64,8 +64,8 @@ export class TableContent implements LogContent<KeysChange> {
     return new TableCheckpoint(this.tree, this.checkpointing, this.pageBytes, generation, firstSequence);
   }
 
-  written({ root }: LogCheckpoint): void {
-    this.tree = this.tree.at(root);
+  written({ root, replaced }: TableCheckpoint): void {
+    this.tree = this.tree.at(root, replaced);
     this.checkpointing = null;
   }
 

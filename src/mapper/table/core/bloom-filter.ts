@@ -9,12 +9,16 @@ const GOLDEN = 0x9e3779b1;
 
 export class BloomFilter {
   private readonly bits: Uint8Array;
+  /** The number of keys that can still be added at that rate. */
+  spareKeys: number;
 
   constructor(keys: number) {
     this.bits = new Uint8Array(Math.ceil((keys * BITS_PER_KEY) / 8));
+    this.spareKeys = keys;
   }
 
   add(hash: number): void {
+    this.spareKeys--;
     for (let probe = 0; probe < PROBES; probe++) {
       const bit = this.bitOf(hash, probe);
       this.bits[bit >> 3]! |= 1 << (bit & 7);
@@ -39,5 +43,12 @@ export class BloomFilter {
 export function hashOf(bytes: ByteString, before = FNV_BASIS): number {
   let hash = before;
   for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ bytes.charCodeAt(at), FNV_PRIME);
+  return hash;
+}
+
+/** Like `hashOf`, for the bytes from `start` (inclusive) to `end` (exclusive). */
+export function hashOfRange(bytes: Uint8Array, start: number, end: number, before: number): number {
+  let hash = before;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ bytes[at]!, FNV_PRIME);
   return hash;
 }

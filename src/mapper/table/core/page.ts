@@ -30,8 +30,9 @@ import {
   viewOf,
   writeCounter,
 } from '../../../base/index.ts';
-import { BloomFilter, hashOf } from './bloom-filter.ts';
+import { BloomFilter, hashOf, hashOfRange } from './bloom-filter.ts';
 import { type ByteString, toByteString, toBytes } from './byte-string.ts';
+import type { KeyChange } from './change.ts';
 
 const PAGE_VERSION = 1;
 const MAGIC = 0x41725470;
@@ -40,6 +41,8 @@ const END_BYTES = 4;
 const KEY_LENGTH_BYTES = 2;
 const REF_BYTES = 28;
 const TWO_TO_32 = 0x1_0000_0000;
+/** A Bloom filter has space for later insertions, so that most checkpoints can keep it. */
+const FILTER_GROWTH = 1.25;
 
 /**
  * A cell has no limit here: a checkpoint must be able to write whatever the journal holds. A large row gets a page of
@@ -81,15 +84,21 @@ export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   // Copy all rows at once: a call per row costs more than copying its bytes.
   let text = '';
   rows.forEach(({ key, cell }, place) => {
-    assert(key.length <= MAX_KEY_BYTES, 'a key is within its limit');
-    const rest = key.length - prefix;
-    text += String.fromCharCode(rest >> 8, rest & 0xff) + key.slice(prefix) + cell;
-    at += KEY_LENGTH_BYTES + rest + cell.length;
+    text += rowText(key, cell, prefix);
+    at += KEY_LENGTH_BYTES + key.length - prefix + cell.length;
     bytes.writeUInt32BE(at - rowsAt, listAt + place * END_BYTES);
   });
   bytes.write(text, rowsAt, 'latin1');
   assert(at === length, 'a page fills its bytes');
   return bytes;
+}
+
+/** A leaf that results from changes to another one. */
+export interface PatchedLeaf {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+  /** The keys that the other leaf lacks. */
+  readonly added: readonly ByteString[];
 }
 
 /** A page in its stored form. Rows are decoded on demand. */
@@ -101,11 +110,14 @@ export class TablePage {
   private readonly listAt: number;
   private readonly rowsAt: number;
 
-  /** Verifies the bytes against their reference. Throws `corrupt` or `unsupported-version`. */
-  constructor(ref: PageRef, stored: Uint8Array) {
+  /**
+   * Verifies the bytes against their reference. `checksum` is for a caller that has computed it already. Throws
+   * `corrupt` or `unsupported-version`.
+   */
+  constructor(ref: PageRef, stored: Uint8Array, checksum = crc32(stored)) {
     const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.byteLength);
     if (bytes.byteLength < HEADER_BYTES) throw damaged(ref, `is ${bytes.byteLength} bytes long, less than its header`);
-    if (crc32(bytes) !== ref.checksum) throw damaged(ref, 'fails its checksum');
+    if (checksum !== ref.checksum) throw damaged(ref, 'fails its checksum');
     if (bytes.readUInt32BE(0) !== MAGIC) throw damaged(ref, 'is not a table page');
     const version = bytes.readUInt16BE(4);
     if (version > PAGE_VERSION) {
@@ -148,14 +160,14 @@ export class TablePage {
    * Returns the rows from `first` (inclusive) to `end` (exclusive). They are slices of one string, which stays in
    * memory as long as any of them does.
    */
-  rows(first: number, end: number, prefix = this.prefix): [key: ByteString, cell: ByteString][] {
+  rows(first: number, end: number): [key: ByteString, cell: ByteString][] {
     const start = this.startOf(first);
     const text = this.bytes.toString('latin1', start, this.startOf(end));
     const rows: [ByteString, ByteString][] = [];
     for (let row = first, at = 0; row < end; row++) {
       const cellAt = at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(start + at);
       const next = this.startOf(row + 1) - start;
-      rows.push([prefix + text.slice(at + KEY_LENGTH_BYTES, cellAt), text.slice(cellAt, next)]);
+      rows.push([this.prefix + text.slice(at + KEY_LENGTH_BYTES, cellAt), text.slice(cellAt, next)]);
       at = next;
     }
     return rows;
@@ -163,10 +175,55 @@ export class TablePage {
 
   /** Builds a Bloom filter of the page's keys. */
   filter(): BloomFilter {
-    const filter = new BloomFilter(this.count);
+    const filter = new BloomFilter(Math.ceil(this.count * FILTER_GROWTH));
     const ofPrefix = hashOf(this.prefix);
-    for (const [rest] of this.rows(0, this.count, '')) filter.add(hashOf(rest, ofPrefix));
+    for (let row = 0; row < this.count; row++) {
+      const start = this.startOf(row) + KEY_LENGTH_BYTES;
+      filter.add(hashOfRange(this.bytes, start, start + this.bytes.readUInt16BE(start - KEY_LENGTH_BYTES), ofPrefix));
+    }
     return filter;
+  }
+
+  /**
+   * Applies sorted changes to a leaf without decoding its other rows, which are copied in runs. Returns null if the
+   * rows must be packed again: a key lacks the page's prefix, or the sum of `rowBytes` leaves the given range.
+   */
+  patch(changes: Iterable<KeyChange>, minBytes: number, maxBytes: number): PatchedLeaf | null {
+    const { prefix, bytes: old } = this;
+    /** Each replaces the rows from `first` (inclusive) to `end` (exclusive), and with `text` inserts one. */
+    const edits: { first: number; end: number; text: ByteString | null }[] = [];
+    const added: ByteString[] = [];
+    let { count } = this;
+    let contentBytes = old.byteLength - this.rowsAt;
+    for (const [key, cell] of changes) {
+      if (!key.startsWith(prefix)) return null;
+      const first = this.lowerBound(key);
+      const end = first < this.count && this.key(first) === key ? first + 1 : first;
+      const text = cell === null ? null : rowText(key, cell, prefix.length);
+      if (text !== null && end === first) added.push(key);
+      count += (text === null ? 0 : 1) - (end - first);
+      contentBytes += (text?.length ?? 0) - (this.startOf(end) - this.startOf(first));
+      if (contentBytes > 2 * maxBytes) return null;
+      edits.push({ first, end, text });
+    }
+    const plainBytes = contentBytes + count * (END_BYTES + prefix.length);
+    if (count === 0 || plainBytes < minBytes || plainBytes > maxBytes) return null;
+    const rowsAt = this.listAt + count * END_BYTES;
+    const bytes = Buffer.allocUnsafe(rowsAt + contentBytes);
+    old.copy(bytes, 0, 0, this.listAt);
+    bytes.writeUInt32BE(count, 8);
+    let [row, listAt, at] = [0, this.listAt, rowsAt];
+    for (const { first, end, text } of [...edits, { first: this.count, end: this.count, text: null }]) {
+      const shift = at - rowsAt - (this.startOf(row) - this.rowsAt);
+      at += old.copy(bytes, at, this.startOf(row), this.startOf(first));
+      for (; row < first; row++) listAt = bytes.writeUInt32BE(this.endOf(row) + shift, listAt);
+      row = end;
+      if (text === null) continue;
+      at += bytes.write(text, at, 'latin1');
+      listAt = bytes.writeUInt32BE(at - rowsAt, listAt);
+    }
+    assert(listAt === rowsAt && at === bytes.byteLength, 'a page fills its bytes');
+    return { bytes, count, added };
   }
 
   /** Returns the child that a row of an inner page refers to. */
@@ -232,6 +289,12 @@ export function encodeRef({ generation, sequence, checksum, blocks }: PageRef): 
   view.setUint32(16, checksum);
   writeCounter(view, 20, blocks);
   return toByteString(bytes);
+}
+
+function rowText(key: ByteString, cell: ByteString, prefixLength: number): ByteString {
+  assert(key.length <= MAX_KEY_BYTES, 'a key is within its limit');
+  const rest = key.length - prefixLength;
+  return String.fromCharCode(rest >> 8, rest & 0xff) + key.slice(prefixLength) + cell;
 }
 
 function commonPrefix(a: ByteString, b: ByteString): number {
