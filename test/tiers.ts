@@ -30,7 +30,7 @@ const LONG_ONLY = [
   ...files('e2e/{debian-package*,host-setup*,journal,kubernetes-pods,operating,systemd}'),
   // Loops of faults, and the slowest files of features that CI also tests elsewhere. CI has no time for them.
   ...files(
-    'e2e/faults-{commands,data-process,killed-cluster,migration,node}',
+    'e2e/faults-{commands,data-process,index-process,killed-cluster,migration,node}',
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,platforms,reconnecting,restored-nodes,shared-directory}',
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'blocker/file-variants',
@@ -71,6 +71,6 @@ export const LONG_ON_CEPH = files('e2e/lost-*');
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(
-  'e2e/faults-{migration,node,data-process,commands,killed-cluster}',
+  'e2e/faults-{migration,node,data-process,index-process,commands,killed-cluster}',
   'e2e/{failover,restored-nodes,snapshots,diff,qemu-migration}',
 );

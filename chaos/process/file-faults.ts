@@ -8,7 +8,16 @@ import type { Cluster } from './cluster.ts';
 import { indexOwner } from './file-service.ts';
 import { sleepUntilAborted } from './wait.ts';
 
-const KINDS = ['kill-owner', 'kill-data', 'kill-gateway', 'kill-node', 'pause-owner', 'pause-gateway'] as const;
+const KINDS = [
+  'kill-owner',
+  'kill-data',
+  'kill-gateway',
+  'kill-node',
+  'kill-index',
+  'pause-owner',
+  'pause-index',
+  'pause-gateway',
+] as const;
 /** From very short to more than a lease period. */
 const OWNER_PAUSE_MS = [100, 8_000] as const;
 /** From very short to more than the timeout after which the owner considers a gateway dead. */
@@ -44,11 +53,13 @@ export class FileFaults {
       await cluster.ready();
       return;
     }
-    const pid = kind.endsWith('gateway') ? cluster.filesPid(any) : cluster.dataPid(kind === 'kill-data' ? any : owner);
+    let pid = cluster.dataPid(kind === 'kill-data' ? any : owner);
+    if (kind.endsWith('gateway')) pid = cluster.filesPid(any);
+    if (kind.endsWith('index')) pid = cluster.indexPid(owner);
     // The process is restarting.
     if (pid === null) return;
     if (kind.startsWith('kill')) signalProcess(pid, 'SIGKILL');
-    else await this.pause(pid, kind === 'pause-owner' ? OWNER_PAUSE_MS : GATEWAY_PAUSE_MS);
+    else await this.pause(pid, kind === 'pause-gateway' ? GATEWAY_PAUSE_MS : OWNER_PAUSE_MS);
   }
 
   private async pause(pid: number, range: readonly [number, number]): Promise<void> {
