@@ -8,10 +8,15 @@ import type { Replay } from './core/replay.ts';
 import type { EntryChange, GenerationChange, KeysChange, VolumeHeader } from './core/types.ts';
 import type { EndRecorder } from './durable-end.ts';
 
+export interface LogPage extends CheckpointPage {
+  /** The page must not be written before all earlier ones are in the store. */
+  readonly isBarrier?: boolean;
+}
+
 /** The output of one checkpoint. */
 export interface LogCheckpoint {
   /** Iterated again after a failure, and must then yield the same pages. */
-  readonly pages: Iterable<CheckpointPage> | AsyncIterable<CheckpointPage>;
+  readonly pages: Iterable<LogPage> | AsyncIterable<LogPage>;
   /** The new root of the content. Valid at the latest once `pages` has been iterated. */
   readonly root: PageRef | null;
   /** The first sequence number of the next checkpoint in the same generation. */

@@ -314,6 +314,7 @@ export class OpenLog<Change extends ContentChange> {
       Promise.all(batch.map(({ generation, sequence, bytes }) => this.store.writePage(generation, sequence, bytes)));
     let batch: CheckpointPage[] = [];
     for await (const page of pages) {
+      if (page.isBarrier) await write(batch.splice(0));
       batch.push(page);
       if (batch.length < this.content.pageWrites) continue;
       await write(batch);

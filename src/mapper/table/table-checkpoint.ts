@@ -5,7 +5,7 @@
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { CheckpointPage } from '../core/checkpoint.ts';
-import type { LogCheckpoint } from '../open-log-types.ts';
+import type { LogCheckpoint, LogPage } from '../open-log-types.ts';
 import type { BloomFilter } from './core/bloom-filter.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { overlay } from './core/overlay.ts';
@@ -150,7 +150,9 @@ export class TableCheckpoint implements LogCheckpoint {
     const page = new TablePage(ref, bytes, ref.checksum);
     if (page.level === 0) this.tree.cacheFilter(ref, filter ?? page.filter());
     else if (page.count === 1) this.singles.set(ref.sequence, page);
-    return { page: { ...name, bytes }, ref };
+    // After the loss of a header, the last page of an interrupted checkpoint must not lack its children.
+    const written: LogPage = { ...name, bytes, isBarrier: page.level > 0 };
+    return { page: written, ref };
   }
 }
 
