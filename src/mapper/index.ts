@@ -1,7 +1,7 @@
 export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';
 export { decodeHeader } from './core/header.ts';
-export { newMap } from './core/new-map.ts';
+export { MapBuilder, newMap } from './core/new-map.ts';
 export { type MapChange, type PartialEntry, SUB_BLOCKS } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';
 export { ClosedLogs } from './gc/closed-logs.ts';

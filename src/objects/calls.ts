@@ -10,6 +10,7 @@ import type { ListQuery } from './core/listing.ts';
 import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 import type { UsageCalls } from './index/account-usage.ts';
+import type { PieceMapCalls } from './index/piece-maps.ts';
 
 /** The reason why the owner changed nothing. */
 export type Refusal =
@@ -285,6 +286,8 @@ export type DiskReading = 'auto' | 'raw';
 
 export interface DiskQuery extends ObjectKey {
   readonly reading: DiskReading;
+  /** Only for a manifest: the joint ETag of its segments, which the caller has authorized. */
+  readonly segmentsTag?: string;
 }
 
 /** The disk in an object. Its block `i` is block object `i` of its generation. Missing blocks read as zeros. */
@@ -302,7 +305,7 @@ export interface SnapshotDisk extends Omit<DiskLayout, 'blocks'> {
 export interface LayOut extends DiskQuery {
   /** The upload id of the object that was read. */
   readonly upload: string;
-  /** Null if the object's own blocks form the disk. */
+  /** Null if the object's own blocks form the disk. That is stored only for an object without pieces. */
   readonly disk: (DiskLayout & { readonly generation: Generation }) | null;
 }
 
@@ -317,10 +320,10 @@ export interface DiskMap extends Omit<DiskLayout, 'blocks'> {
 }
 
 /** The calls that clone disks from objects. */
-export interface DiskCalls {
-  /** Returns null if the disk has not been laid out yet. Fails with `not-found` if the object does not exist. */
+export interface DiskCalls extends PieceMapCalls {
+  /** Returns null if no layout is stored for the disk. Fails with `not-found` if the object does not exist. */
   mapDisk(request: DiskQuery): Promise<DiskMap | null>;
-  /** Stores a layout for the lifetime of the object. If one is already stored, the new one is ignored. */
+  /** Stores a layout for the lifetime of the object. It replaces only a layout of other segments. */
   layOut(request: LayOut): Promise<Refused | null>;
 }
 

@@ -1,11 +1,13 @@
 /** The stored form of accounts, containers, disk layouts, receipts and the index clock. */
 import type { TableEntry } from '../mapper/index.ts';
-import type { DiskLayout, ListedContainer } from './calls.ts';
+import type { DiskLayout, DiskQuery, ListedContainer } from './calls.ts';
 import type { AccountRecord, ContainerRecord, Tenure } from './core/records.ts';
 import { recordCodec } from './record-codec.ts';
 
 /** An entry stores its blocks outside its value. */
 const NO_BLOCKS: TableEntry['blocks'] = [];
+
+type StoredDisk = DiskLayout & Pick<DiskQuery, 'segmentsTag'>;
 
 const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
 
@@ -23,9 +25,10 @@ const containers = recordCodec<ContainerRecord>('container', {
   modifiedAtMs: { id: 4, type: 'double' },
   headers: headers(5),
 });
-const disks = recordCodec<Omit<DiskLayout, 'blocks'>>('disk', {
+const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
   size: { id: 1, type: 'double' },
   blockBytes: { id: 2, type: 'uint32' },
+  segmentsTag: { id: 3, type: 'string' },
 });
 const TENURE_FIELDS = {
   epoch: { id: 1, type: 'double' },
@@ -56,10 +59,10 @@ export function listedContainer(name: string, records: Buffer, start: number, en
   return { name, objects, bytes, modifiedAtMs };
 }
 
-export function diskOf(entry: TableEntry | null): DiskLayout | null {
+export function diskOf(entry: TableEntry | null): StoredDisk | null {
   if (entry === null) return null;
-  const { size, blockBytes } = disks.decode(entry.value);
-  return { size, blockBytes, blocks: entry.blocks };
+  const { size, blockBytes, segmentsTag } = disks.decode(entry.value);
+  return { size, blockBytes, blocks: entry.blocks, ...(segmentsTag && { segmentsTag }) };
 }
 
 export function tenuresOf(entry: TableEntry | null): Tenure[] {
@@ -90,8 +93,8 @@ export const containerEntry = (key: Uint8Array, record: ContainerRecord): TableE
   blocks: NO_BLOCKS,
 });
 
-export function diskEntry(key: Uint8Array, { size, blockBytes, blocks }: DiskLayout): TableEntry {
-  return { key, value: disks.encode({ size, blockBytes }), blocks };
+export function diskEntry(key: Uint8Array, { size, blockBytes, blocks, segmentsTag }: StoredDisk): TableEntry {
+  return { key, value: disks.encode({ size, blockBytes, ...(segmentsTag && { segmentsTag }) }), blocks };
 }
 
 /** Returns an entry whose key is all of its information. Its value is only a version byte. */

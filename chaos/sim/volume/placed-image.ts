@@ -1,6 +1,6 @@
 /** A first volume whose map has placed entries, like the clone of a deduplicated object. */
 import type { Prng } from '../../../src/base/index.ts';
-import { MapBuilder } from '../../../src/mapper/core/new-map.ts';
+import { MapBuilder } from '../../../src/mapper/index.ts';
 import { FIRST_SHARED_ID, fillSector, SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { BLOCK_BYTES, BLOCK_SECTORS, SIZE_BYTES, USED_BLOCKS } from './setting.ts';

@@ -10,6 +10,7 @@ import {
   type GatewayMethods,
   type LayoutRequest,
   OBJECT_GATEWAY,
+  type ObjectDisk,
 } from '../objects/methods.ts';
 import { OBJECT_NODE_FLAGS } from '../runtime.ts';
 import { Supervisor } from './supervisor.ts';
@@ -41,14 +42,14 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     this.launch().catch(() => undefined); // logged, and the next attempt follows
   }
 
-  /** Makes the gateway compute the layout of a stored disk image and record it in the object index. */
-  async layOut(request: LayoutRequest): Promise<void> {
+  /** Makes the gateway lay out the disk in a stored object. */
+  async layOut(request: LayoutRequest): Promise<ObjectDisk | null> {
     if (this.options.config.objects === null) {
       throw new ArchipelagoError('unavailable', 'this node runs no object gateway', {
         hint: "use another node, or set 'objects.listen' in node.toml",
       });
     }
-    await this.request('layOut', request);
+    return this.request('layOut', request);
   }
 
   protected async spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: MessagePort }> {

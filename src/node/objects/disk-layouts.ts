@@ -1,7 +1,7 @@
 /**
- * Lays out the disk in an object, once for all volumes that are cloned from it. A raw image is used in place. A QEMU
- * image, a compressed file or an archive is unpacked into new blocks. So is a small object, whose blocks share a
- * generation with others.
+ * Lays out the disk in an object. A raw image shares its blocks with its clones. A QEMU image, a compressed file or an
+ * archive is unpacked into new blocks, once for all clones. So is a raw image whose pieces do not coincide with the
+ * blocks of a disk, and a small one in the format of version 0.3.0.
  */
 import { posix } from 'node:path';
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
@@ -14,12 +14,16 @@ import { unwrapImage } from '../../images/open.ts';
 import {
   DiskBlocks,
   type DiskLayout,
+  type DiskMap,
   type DiskQuery,
+  hasPieces,
   type IndexCaller,
+  mapRanges,
   type ObjectData,
+  type ObjectRange,
   type ObjectRecord,
 } from '../../objects/index.ts';
-import type { LayoutRequest } from './methods.ts';
+import type { LayoutRequest, ObjectDisk } from './methods.ts';
 import { unpackLimits } from './unpack-limits.ts';
 
 export interface DiskLayoutsOptions {
@@ -29,45 +33,70 @@ export interface DiskLayoutsOptions {
   readonly clock: Clock;
 }
 
+/** The bytes that an object serves. */
+interface DiskContent {
+  readonly size: number;
+  /** The ranges whose blocks the disk may share. Null if it must be copied. */
+  readonly ranges: readonly ObjectRange[] | null;
+  read(start: number, end: number): AsyncIterable<Uint8Array>;
+}
+
+/** One version of the disk in an object. */
+interface DiskVersion {
+  readonly query: DiskQuery;
+  readonly object: ObjectRecord;
+  readonly content: DiskContent;
+}
+
 export class DiskLayouts {
   private readonly options: DiskLayoutsOptions;
-  /** The layouts in flight, by query. Concurrent requests for the same disk share one. */
-  private readonly inFlight = new Map<string, { readonly maxBytes: number | null; readonly done: Promise<null> }>();
+  /** The layouts in flight. Concurrent requests for the same version of a disk share one. */
+  private readonly inFlight = new Map<string, { maxBytes: number | null; done: Promise<DiskMap | null> }>();
 
   constructor(options: DiskLayoutsOptions) {
     this.options = options;
   }
 
-  layOut({ maxBytes, ...query }: LayoutRequest): Promise<null> {
-    const key = JSON.stringify(query);
+  /** Returns null if the layout is now stored, or the object has changed. The caller then starts again. */
+  async layOut({ maxBytes, ...query }: LayoutRequest): Promise<ObjectDisk | null> {
+    const { data, files } = this.options;
+    const key = { account: query.account, container: query.container, name: query.name };
+    const { object } = await files('look', key);
+    if (object === null) return null;
+    const { size, upload } = object;
+    const ranges = hasPieces(object) ? [{ key, upload, start: 0, end: size }] : null;
+    const content = { size, ranges, read: (start: number, end: number) => data.read(object, start, end) };
+    return this.runOnce({ query, object, content }, maxBytes);
+  }
+
+  private runOnce(version: DiskVersion, maxBytes: number | null): Promise<DiskMap | null> {
+    const key = JSON.stringify([version.query, version.object.upload]);
     const running = this.inFlight.get(key);
     // A layout that fails with another limit may succeed with this one.
     if (running !== undefined)
-      return running.maxBytes === maxBytes
-        ? running.done
-        : running.done.catch(() => this.layOut({ ...query, maxBytes }));
-    const done = this.run(query, maxBytes).finally(() => this.inFlight.delete(key));
+      return running.maxBytes === maxBytes ? running.done : running.done.catch(() => this.runOnce(version, maxBytes));
+    const done = this.run(version, maxBytes).finally(() => this.inFlight.delete(key));
     this.inFlight.set(key, { maxBytes, done });
     return done;
   }
 
-  private async run(query: DiskQuery, maxBytes: number | null): Promise<null> {
+  private async run({ query, object, content }: DiskVersion, maxBytes: number | null): Promise<DiskMap | null> {
     const { data, files } = this.options;
     const { account, container, name, reading } = query;
     const what = `/${account}/${container}/${name}`;
-    const { object } = await files('look', { account, container, name });
-    // The caller looks the object up again, and reports that it is missing.
-    if (object === null) return null;
-    if (object.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
-    const file: ImageSource = sourceOf(data, object);
-    const limits = unpackLimits(what, object.size, maxBytes);
+    if (content.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
+    const file = sourceOf(content);
+    const limits = unpackLimits(what, content.size, maxBytes);
     const disk = reading === 'raw' ? file : await unwrapObject(what, file, limits.temporaryFile);
     try {
       const { upload } = object;
       const limit = disk.sizeBytes === null ? limits.stream : limits.knownSize;
       if ((disk.sizeBytes ?? 0) > limit.lengthBytes) throw limit.exceeded();
       if (reading === 'auto' && !('copyTo' in disk)) await refuseWebPage(what, disk);
-      if (disk === file && isDisk(object)) {
+      if (disk === file && content.ranges !== null) {
+        const map = await mapRanges(files, content.ranges);
+        if (map !== 'uneven') return map === 'stale' ? null : map;
+      } else if (disk === file && query.segmentsTag === undefined && isDisk(object)) {
         await files('layOut', { ...query, upload, disk: null });
         return null;
       }
@@ -137,18 +166,18 @@ async function refuseWebPage(what: string, disk: ImageSource): Promise<void> {
   throw new ArchipelagoError('invalid-argument', `${what} holds HTML or XML, not a disk image`, { hint });
 }
 
-/** Whether block `i` of the object is block object `i` of one generation, as a disk requires. */
+/** Whether block `i` of the object is block object `i` of one generation, so that its map needs no placed entries. */
 function isDisk({ blocks: [run, ...others] }: ObjectRecord): boolean {
   return others.length === 0 && run?.first === 0;
 }
 
-function sourceOf(data: ObjectData, object: ObjectRecord): ImageSource {
+function sourceOf(content: DiskContent): ImageSource {
   return {
-    sizeBytes: object.size,
+    sizeBytes: content.size,
     async read(offset, length, into = Buffer.allocUnsafe(length)) {
-      const end = Math.min(offset + length, object.size);
+      const end = Math.min(offset + length, content.size);
       let at = 0;
-      for await (const piece of data.read(object, offset, end)) {
+      for await (const piece of content.read(offset, end)) {
         into.set(piece, at);
         at += piece.byteLength;
       }

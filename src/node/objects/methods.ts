@@ -1,6 +1,6 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 import type { OperationStatistics } from '../../gateway/object-http/monitor.ts';
-import type { DiskQuery } from '../../objects/index.ts';
+import type { DiskMap, DiskQuery } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -42,8 +42,11 @@ export const OBJECT_GATEWAY = {
     reload: method<None>(ESSENTIAL),
     /** Fails with `unavailable` until the gateway listens. */
     statistics: method<None, GatewayStatistics>({ timeoutMs: 1000, idempotent: true }),
-    /** Records the layout of a disk image in the object index. Unpacking an image takes time in proportion to it. */
-    layOut: method<LayoutRequest, null>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    /**
+     * Returns the map of the disk in an object, or null if the caller must try `mapDisk` again. Unpacking an image takes
+     * time in proportion to it.
+     */
+    layOut: method<LayoutRequest, ObjectDisk | null>({ timeoutMs: Number.POSITIVE_INFINITY }),
   },
 };
 
@@ -55,6 +58,11 @@ export interface GatewayStatistics {
   /** Null if the access log is off. */
   readonly droppedLogLines: number | null;
   readonly operations: readonly OperationStatistics[];
+}
+
+export interface ObjectDisk extends DiskMap {
+  /** Present if the object is a manifest. `isForeign`: a segment belongs to another account. */
+  readonly segments?: { readonly bytes: number; readonly isForeign: boolean };
 }
 
 export interface LayoutRequest extends DiskQuery {

@@ -33,10 +33,12 @@ export class DiskMaps {
 
   private async write({ pages, root }: ReturnType<typeof newMap>): Promise<DiskMap['root']> {
     const { table } = this.options;
-    await Promise.all(
-      pages.map(({ generation, sequence, bytes }) => table.store.writePage(generation, sequence, bytes)),
-    );
+    await writePages(table, pages);
     if (pages.length > 0) await table.flush();
     return root;
   }
+}
+
+export async function writePages({ store }: Pick<OpenTable, 'store'>, pages: ReturnType<typeof newMap>['pages']) {
+  await Promise.all(pages.map(({ generation, sequence, bytes }) => store.writePage(generation, sequence, bytes)));
 }

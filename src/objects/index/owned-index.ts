@@ -9,6 +9,7 @@ import type { IndexContext } from './index-owner.ts';
 import { IndexSpace } from './index-space.ts';
 import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
 import { ObjectService } from './object-service.ts';
+import { PieceMaps } from './piece-maps.ts';
 import { findDisk, storeDisk } from './stored-disks.ts';
 import { UploadGenerations } from './upload-generations.ts';
 
@@ -29,6 +30,7 @@ export class OwnedIndex {
   private readonly context: IndexContext;
   private readonly space: IndexSpace;
   private readonly service: ObjectService;
+  private readonly pieceMaps: PieceMaps;
   private checkpointedAtMs: number;
   private hasDroppedUnnamed = false;
   private timer: Timer | null = null;
@@ -55,6 +57,7 @@ export class OwnedIndex {
     const snapshots = keptSnapshots(registry, clock, { id, epoch });
     const service = new ObjectService({ table: space.table, admit: space.admit, clock, epoch, isOpen, snapshots });
     const maps = new DiskMaps({ table, generations, findDisk: (query) => findDisk(service, query) });
+    this.pieceMaps = new PieceMaps({ table, generations, index: service, clock });
     [this.context, this.epoch, this.table] = [context, epoch, table];
     [this.generations, this.space, this.service] = [generations, space, service];
     this.checkpointedAtMs = clock.nowMs();
@@ -64,6 +67,7 @@ export class OwnedIndex {
       stamp: async () => service.stamp(),
       once: (request) => service.once(request),
       mapDisk: (request) => maps.map(request),
+      mapPieces: (request) => this.pieceMaps.add(request),
       layOut: (request) => storeDisk(service, request),
       openGeneration: () => generations.take(),
       giveUpGraves: () => this.releaseTombstones(),
@@ -97,6 +101,7 @@ export class OwnedIndex {
     // This must precede the sweep: while the generation of a disk map is open, a volume can still be cloned from the
     // data of a tombstone. Afterwards, every map that is older than an expired tombstone is closed.
     await this.generations.closeUnneeded();
+    this.pieceMaps.dropAbandoned();
     while (!this.isStopped && (await service.sweep(SWEEP_BATCH, startedMs))) await nextTurn();
     if (context.clock.nowMs() - this.checkpointedAtMs >= CHECKPOINT_MS) {
       this.checkpointedAtMs = context.clock.nowMs();

@@ -199,7 +199,7 @@ export class Node {
       raft,
       request: (method, parameters) => this.requestForAdoption(method, parameters) as never,
       files: gateway.ask,
-      layOut: async (layOut) => void (await gateway.disks.layOut(layOut)),
+      layOut: (request) => gateway.disks.layOut(request),
     };
     return localAdmin(adminHandlers(access, options as AdminOptions));
   }

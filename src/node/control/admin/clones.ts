@@ -8,10 +8,10 @@ import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { startJob } from '../../../api/job.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../../base/index.ts';
 import { formatByName } from '../../../images/formats.ts';
-import type { DiskMap, DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
+import type { DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
 import { isReadableByOthers } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
-import type { LayoutRequest } from '../../objects/methods.ts';
+import type { LayoutRequest, ObjectDisk } from '../../objects/methods.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { createIfMissing } from './if-missing.ts';
 
@@ -22,7 +22,7 @@ const MAX_LAYOUTS = 5;
 
 export interface CloneOptions {
   readonly files: IndexCaller;
-  readonly layOut: (request: LayoutRequest) => Promise<void>;
+  readonly layOut: (request: LayoutRequest) => Promise<ObjectDisk | null>;
 }
 
 export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
@@ -120,18 +120,19 @@ async function mapOf(
   query: DiskQuery,
   maxBytes: number | null,
   signal: AbortSignal,
-): Promise<DiskMap> {
+): Promise<ObjectDisk> {
   for (let layouts = 0; ; layouts++) {
     signal.throwIfAborted();
     const disk = await files('mapDisk', query);
     if (disk !== null) return disk;
     if (layouts === MAX_LAYOUTS) {
       const file = `/${query.account}/${query.container}/${query.name}`;
-      throw new ArchipelagoError('conflict', `${file} was replaced each time it was unpacked`, {
+      throw new ArchipelagoError('conflict', `${file} was replaced during each attempt to clone it`, {
         hint: 'try again when no client is uploading it',
       });
     }
-    await layOut({ ...query, maxBytes });
+    const laidOut = await layOut({ ...query, maxBytes });
+    if (laidOut !== null) return laidOut;
   }
 }
 

@@ -5,13 +5,15 @@
 
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
-import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../../src/base/index.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { accountUsage } from '../../../../src/objects/index/account-usage.ts';
+import { DiskMaps } from '../../../../src/objects/index/disk-maps.ts';
+import { PieceMaps } from '../../../../src/objects/index/piece-maps.ts';
 import { findDisk, storeDisk } from '../../../../src/objects/index/stored-disks.ts';
-import type { DiskQuery, IndexCaller } from '../../../../src/objects/index.ts';
+import type { IndexCaller } from '../../../../src/objects/index.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';
@@ -80,15 +82,24 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     clock,
   );
   const names = { take: openGeneration, release: () => undefined };
-  const { swift, objects, table, blockStore, core } = newWorld(clock, { authentication, names });
+  const { swift, objects, table, blockStore, core } = newWorld(clock, {
+    authentication,
+    names,
+    isUpgraded: async () => registry.level >= 4,
+  });
+  const pages = (await blockStore.takeOver(0xffff as VolumeId, 1 as Epoch, true)).store;
+  const mapOptions = {
+    table: { store: pages, flush: () => pages.sync() },
+    generations: { takeForMap: openGeneration, keep: () => undefined, isOpen: () => true },
+  };
+  const diskMaps = new DiskMaps({ ...mapOptions, findDisk: (query) => findDisk(objects, query) });
+  const pieceMaps = new PieceMaps({ ...mapOptions, index: objects, clock });
   const indexCalls = Object.assign(Object.create(objects), {
     accountUsage: (request: { after: string }) => accountUsage(table, request),
     keepGenerations: async () => null,
     layOut: (request: Parameters<typeof storeDisk>[1]) => storeDisk(objects, request),
-    async mapDisk(query: DiskQuery) {
-      const disk = await findDisk(objects, query);
-      return disk && { ...disk, root: null, generation: await openGeneration() };
-    },
+    mapDisk: diskMaps.map.bind(diskMaps),
+    mapPieces: pieceMaps.add.bind(pieceMaps),
   });
   const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as IndexCaller;
   const layouts = new DiskLayouts({ blockStore, data: core.data, files, clock });

@@ -1,0 +1,133 @@
+/**
+ * Creates the maps of volumes that are cloned from the pieces of objects. A gateway requests a map in parts, so that no
+ * request runs for long. The map's generation is opened before the first object is read. Each object was therefore
+ * alive while that generation was open, and its tombstone keeps its blocks until the generation is closed.
+ */
+import { assert, type Clock, type Generation, type PageRef } from '../../base/index.ts';
+import type { ObjectName } from '../../blocker/index.ts';
+import { MapBuilder, type OpenTable } from '../../mapper/index.ts';
+import type { ObjectCalls } from '../calls.ts';
+import type { ObjectKey } from '../core/keys.ts';
+import { BLOCK_BYTES, hasPieces, type Piece } from '../core/pieces.ts';
+import type { ObjectBlocks } from '../core/records.ts';
+import { writePages } from './disk-maps.ts';
+import { TOMBSTONE_MS } from './tombstones.ts';
+import type { UploadGenerations } from './upload-generations.ts';
+
+/** The generation of a map must be closed well before the tombstone of an object that it has read can expire. */
+const MAX_BUILD_MS = TOMBSTONE_MS / 4;
+
+/** The bytes from `start` to `end` of one upload of an object. */
+export interface ObjectRange {
+  readonly key: ObjectKey;
+  readonly upload: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface MapPart {
+  /** From the result of the previous part. Null starts a map. */
+  readonly generation: Generation | null;
+  /** The disk offset of the first range. The ranges follow each other without gaps. */
+  readonly offset: number;
+  readonly ranges: readonly ObjectRange[];
+  readonly isLast: boolean;
+}
+
+export interface PieceMapCalls {
+  /**
+   * Adds a part to a map. Only the root of the last part is durable; see `DiskMap` for its lifetime. Sent from feature
+   * level 4. `uneven`: the pieces do not coincide with the blocks of the disk. `stale`: an object was replaced, or the
+   * owner no longer has the earlier parts.
+   */
+  mapPieces(part: MapPart): Promise<{ generation: Generation; root: PageRef | null } | 'uneven' | 'stale'>;
+}
+
+export interface PieceMapsOptions {
+  readonly table: Pick<OpenTable, 'store' | 'flush'>;
+  readonly index: Pick<ObjectCalls, 'look' | 'pieces'>;
+  readonly generations: Pick<UploadGenerations, 'takeForMap' | 'keep' | 'isOpen'>;
+  readonly clock: Clock;
+}
+
+interface Build {
+  readonly builder: MapBuilder;
+  readonly beganMs: number;
+  /** The length of the disk so far. */
+  size: number;
+}
+
+export class PieceMaps {
+  private readonly options: PieceMapsOptions;
+  /** The maps that wait for their next part. */
+  private readonly unfinished = new Map<Generation, Build>();
+
+  constructor(options: PieceMapsOptions) {
+    this.options = options;
+  }
+
+  async add(part: MapPart): ReturnType<PieceMapCalls['mapPieces']> {
+    const { table, generations, clock } = this.options;
+    const beganMs = clock.nowMs();
+    const generation = part.generation ?? (await generations.takeForMap());
+    const build =
+      part.generation === null
+        ? { builder: new MapBuilder(generation), beganMs, size: 0 }
+        : this.unfinished.get(generation);
+    // A failed part ends its map, and so does a retry of a part, which may overlap the first attempt.
+    this.unfinished.delete(generation);
+    if (build?.size !== part.offset) return 'stale';
+    for (const range of part.ranges) {
+      const problem = await this.addRange(build, range);
+      if (problem !== null) return problem;
+    }
+    const { pages, root } = build.builder.checkpoint();
+    await writePages(table, pages);
+    if (part.isLast && root !== null) await table.flush();
+    if (!generations.isOpen(generation) || clock.nowMs() - build.beganMs > MAX_BUILD_MS) return 'stale';
+    generations.keep([generation], []);
+    if (!part.isLast) this.unfinished.set(generation, build);
+    return { generation, root };
+  }
+
+  /** Frees the memory of the maps whose gateways have stopped sending parts. */
+  dropAbandoned(): void {
+    for (const generation of this.unfinished.keys())
+      if (!this.options.generations.isOpen(generation)) this.unfinished.delete(generation);
+  }
+
+  private async addRange(build: Build, { key, upload, start, end }: ObjectRange): Promise<'uneven' | 'stale' | null> {
+    const { object } = await this.options.index.look(key);
+    if (object?.upload !== upload) return 'stale';
+    if (object.snapshot !== null || end > object.size) return 'uneven';
+    for (let offset = start; offset < end; ) {
+      // A list that was dismantled meanwhile fails with `not-found`.
+      const page =
+        object.list === undefined ? ownPieces(object) : await this.options.index.pieces({ list: object.list, offset });
+      let at = page.start;
+      for (const { length, block } of page.pieces) {
+        const pieceStart = at;
+        at += length;
+        if (at <= offset || offset === end) continue;
+        if (pieceStart !== offset || at > end || length > BLOCK_BYTES || build.size % BLOCK_BYTES !== 0)
+          return 'uneven';
+        if (block !== null) build.builder.add(build.size / BLOCK_BYTES, block);
+        build.size += length;
+        offset = at;
+      }
+      assert(at >= offset && (offset === end || object.list !== undefined), 'an object has all of its pieces');
+    }
+    return null;
+  }
+}
+
+/** Returns the pieces in a record. The blocks of version 0.3.0 count as pieces. */
+function ownPieces(object: ObjectBlocks): { start: number; pieces: readonly Pick<Piece, 'length' | 'block'>[] } {
+  if (hasPieces(object)) return { start: 0, pieces: object.pieces ?? [] };
+  const { size, blockBytes } = object;
+  const blocks = object.blocks.flatMap(({ generation, first, count }) =>
+    Array.from({ length: count }, (_, place): ObjectName => ({ generation, index: first + place })),
+  );
+  const pieces = blocks.map((block, place) => ({ block, length: Math.min(blockBytes, size - place * blockBytes) }));
+  return { start: 0, pieces };
+}
