@@ -144,7 +144,8 @@ export class ContentReader {
   }
 }
 
-function blockAt({ blocks, blockBytes }: ObjectBlocks, offset: number): Extent {
+/** Returns the block of version 0.3.0 with the byte at `offset`. */
+export function blockAt({ blocks, blockBytes }: ObjectBlocks, offset: number): Extent {
   const place = Math.floor(offset / blockBytes);
   let before = 0;
   for (const { generation, first, count } of blocks) {

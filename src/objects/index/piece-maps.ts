@@ -4,12 +4,12 @@
  * alive while that generation was open, and its tombstone keeps its blocks until the generation is closed.
  */
 import { assert, type Clock, type Generation, type PageRef } from '../../base/index.ts';
-import type { ObjectName } from '../../blocker/index.ts';
 import { MapBuilder, type OpenTable } from '../../mapper/index.ts';
 import type { ObjectCalls } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
-import { BLOCK_BYTES, hasPieces, type Piece } from '../core/pieces.ts';
+import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { ObjectBlocks } from '../core/records.ts';
+import { blockAt } from '../data/content-reader.ts';
 import { writePages } from './disk-maps.ts';
 import { TOMBSTONE_MS } from './tombstones.ts';
 import type { UploadGenerations } from './upload-generations.ts';
@@ -101,9 +101,12 @@ export class PieceMaps {
     if (object?.upload !== upload) return 'stale';
     if (object.snapshot !== null || end > object.size) return 'uneven';
     for (let offset = start; offset < end; ) {
+      const pageOffset = offset;
       // A list that was dismantled meanwhile fails with `not-found`.
       const page =
-        object.list === undefined ? ownPieces(object) : await this.options.index.pieces({ list: object.list, offset });
+        object.list === undefined
+          ? ownPieces(object, offset)
+          : await this.options.index.pieces({ list: object.list, offset });
       let at = page.start;
       for (const { length, block } of page.pieces) {
         const pieceStart = at;
@@ -115,19 +118,15 @@ export class PieceMaps {
         build.size += length;
         offset = at;
       }
-      assert(at >= offset && (offset === end || object.list !== undefined), 'an object has all of its pieces');
+      assert(offset > pageOffset, 'an object has all of its pieces');
     }
     return null;
   }
 }
 
-/** Returns the pieces in a record. The blocks of version 0.3.0 count as pieces. */
-function ownPieces(object: ObjectBlocks): { start: number; pieces: readonly Pick<Piece, 'length' | 'block'>[] } {
-  if (hasPieces(object)) return { start: 0, pieces: object.pieces ?? [] };
-  const { size, blockBytes } = object;
-  const blocks = object.blocks.flatMap(({ generation, first, count }) =>
-    Array.from({ length: count }, (_, place): ObjectName => ({ generation, index: first + place })),
-  );
-  const pieces = blocks.map((block, place) => ({ block, length: Math.min(blockBytes, size - place * blockBytes) }));
-  return { start: 0, pieces };
+/** Returns pieces of a record that include the byte at `offset`. A block of version 0.3.0 counts as a piece. */
+function ownPieces(object: ObjectBlocks, offset: number) {
+  if (object.pieces !== undefined) return { start: 0, pieces: object.pieces };
+  const { start, piece } = blockAt(object, offset);
+  return { start, pieces: [{ block: piece.block, length: Math.min(piece.length, object.size - start) }] };
 }
