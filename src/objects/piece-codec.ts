@@ -41,6 +41,8 @@ export interface ListRecord {
   readonly holders: number;
   /** The generation under which a draft is built. Null once the list has been named or abandoned. */
   readonly generation: Generation | null;
+  /** A repair has found that pages are lost. */
+  readonly hasGap?: true;
 }
 
 /** A block with a certain hash, and the number of pieces in one account that refer to it. */
@@ -55,6 +57,7 @@ const lists = recordCodec<ListRecord>('piece list', {
   size: { id: 2, type: 'double' },
   holders: { id: 3, type: 'double' },
   generation: { id: 4, type: 'double' },
+  hasGap: { id: 5, type: 'bool' },
 });
 const hashes = recordCodec<Omit<HashRecord, 'block'>>('block hash', { pieces: { id: 1, type: 'double' } });
 
@@ -108,9 +111,12 @@ export const listEntry = (key: Uint8Array, record: ListRecord): TableEntry => ({
 
 export function listOf(entry: TableEntry | null): ListRecord | null {
   if (entry === null) return null;
-  const { account, size, holders, generation } = lists.decode(entry.value);
-  return { account, size, holders, generation: generation || null };
+  const { account, size, holders, generation, hasGap } = lists.decode(entry.value);
+  return { account, size, holders, generation: generation || null, ...(hasGap && { hasGap }) };
 }
+
+/** The key of a list ends with a separator, and that of a page with a digit. */
+export const listOrPageOf = (entry: TableEntry) => (entry.key.at(-1) === 0 ? listOf(entry)! : pageOf(entry));
 
 export function hashEntry(key: Uint8Array, { block, ...fields }: HashRecord): TableEntry {
   return { key, value: hashes.encode(fields), blocks: runsOf([{ block }]) };

@@ -57,7 +57,7 @@ function format<Record extends object>(
     });
 
     it('is refused if it has another version or is truncated', () => {
-      for (const version of [0, 2]) {
+      for (const version of [0, 3]) {
         const value = Uint8Array.of(version, ...stored.value.subarray(1));
         expect(() => decode({ ...stored, value })).toThrow(expect.objectContaining({ code: 'unsupported-version' }));
       }

@@ -7,7 +7,7 @@
  *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    an overwritten or deleted object, see `Tombstone`
  *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk layout of an object that has been cloned
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
- *     l LIST                                   a piece list, see `PieceLists`; from feature level 4
+ *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
  *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
@@ -53,10 +53,8 @@ export const hashKey = (sha256: string, account: string): Uint8Array =>
 /** Returns the key prefix of all accounts' entries for a hash. */
 export const hashesOf = (sha256: string): Uint8Array => hashKey(sha256, '');
 
-export const listKey = (list: string): Uint8Array => key('l', list);
+export const listKey = (list: string): Uint8Array => key('l', list, '');
 export const pageKey = (list: string, end: number): Uint8Array => key('l', list, String(end).padStart(ID_DIGITS, '0'));
-/** Returns the key prefix of a list's pages. */
-export const pagesOf = (list: string): Uint8Array => key('l', list, '');
 export const unheldKey = (list: string): Uint8Array => key('t', list);
 export const parseUnheldKey = (found: Uint8Array): string => textOf(found.subarray(UNHELD_LISTS.byteLength));
 

@@ -7,7 +7,7 @@ import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
 import type { Table } from '../../mapper/index.ts';
 import type { PiecePage, Refused, Request } from '../calls.ts';
 import { bareEntry } from '../codec.ts';
-import { listKey, pageKey, pagesOf, parsePageKey, parseUnheldKey, UNHELD_LISTS, unheldKey } from '../core/keys.ts';
+import { listKey, pageKey, parsePageKey, parseUnheldKey, UNHELD_LISTS, unheldKey } from '../core/keys.ts';
 import { holderOf, lengthOf, PAGE_PIECES, type PieceContent } from '../core/pieces.ts';
 import { type ListRecord, listEntry, listOf, pageEntry, pageOf } from '../piece-codec.ts';
 import { type HashIndex, hashKeys, newPieceKeys } from './hash-index.ts';
@@ -49,7 +49,7 @@ export class PieceLists {
   }
 
   async page({ list, offset }: Request<'pieces'>): Promise<PiecePage> {
-    const entry = await firstEntry(this.table, pagesOf(list), pageKey(list, offset + 1));
+    const entry = await firstEntry(this.table, listKey(list), pageKey(list, offset + 1));
     const pieces = entry === null ? [] : pageOf(entry);
     const start = entry === null ? null : parsePageKey(entry.key).end - lengthOf(pieces);
     if (entry === null || start === null || start > offset)
@@ -83,7 +83,7 @@ export class PieceLists {
   release(step: Step, account: string, { pieces, list }: PieceContent): void {
     if (pieces !== undefined) this.hashes.count(step, account, pieces, -1);
     const before = list === undefined ? null : listOf(step.get(listKey(list)));
-    // A repair may have given up the list.
+    // A damaged list must not stop the purge of tombstones. A repair corrects it.
     if (list === undefined || before === null || before.holders === 0) return;
     step.put(listEntry(listKey(list), { ...before, holders: before.holders - 1 }));
     if (before.holders === 1) step.put(bareEntry(unheldKey(list)));
@@ -98,7 +98,8 @@ export class PieceLists {
   private async dismantle(list: string): Promise<void> {
     const account = await this.abandon(list);
     if (account === null) return;
-    for await (const pages of entryPages(this.table, pagesOf(list), { limit: REMOVED_PAGES })) {
+    const range = { from: pageKey(list, 0), limit: REMOVED_PAGES };
+    for await (const pages of entryPages(this.table, listKey(list), range)) {
       const removals = pages.map((page) =>
         this.steps.run(null, [page.key, listKey(list), ...hashKeys(account, pageOf(page))], (step) => {
           const entry = step.get(page.key);

@@ -92,6 +92,13 @@ export class Findings {
       this.records.push({ kind, from: path, to: null });
   }
 
+  /** For an object that stays, although parts of its content can no longer be found. */
+  loseContent(key: ByteString): void {
+    const [kind, path] = [`content of ${KINDS[key[0] as Kind].title}`, pathOf(key)];
+    this.note(`${path} has lost a part of its content: upload it again, or delete it`);
+    if (this.records.length < MAX_LISTED) this.records.push({ kind, from: path, to: path });
+  }
+
   loseAccessRules(key: ByteString): void {
     if (this.ownerOnlyCount++ < MAX_LISTED) this.ownerOnly.push(pathOf(key));
   }

@@ -6,6 +6,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
 import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
+import { hashOf, listOrPageOf } from '../piece-codec.ts';
 
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {
@@ -13,10 +14,13 @@ export const KINDS = {
   c: { title: 'containers', parts: 2, decode: containerOf },
   d: { title: 'unpacked images', parts: 5, decode: diskOf },
   g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
+  h: { title: 'block hashes', parts: 2, decode: hashOf },
+  l: { title: 'piece lists', parts: 2, decode: listOrPageOf },
   o: { title: 'objects', parts: 3, decode: objectOf },
   q: { title: 'index clock', parts: 1, decode: tenuresOf },
   r: { title: 'receipts', parts: 1, decode: receiptOf },
   s: { title: 'snapshot references', parts: 1, decode: () => true },
+  t: { title: 'unused piece lists', parts: 1, decode: () => true },
   x: { title: 'expiry keys', parts: 4, decode: () => true },
 } as const;
 

@@ -14,6 +14,7 @@ import {
 import { CountsStep } from './counts.ts';
 import { expiriesStep } from './expiries.ts';
 import { Findings } from './findings.ts';
+import { hashesStep, listsStep } from './pieces.ts';
 import { decodeRecord, END_OF_KEYS, SurvivingRecords } from './records.ts';
 import { snapshotsStep, unpackedImagesStep } from './references.ts';
 import type { RebuildStep, StepContext } from './step.ts';
@@ -24,6 +25,8 @@ const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
   snapshotsStep,
   unpackedImagesStep,
   expiriesStep,
+  listsStep,
+  hashesStep,
 ];
 /** How many checkpoints are examined when the header is lost. */
 const MAX_ROOT_CANDIDATES = 8;
