@@ -7,11 +7,15 @@
  * times, and the results are those of the median pair. 16 requests are in flight, or 2 large ones. `--only NAME` runs
  * the cases whose names contain NAME.
  *
- * Two cases have no peer. `--only growth` measures an index entry, a PUT, a listing and the data process's memory at
- * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency with and
- * without 1,000 slow clients, 64 uploaders and one client that lists.
+ * With `--against FOLDER` the peer is another installed checkout of Archipelago, on the file store. Every measured PUT
+ * has new content in each block, so deduplication saves nothing.
+ *
+ * Two cases run alone. `--only growth` measures an index entry, a PUT, a listing and the index process's memory at
+ * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency while 1,000
+ * slow clients, 64 uploaders and one client that lists use its node, and while they use another cluster.
  */
-import { join } from 'node:path';
+import { randomBytes, randomFillSync } from 'node:crypto';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
 import { forEachBounded } from '../src/base/index.ts';
@@ -23,10 +27,12 @@ import { ObjectClient } from './support/objects/client.ts';
 import { disks } from './support/objects/disks.ts';
 import { growth } from './support/objects/growth.ts';
 import { ACCOUNT, type Door, startRadosgw, startSwift, USER } from './support/objects/peers.ts';
-import { type BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
+import { BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
 
-const SMALL = Buffer.alloc(4096, 'x');
-const LARGE = Buffer.alloc(64 << 20, 'x');
+const SMALL_BYTES = 4096;
+const LARGE_BYTES = 64 << 20;
+/** A large body gets new random bytes at this distance, which is far less than a block. */
+const RENEWED_EVERY_BYTES = 128 << 10;
 const LISTED = 300;
 const PREPARED = 2000;
 const IDLE_MS = 5000;
@@ -51,11 +57,26 @@ interface Case {
   readonly besideSwift: Bars;
   /** The target for requests per second. */
   readonly besideRadosgw: Bar;
+  /** The target for requests per second, compared with another version. The default is `LEAST_OF_VERSION`. */
+  readonly leastOfVersion?: number;
   readonly work: (system: System, place: number) => Promise<unknown>;
   /** Unmeasured preparation for each object. With it, a run has `PREPARED` requests, however long they take. */
   readonly before?: Case['work'];
 }
 
+/** The large bodies that no request is sending. */
+const largeBodies: Buffer[] = [];
+
+async function putLarge(client: ObjectClient, name: string): Promise<void> {
+  const body = largeBodies.pop() ?? randomBytes(LARGE_BYTES);
+  for (let at = 0; at < LARGE_BYTES; at += RENEWED_EVERY_BYTES) randomFillSync(body, at, 16);
+  await client.ask('PUT', name, body);
+  largeBodies.push(body);
+}
+
+const putSmall = (client: ObjectClient, name: string) => client.ask('PUT', name, randomBytes(SMALL_BYTES));
+
+const LEAST_OF_VERSION = 0.9;
 const most = (limit: number): Bar => ({ of: 'ratio', limit });
 const least = (limit: number): Bar => ({ of: 'ratio', limit, atLeast: true });
 const CASES: readonly Case[] = [
@@ -64,7 +85,7 @@ const CASES: readonly Case[] = [
     parallel: 16,
     besideSwift: { cpu: most(1 / 8), rate: least(3) },
     besideRadosgw: least(1.5),
-    work: ({ client }, place) => client.ask('PUT', `small/${place}`, SMALL),
+    work: ({ client }, place) => putSmall(client, `small/${place}`),
   },
   {
     name: 'GET 4 KiB',
@@ -85,7 +106,7 @@ const CASES: readonly Case[] = [
     parallel: 16,
     besideSwift: { cpu: most(1 / 10) },
     besideRadosgw: least(1),
-    before: ({ client }, place) => client.ask('PUT', `small/doomed ${place}`, SMALL),
+    before: ({ client }, place) => putSmall(client, `small/doomed ${place}`),
     work: ({ client }, place) => client.ask('DELETE', `small/doomed ${place}`),
   },
   {
@@ -100,7 +121,8 @@ const CASES: readonly Case[] = [
     parallel: 2,
     besideSwift: { cpu: most(1 / 1.5) },
     besideRadosgw: least(1),
-    work: ({ client }, place) => client.ask('PUT', `large/${place % 8}`, LARGE),
+    leastOfVersion: 0.75,
+    work: ({ client }, place) => putLarge(client, `large/${place % 8}`),
   },
   {
     name: 'GET 64 MiB',
@@ -117,11 +139,12 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     turns: { type: 'string', default: '3' },
     only: { type: 'string', default: '' },
     store: { type: 'string', default: 'file' },
+    against: { type: 'string' },
   } as const;
-  const { seconds, turns, only, store } = parseArgs({ args: [...args], options }).values;
-  const alone = { growth, disks }[only];
+  const { seconds, turns, only, store, against } = parseArgs({ args: [...args], options }).values;
   return inDirectory((directory) => {
-    if (alone !== undefined) return withCluster(directory, (cluster) => measureAlone(cluster, alone));
+    if (only === 'growth') return withCluster(directory, measureGrowth);
+    if (only === 'disks') return withTwoClusters(directory, undefined, measureDisks);
     const cases = CASES.filter(({ name }) => name.includes(only));
     const compareAll = async (doors: readonly [Door, Door], bars: (each: Case) => Bars): Promise<BenchResult[]> => {
       const [ours, peer] = [await prepare(doors[0]), await prepare(doors[1])];
@@ -132,18 +155,46 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       peer.client.close();
       return results;
     };
+    if (against !== undefined) return besideVersion(directory, against, compareAll);
     return store === 'rados' ? besideRadosgw(directory, compareAll) : besideSwift(directory, compareAll);
   });
 }
 
 type CompareAll = (doors: readonly [Door, Door], bars: (each: Case) => Bars) => Promise<BenchResult[]>;
 
-async function measureAlone(cluster: BenchCluster, measure: typeof growth | typeof disks): Promise<BenchResult[]> {
+async function measureGrowth(cluster: BenchCluster): Promise<BenchResult[]> {
   const door = await doorOf(cluster);
   const ours = await prepare(door);
-  const results = await measure({ cluster, account: ACCOUNT, user: USER, ...door, ...ours });
+  const results = await growth({ cluster, account: ACCOUNT, user: USER, ...door, ...ours });
   ours.client.close();
   return results;
+}
+
+async function measureDisks(cluster: BenchCluster, other: BenchCluster): Promise<BenchResult[]> {
+  const doors = [await doorOf(cluster), await doorOf(other)] as const;
+  for (const { client } of await Promise.all(doors.map(prepare))) client.close();
+  return disks(cluster, ...doors);
+}
+
+function besideVersion(directory: string, folder: string, compareAll: CompareAll): Promise<BenchResult[]> {
+  return withTwoClusters(directory, join(resolve(folder), 'bin/archipelago.js'), async (ours, theirs) =>
+    compareAll([await doorOf(ours), await doorOf(theirs)], ({ leastOfVersion = LEAST_OF_VERSION }) => ({
+      rate: least(leastOfVersion),
+    })),
+  );
+}
+
+/** `launcher` is that of the second cluster. */
+function withTwoClusters(
+  directory: string,
+  launcher: string | undefined,
+  body: (first: BenchCluster, second: BenchCluster) => Promise<BenchResult[]>,
+): Promise<BenchResult[]> {
+  return withCluster(directory, async (first) => {
+    const second = new BenchCluster(join(directory, 'other'), launcher);
+    await second.up();
+    return body(first, second).finally(() => second.kill());
+  });
 }
 
 async function besideSwift(directory: string, compareAll: CompareAll): Promise<BenchResult[]> {
@@ -179,21 +230,12 @@ async function doorOf(cluster: BenchCluster): Promise<Door> {
 
 async function prepare({ authUrl, key, pids }: Door): Promise<System> {
   const client = new ObjectClient(16);
-  for (let tries = 100; ; tries--) {
-    try {
-      await client.signIn(authUrl, USER, key);
-      break;
-    } catch (error) {
-      // The server is still starting.
-      if (tries === 0) throw error;
-      await sleep(200);
-    }
-  }
+  await client.signInWhenUp(authUrl, USER, key);
   for (const container of ['small', 'listed', 'large']) await client.ask('PUT', container, new Uint8Array());
   for (let at = 0; at < LISTED; at += 10)
-    await Promise.all(Array.from({ length: 10 }, (_, place) => client.ask('PUT', `listed/name ${at + place}`, SMALL)));
-  await client.ask('PUT', 'large/0', LARGE);
-  await client.ask('PUT', 'small/0', SMALL);
+    await Promise.all(Array.from({ length: 10 }, (_, place) => putSmall(client, `listed/name ${at + place}`)));
+  await putLarge(client, 'large/0');
+  await putSmall(client, 'small/0');
   // Lets the background work of the startup and of these uploads finish.
   await sleep(IDLE_MS);
   const before = usedSeconds(pids);
@@ -225,7 +267,9 @@ async function compare(
   };
   const [cpu, rate]: Pair[][] = [[], []];
   for (let turn = 0; turn < turns; turn++) {
-    const [own, other] = [await measure(ours), await measure(peer)];
+    // The second system finds the disk busy with the writes of the first.
+    const early = turn % 2 === 1 ? await measure(peer) : null;
+    const [own, other] = [await measure(ours), early ?? (await measure(peer))];
     cpu!.push({ ours: own.cpuMs, peer: other.cpuMs });
     rate!.push({ ours: own.rate, peer: other.rate });
   }

@@ -1,5 +1,6 @@
 /** A Swift API client that sends concurrent requests over keep-alive connections. */
 import { Agent, request } from 'node:http';
+import { sleep } from '../processes.ts';
 
 export interface Answer {
   readonly status: number;
@@ -21,6 +22,18 @@ export class ObjectClient {
     if (status >= 300) throw new Error(`signing in at ${authUrl} was answered with ${status}`);
     this.storage = String(headers['x-storage-url']);
     this.token = String(headers['x-auth-token']);
+  }
+
+  /** Like `signIn`, for a server that may still be starting. */
+  async signInWhenUp(authUrl: string, user: string, key: string): Promise<void> {
+    for (let tries = 100; ; tries--) {
+      try {
+        return await this.signIn(authUrl, user, key);
+      } catch (error) {
+        if (tries === 0) throw error;
+        await sleep(200);
+      }
+    }
   }
 
   /** Throws unless the status is a success. */

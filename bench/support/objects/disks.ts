@@ -1,4 +1,7 @@
-/** The effect of object clients on guest I/O at the same node, which also owns the object index. */
+/**
+ * The effect of object clients on guest I/O at the same node, which also owns the object index. The baseline is the same
+ * load on another cluster of this machine, which competes for the CPU and the disk but shares no process with the guest.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -7,6 +10,7 @@ import type { BenchResult } from '../../main.ts';
 import { runFio } from '../../rados/fio.ts';
 import { figure, middlePair, note, type Pair } from '../figures.ts';
 import type { BenchCluster } from '../processes.ts';
+import { type Door, USER } from './peers.ts';
 
 const SIZE = '256M';
 const SECONDS = 10;
@@ -14,14 +18,8 @@ const TURNS = 3;
 const P99 = '99.000000';
 const LOADS = { reads: '--rw=randread', writes: '--rw=randwrite' } as const;
 
-export interface DisksOptions {
-  readonly cluster: BenchCluster;
-  readonly authUrl: string;
-  readonly user: string;
-  readonly key: string;
-}
-
-export async function disks({ cluster, authUrl, user, key }: DisksOptions): Promise<BenchResult[]> {
+/** The first node of `cluster` serves `own`. `other` belongs to another cluster. */
+export async function disks(cluster: BenchCluster, own: Door, other: Door): Promise<BenchResult[]> {
   await cluster.cli(0, 'volume', 'create', 'guest', '--size', SIZE);
   const engine = ['--ioengine=nbd', `--uri=${cluster.uri(0, 'guest')}`, `--size=${SIZE}`];
   const fio = (...load: string[]) => runFio(new AbortController().signal, [{ name: 'guest', engine }], load);
@@ -32,31 +30,34 @@ export async function disks({ cluster, authUrl, user, key }: DisksOptions): Prom
   };
   const results: BenchResult[] = [];
   for (const kind of ['reads', 'writes'] as const) {
+    results.push(figure(`guest p99, 4 KiB ${kind}, no object load`, await p99(kind), null, 'ms', null));
     const pairs: Pair[] = [];
     for (let turn = 0; turn < TURNS; turn++) {
-      const peer = await p99(kind);
-      pairs.push({ ours: await beside([authUrl, user, key], () => p99(kind)), peer });
+      const p99s = new Map<Door, number>();
+      for (const door of turn % 2 === 0 ? [other, own] : [own, other])
+        p99s.set(door, await underLoad(door, door === own ? 'same node' : 'other cluster', () => p99(kind)));
+      pairs.push({ ours: p99s.get(own)!, peer: p99s.get(other)! });
     }
     const { ours, peer } = middlePair(pairs);
     results.push(
-      figure(`4 KiB ${kind} of a guest beside 1065 clients, p99`, ours, peer, 'ms', { of: 'ratio', limit: 1.3 }),
+      figure(`guest p99, 4 KiB ${kind}, load here / elsewhere`, ours, peer, 'ms', { of: 'ratio', limit: 1.3 }),
     );
   }
   return results;
 }
 
 /** Real clients would run on other machines, so these run at the lowest CPU priority. */
-async function beside<Result>(client: readonly string[], work: () => Promise<Result>): Promise<Result> {
+async function underLoad({ authUrl, key }: Door, place: string, p99: () => Promise<number>): Promise<number> {
   const program = fileURLToPath(new URL('load.ts', import.meta.url));
-  const child = spawn('nice', ['-n', '19', process.execPath, program, ...client], {
+  const child = spawn('nice', ['-n', '19', process.execPath, program, authUrl, USER, key], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const exited = once(child, 'exit');
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   await lines.next();
-  const result = await work();
+  const result = await p99();
   child.stdin.end();
-  note(`meanwhile: ${(await lines.next()).value}`);
+  note(`${result.toFixed(2)} ms with the load on the ${place}: ${(await lines.next()).value}`);
   await exited;
   return result;
 }

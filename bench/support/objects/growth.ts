@@ -1,6 +1,6 @@
 /**
  * The cost of objects as the index grows. Most entries are server-side copies, which write no blocks. The benchmark
- * sends them to the data process as the object gateway would.
+ * sends them to the index as the object gateway would.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { nodePaths } from '../../../src/node/local/layout.ts';
 import { readPidFile } from '../../../src/node/local/processes.ts';
 import { IndexClient } from '../../../src/node/objects/index-client.ts';
 import { FILES_SOCKET } from '../../../src/node/objects/methods.ts';
-import { DATA_PID_FILE } from '../../../src/node/start-checks.ts';
+import { INDEX_PID_FILE } from '../../../src/node/start-checks.ts';
 import type { BenchResult } from '../../main.ts';
 import { cpuSeconds } from '../cpu.ts';
 import { type Bar, figure, percentile } from '../figures.ts';
@@ -22,9 +22,9 @@ const SIZES = [10_000, 100_000, 1_000_000];
 /** The warm-up keeps startup costs out of the figures. */
 const WARM_UP = 4_000;
 const PARALLEL = 256;
-/** The number of entries between two keep-alives of the generation, well within the minute after which it is closed. */
-const NAMES_A_TELLING = 20_000;
-/** The idle CPU time per second of all data processes, for heartbeats and similar work. */
+/** The number of entries under one generation, well within the minute after which an idle one is closed. */
+const NAMES_PER_GENERATION = 20_000;
+/** The idle CPU time per second of the index process, for lease notices and similar work. */
 const IDLE_SECONDS = 0.1;
 const PUTS = 4_000;
 const LISTS = 200;
@@ -56,8 +56,8 @@ export interface GrowthOptions {
 export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
   const { cluster, account, client, pids } = options;
   const directories = cluster.nodes.map(({ name }) => nodePaths(cluster.directory, name).directory);
-  // Any data process may own the object index.
-  const dataPids = directories.map((directory) => readPidFile(join(directory, DATA_PID_FILE))!.pid);
+  // The first node has received the first request, so it owns the object index.
+  const indexPids = [readPidFile(join(directories[0]!, INDEX_PID_FILE))!.pid];
   await client.ask('PUT', `${CONTAINER}/source`, SMALL);
   let made = 0;
   const copy = copier(new IndexClient(join(directories[0]!, FILES_SOCKET), systemClock), account);
@@ -69,7 +69,7 @@ export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
     });
   const grow = async (until: number) => {
     while (made < until) {
-      const count = Math.min(NAMES_A_TELLING, until - made);
+      const count = Math.min(NAMES_PER_GENERATION, until - made);
       await copy(count, () => nameOf(made++));
     }
   };
@@ -80,8 +80,8 @@ export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
   let first: Costs | null = null;
   for (const size of SIZES) {
     const missing = size - made;
-    const name = await cpuMs(missing, dataPids, () => grow(size));
-    await idle(dataPids);
+    const name = await cpuMs(missing, indexPids, () => grow(size));
+    await idle(indexPids);
     const costs = {
       name,
       put: await cpuMs(PUTS, pids(), put),
@@ -89,10 +89,10 @@ export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
     };
     first ??= costs;
     results.push(
-      figure(`one name more, up to ${size}: CPU of data processes`, costs.name, first.name, 'ms', SLOWER),
+      figure(`one name more, up to ${size}: CPU of the index process`, costs.name, first.name, 'ms', SLOWER),
       figure(`PUT 4 KiB beside ${size}: CPU`, costs.put, first.put, 'ms', SLOWER),
       figure(`list ${LISTED} of ${size}: CPU`, costs.list, first.list, 'ms', SLOWER),
-      figure(`memory of the data process with ${size}`, Math.max(...dataPids.map(residentMib)), null, 'MiB', MEMORY),
+      figure(`memory of the index process with ${size}`, Math.max(...indexPids.map(residentMib)), null, 'MiB', MEMORY),
     );
   }
   return [...results, ...(await wholeLists(options))];
@@ -131,13 +131,12 @@ function nameOf(place: number): string {
   return `${(Math.imul(place, 0x9e3779b1) >>> 0).toString(16).padStart(8, '0')} a name of usual length`;
 }
 
-function copier({ call: ask }: IndexClient, account: string) {
+/** Returns a function that makes copies of `small/source` in a container. */
+export function copier({ call: ask }: IndexClient, account: string, container = CONTAINER) {
   const from = { account, container: CONTAINER, name: 'source' };
   let copied = 0;
-  let generation: Awaited<ReturnType<typeof open>> | null = null;
-  const open = () => ask('openGeneration', {});
   return async (count: number, next: () => string) => {
-    generation ??= await open();
+    const generation = await ask('openGeneration', {});
     const named = {
       generation,
       from,
@@ -148,12 +147,12 @@ function copier({ call: ask }: IndexClient, account: string) {
       contentType: null,
       isFresh: false,
     };
-    await ask('keepGenerations', { generations: [generation], released: [] });
     await inParallel(count, PARALLEL, async () => {
       const upload = `growth ${copied++}`;
-      const answer = await ask('copy', { ...named, upload, account, container: CONTAINER, name: next() });
+      const answer = await ask('copy', { ...named, upload, account, container, name: next() });
       if ('refused' in answer) throw new Error(`a copy was refused: ${answer.refused}`);
     });
+    await ask('keepGenerations', { generations: [], released: [generation] });
   };
 }
 
