@@ -4,12 +4,13 @@ import { FILE } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
 import { MODEL } from './model/scenario.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
+import { PIECES } from './pieces/scenario.ts';
 import { RAFT } from './raft/scenario.ts';
 import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
 import { VOLUME } from './volume/scenario.ts';
 
-export const SCENARIOS: readonly Scenario[] = [RAFT, OWNERSHIP, VOLUME, FILE, TABLE, MODEL, FLEET];
+export const SCENARIOS: readonly Scenario[] = [RAFT, OWNERSHIP, VOLUME, FILE, TABLE, PIECES, MODEL, FLEET];
 
 export function scenarioOf(name: string): Scenario {
   const found = SCENARIOS.find((scenario) => scenario.name === name);

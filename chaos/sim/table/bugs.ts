@@ -48,7 +48,7 @@ const insideOwner = (owner: IndexOwner): InsideOwner => owner as unknown as Insi
 const insideTable = ({ table }: Owned): InsideTable => table as unknown as InsideTable;
 
 /** Patches the open index before it serves a request. */
-function whenOpen(plant: (owned: Owned) => void): Hooks {
+export function whenOpen(plant: (owned: Owned) => void): Hooks {
   return {
     owner(owner) {
       const open = insideOwner(owner).open.bind(owner);

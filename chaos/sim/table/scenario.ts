@@ -20,7 +20,7 @@ export const TABLE: Scenario = {
     };
     const sim = new TableSimulation({ ...options, level: pick([3, 4]), ...(bug && { hooks: bug.hooks }) });
     await sim.run();
-    const { deaths, powerFailures, pauses, uploads, ...counts } = sim.counts;
+    const { deaths, powerFailures, pauses, uploads, ...counts } = { ...sim.faults, ...sim.counts };
     return {
       totals: { events: sim.events, crashes: deaths + powerFailures, pauses, acknowledgedWrites: uploads },
       counts: { ...counts, ...sim.requests.counts },

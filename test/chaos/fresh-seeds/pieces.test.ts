@@ -1,0 +1,6 @@
+/** The pieces scenario from a random base seed, and a search for each of its planted bugs. */
+import { PIECES } from '../../../chaos/sim/pieces/scenario.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(PIECES, 200);
+itFindsBugsBySearch(PIECES, 150);

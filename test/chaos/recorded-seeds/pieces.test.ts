@@ -1,0 +1,11 @@
+/** The pieces scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
+import { expect, it } from 'vitest';
+import { PIECES } from '../../../chaos/sim/pieces/scenario.ts';
+import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
+
+it('10 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
+  const counts = await sumCleanRuns(PIECES, seedRange(1, 10), ({ totals, counts }) => ({ ...totals, ...counts }));
+  for (const [name, count] of counts) expect(count, name).toBeGreaterThan(0);
+});
+
+itCatchesBugsAtRecordedSeeds(PIECES);
