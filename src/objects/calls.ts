@@ -5,6 +5,7 @@ import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
+import type { HashmapSubject } from './core/hashmaps.ts';
 import type { ObjectKey } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
 import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
@@ -184,7 +185,24 @@ export interface PieceCalls {
   forgetBlock(request: { readonly sha256: string; readonly block: ObjectName }): Promise<null>;
 }
 
-export interface ObjectCalls extends PieceCalls {
+interface HashmapPage {
+  readonly subject: HashmapSubject;
+  readonly page: number;
+}
+
+/** Sent from feature level 4. All are idempotent. */
+export interface HashmapCalls {
+  /** Returns null if the page is not stored. */
+  hashmapPage(request: HashmapPage): Promise<readonly string[] | null>;
+  /** Returns the hashes that are stored afterwards. A page that is stored already stays as it is. */
+  storeHashmapPage(request: HashmapPage & { readonly hashes: readonly string[] }): Promise<readonly string[]>;
+  /** Replaces the content of the object with this upload id by the same content in hashed pieces. */
+  convertObject(
+    request: NewContent & Omit<Commit, 'conditions'> & { readonly merkle: string },
+  ): Promise<Refused | null>;
+}
+
+export interface ObjectCalls extends PieceCalls, HashmapCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -342,6 +360,9 @@ const REPEATABLE = [
   'pieces',
   'findBlock',
   'forgetBlock',
+  'hashmapPage',
+  'storeHashmapPage',
+  'convertObject',
 ] satisfies (keyof ObjectCalls)[];
 
 /** Returns an `ObjectCalls` that forwards each call to `ask`. */

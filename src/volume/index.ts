@@ -14,7 +14,7 @@ export {
   MAX_EXTENTS,
   VolumeIo,
 } from './device.ts';
-export type { DiffPage, DiffRequest } from './diff.ts';
+export { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 export type { HandOverResult } from './handover.ts';
 export { NodeLease, OwnershipLease } from './lease.ts';
 export { isOpenSince, refusesHostDevices } from './locks.ts';

@@ -1,7 +1,7 @@
 /** Helpers for tests that control time and the order of asynchronous calls. */
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type ErrorCode, nextTurn } from '../../src/base/index.ts';
-import type { PieceCalls } from '../../src/objects/calls.ts';
+import type { ObjectCalls } from '../../src/objects/calls.ts';
 
 /** A manual clock whose wall time differs from its monotonic time, so that code that uses the wrong one fails. */
 export class TestClock extends ManualClock {
@@ -65,5 +65,5 @@ export class Interceptor {
 }
 
 /** The options of an `ObjectData` at feature level 3, which sends none of the calls for pieces. */
-export const LEVEL_3 = { index: {} as PieceCalls, isUpgraded: async () => false };
+export const LEVEL_3 = { index: {} as ObjectCalls, isUpgraded: async () => false };
 export const TARGET = { account: 'demo', tenant: 'demo', isDeduplicated: true };

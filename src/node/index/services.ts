@@ -85,12 +85,18 @@ class IndexServices {
     this.lease = new NodeLease(clock, config.ioTimeoutMs);
     // The method table cannot express which result type belongs to which command.
     const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
+    const records = async () => {
+      // The response follows the notices of all changes that were committed before the call.
+      await request('barrier', {});
+      return [...this.records.values()];
+    };
     const context = {
       node: config.name,
       livenessEpoch: () => this.livenessEpoch,
       level: () => this.level,
       lease: () => this.lease.current,
       registry,
+      records,
       blockStore: store,
       pageCache: new PageCache(),
       bootId,
@@ -102,11 +108,7 @@ class IndexServices {
     this.gcRuns = new GcRuns({
       store,
       bootId,
-      records: async () => {
-        // The response follows the notices of all changes that were committed before the call.
-        await request('barrier', {});
-        return [...this.records.values()];
-      },
+      records,
       own: (id) => request('ensureOwner', { id }),
       config: config.gc,
       copied: () => request('copied', {}),

@@ -51,6 +51,7 @@ export class SnapshotObjects implements VirtualContainers {
       ...objectOf(record),
       hasMd5: false,
       snapshotId: record.id,
+      snapshotMap: record,
       read: (start, end) => readSnapshot(record, this.options, start, end),
     };
   }

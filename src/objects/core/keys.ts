@@ -9,6 +9,7 @@
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
  *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
+ *     m ...                                    a page of a computed hashmap, see `hashmaps.ts`; from feature level 4
  *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits

@@ -2,11 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import type { Clock, Generation } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
-import type { NewContent, PieceCalls, Refused } from '../calls.ts';
+import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
 import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
+import { Hashmaps } from './hashmaps.ts';
 import { UploadMemory } from './memory.ts';
 import { DraftRefused, PieceDraft } from './piece-draft.ts';
 import { PieceWriter, type PieceWriterOptions } from './piece-writer.ts';
@@ -41,7 +42,7 @@ type StoreBlock = (block: ObjectName, bytes: Uint8Array, release: () => void) =>
 
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
-  readonly index: PieceCalls;
+  readonly index: HashmapCalls & PieceCalls;
   /** Whether the cluster has reached feature level 4. Below it, objects are stored without pieces. */
   readonly isUpgraded: () => Promise<boolean>;
   readonly names: GenerationSource;
@@ -52,6 +53,7 @@ export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOpti
 
 export class ObjectData {
   readonly reader: ContentReader;
+  readonly hashmaps: Hashmaps;
   readonly isUpgraded: () => Promise<boolean>;
   private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
@@ -62,6 +64,7 @@ export class ObjectData {
     this.options = options;
     this.isUpgraded = options.isUpgraded;
     this.reader = new ContentReader(options);
+    this.hashmaps = new Hashmaps(options, this);
     this.writer = new PieceWriter(options, this.reader);
     this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
     this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES);

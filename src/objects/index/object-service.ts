@@ -31,6 +31,7 @@ import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
+import { convertObject } from './conversion.ts';
 import { dueExpiries, unexpired } from './expiry.ts';
 import { HashIndex, newPieceKeys } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
@@ -39,6 +40,7 @@ import { PieceLists } from './piece-lists.ts';
 import { Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
+import { StoredHashmaps } from './stored-hashmaps.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
 
@@ -61,6 +63,7 @@ export class ObjectService implements ObjectCalls {
   readonly clock: Clock;
   readonly steps: Steps;
   readonly hashes: HashIndex;
+  readonly hashmaps: StoredHashmaps;
   readonly lists: PieceLists;
   readonly tombstones: Tombstones;
   private readonly indexClock: IndexClock;
@@ -75,6 +78,7 @@ export class ObjectService implements ObjectCalls {
     this.receipts = new Receipts(table, this.indexClock);
     this.steps = new Steps(this.receipts, options);
     this.hashes = new HashIndex(table, this.steps);
+    this.hashmaps = new StoredHashmaps(table, this.steps);
     this.lists = new PieceLists(table, this.steps, this.hashes);
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
     this.recordedMs = this.indexClock.beganMs;
@@ -127,6 +131,9 @@ export class ObjectService implements ObjectCalls {
   pieces = (request: Request<'pieces'>) => this.lists.page(request);
   findBlock = (request: Request<'findBlock'>) => this.hashes.find(request);
   forgetBlock = (request: Request<'forgetBlock'>) => this.hashes.forget(request);
+  hashmapPage = (request: Request<'hashmapPage'>) => this.hashmaps.page(request);
+  storeHashmapPage = (request: Request<'storeHashmapPage'>) => this.hashmaps.store(request);
+  convertObject = (request: Request<'convertObject'>): Promise<Refused | null> => convertObject(this, request);
 
   changeAccount(request: Request<'changeAccount'>, attempt: Attempt | null = null) {
     return this.steps.run(attempt, [accountKey(request.account)], (step) => changeAccount(step, this.clock, request));

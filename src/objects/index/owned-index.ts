@@ -105,6 +105,7 @@ export class OwnedIndex {
     while (!this.isStopped && (await service.sweep(SWEEP_BATCH, startedMs))) await nextTurn();
     if (context.clock.nowMs() - this.checkpointedAtMs >= CHECKPOINT_MS) {
       this.checkpointedAtMs = context.clock.nowMs();
+      await this.removeOrphanedHashmaps();
       if (table.hasChanges) await table.checkpoint();
     }
     if (this.isStopped || context.level() < RECEIPTS_LEVEL) return;
@@ -115,12 +116,18 @@ export class OwnedIndex {
     await recorded.finally(() => this.inFlight.delete(ended));
   }
 
+  private async removeOrphanedHashmaps(): Promise<void> {
+    const { records, level } = this.context;
+    if (records !== undefined && level() >= RECEIPTS_LEVEL) await this.service.hashmaps.removeOrphans(records);
+  }
+
   private async releaseTombstones(): Promise<null> {
     await this.space.endIdleGenerations();
     const startedMs = this.context.clock.nowMs();
     await this.generations.closeMaps();
     await this.service.tombstones.releaseData(startedMs);
     await this.service.lists.dismantleUnheld();
+    await this.removeOrphanedHashmaps();
     // GC keeps all blocks that the journal refers to.
     await this.space.checkpoint();
     return null;

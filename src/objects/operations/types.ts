@@ -3,6 +3,7 @@ import type { VolumeId } from '../../base/index.ts';
 import type { Identity } from '../auth/authentication.ts';
 import type { ListedContainer, ListedObject, Refusal, Refused } from '../calls.ts';
 import type { Metadata } from '../core/copies.ts';
+import type { SnapshotMap } from '../core/hashmaps.ts';
 import type { ObjectRecord } from '../core/records.ts';
 
 export type ObjectErrorReason =
@@ -34,6 +35,8 @@ export interface StoredObject extends ListedObject {
   readonly hasMd5: boolean;
   /** The snapshot that has the content, which a copy need not read. */
   readonly snapshotId?: VolumeId;
+  /** The content of a snapshot in a virtual container. */
+  readonly snapshotMap?: SnapshotMap;
   /** Absent in a virtual container. */
   readonly metadata?: Metadata;
   /** The record in the object index, if that has the content. */

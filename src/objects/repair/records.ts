@@ -5,6 +5,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
 import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
+import { hashmapPageOf } from '../index/stored-hashmaps.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
 
@@ -16,6 +17,7 @@ export const KINDS = {
   g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
   h: { title: 'block hashes', parts: 2, decode: hashOf },
   l: { title: 'piece lists', parts: 2, decode: listOrPageOf },
+  m: { title: 'computed hashmaps', parts: 5, decode: hashmapPageOf },
   o: { title: 'objects', parts: 3, decode: objectOf },
   q: { title: 'index clock', parts: 1, decode: tenuresOf },
   r: { title: 'receipts', parts: 1, decode: receiptOf },

@@ -1,0 +1,136 @@
+/**
+ * The hashmap of any object or snapshot. If no pieces have it, it is computed at the first request and stored in the
+ * object index. Requests for the same page or conversion share one computation, which outlives them.
+ */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
+import type { PageCache } from '../../mapper/index.ts';
+import { readSnapshot } from '../../volume/index.ts';
+import type { HashmapCalls } from '../calls.ts';
+import { type HashmapSubject, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
+import type { ObjectKey } from '../core/keys.ts';
+import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
+import type { ObjectRecord } from '../core/records.ts';
+import type { StoredObject } from '../operations/types.ts';
+import { AllocatedBlocks, type ByteRange, hashBlocks, pageRanges, zeroHashes } from './block-hashing.ts';
+import { convert, splitHashes } from './conversion.ts';
+import type { ObjectData } from './object-data.ts';
+
+/** Each computation has a few buffers of at most one block. Further requests fail with `unavailable`. */
+const MAX_COMPUTATIONS = 32;
+
+export interface HashmapPagesOptions {
+  readonly blockStore: BlockStore;
+  readonly pageCache: PageCache;
+  readonly index: Pick<HashmapCalls, 'hashmapPage' | 'storeHashmapPage'>;
+}
+
+/** Runs computations, one for each key at a time. */
+class Computations<Result> {
+  private readonly running = new Map<string, Promise<Result>>();
+
+  share(key: unknown, compute: () => Promise<Result>): Promise<Result> {
+    const name = JSON.stringify(key);
+    const running = this.running.get(name);
+    if (running !== undefined) return running;
+    if (this.running.size >= MAX_COMPUTATIONS)
+      throw new ArchipelagoError('unavailable', `this gateway is computing ${MAX_COMPUTATIONS} hashmaps already`, {
+        hint: 'try again later',
+      });
+    const started = compute().finally(() => this.running.delete(name));
+    this.running.set(name, started);
+    return started;
+  }
+}
+
+/** The hashmaps that the object index stores in pages. */
+export class HashmapPages {
+  /** The number of computed pages that a full store has refused. */
+  unstoredPages = 0;
+  private readonly options: HashmapPagesOptions;
+  private readonly computations = new Computations<readonly string[]>();
+
+  constructor(options: HashmapPagesOptions) {
+    this.options = options;
+  }
+
+  /** Holes are not read, and a page of holes is not stored. `progress` receives the offset of each block that is read. */
+  async *ofSnapshot(snapshot: SnapshotMap, progress?: (offset: number) => void): AsyncGenerator<string> {
+    const { root, sizeBytes, blockSizeBytes } = snapshot;
+    const map = { root, sizeBytes, blockSizeBytes };
+    const read = (start: number, end: number) => readSnapshot(map, this.options, start, end);
+    const allocated = new AllocatedBlocks(this.options.blockStore, map);
+    for (const range of pageRanges(sizeBytes)) {
+      const blocks = await allocated.within(range);
+      const compute = async () => {
+        const hashes = zeroHashes(range);
+        for (const block of blocks) {
+          progress?.(block.start);
+          for await (const hash of hashBlocks(read, block)) hashes[(block.start - range.start) / BLOCK_BYTES] = hash;
+        }
+        return hashes;
+      };
+      yield* blocks.length === 0 ? zeroHashes(range) : await this.page(map, range.page, compute);
+    }
+  }
+
+  async *ofContent(subject: HashmapSubject, object: Pick<StoredObject, 'bytes' | 'read'>): AsyncGenerator<string> {
+    const compute = async (range: ByteRange) => {
+      const hashes: string[] = [];
+      for await (const hash of hashBlocks((start, end) => object.read(start, end), range)) hashes.push(hash);
+      return hashes;
+    };
+    for (const range of pageRanges(object.bytes)) yield* await this.page(subject, range.page, () => compute(range));
+  }
+
+  private async page(subject: HashmapSubject, page: number, compute: () => Promise<string[]>) {
+    const { index } = this.options;
+    const stored = await index.hashmapPage({ subject, page });
+    if (stored !== null) return stored;
+    return this.computations.share([subject, page], async () => {
+      const hashes = await compute();
+      return index.storeHashmapPage({ subject, page, hashes }).catch((error: unknown) => {
+        // A full store still serves the hashmap.
+        if (!(error instanceof ArchipelagoError) || error.code !== 'no-space') throw error;
+        this.unstoredPages++;
+        return hashes;
+      });
+    });
+  }
+}
+
+export class Hashmaps {
+  private readonly data: Pick<ObjectData, 'assemble' | 'reader'>;
+  private readonly index: HashmapCalls;
+  private readonly pages: HashmapPages;
+  private readonly conversions = new Computations<Buffer>();
+
+  constructor(options: HashmapPagesOptions & { readonly index: HashmapCalls }, data: Hashmaps['data']) {
+    this.data = data;
+    this.index = options.index;
+    this.pages = new HashmapPages(options);
+  }
+
+  /** Yields the hash of each block in hex. Any of them may take minutes. Needs feature level 4. */
+  async *of({ account, container, name }: ObjectKey, object: StoredObject): AsyncGenerator<string> {
+    const { data, index } = this;
+    const { record, etag, bytes } = object;
+    const key = { account, container, name };
+    const map = object.snapshotMap ?? (record && snapshotMapOf(record));
+    if (map) yield* this.pages.ofSnapshot(map);
+    else if (record?.merkle !== undefined) for await (const { sha256 } of data.reader.pieces(record, '')) yield sha256!;
+    else if (record !== undefined && (await this.isEven(record)))
+      yield* splitHashes(await this.conversions.share(record.upload, () => convert({ data, index }, key, record)));
+    else yield* this.pages.ofContent({ ...key, upload: record?.upload ?? '', tag: `${etag}/${bytes}` }, object);
+  }
+
+  private async isEven(record: ObjectRecord): Promise<boolean> {
+    if (!hasPieces(record)) return record.blockBytes === BLOCK_BYTES;
+    let offset = 0;
+    for await (const { length } of this.data.reader.pieces(record, '')) {
+      if (offset % BLOCK_BYTES !== 0) return false;
+      offset += length;
+    }
+    return true;
+  }
+}
