@@ -23,7 +23,8 @@ const COMPONENTS = {
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
   images: ['base', 'terminal', 'volume', 'gateway/nbd'],
   integrations: ['base', 'terminal', 'api', 'gateway/sockets', 'gateway/nbd'],
-  'gateway/cli': ['base', 'terminal', 'api', 'gateway/nbd', 'images', 'integrations'],
+  'object-client': ['base'],
+  'gateway/cli': ['base', 'terminal', 'api', 'gateway/nbd', 'images', 'integrations', 'object-client'],
 };
 
 /** `node` assembles the components into processes. */

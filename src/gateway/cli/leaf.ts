@@ -34,6 +34,8 @@ export interface Leaf<O> {
   options?: readonly Option[];
   /** Example command lines. `archipelago` is prepended unless the line already contains it. */
   examples: readonly string[];
+  /** The command runs if the arguments name no other command of its group. */
+  isDefault?: true;
   /** The command contacts no node, and so has no --socket or --node option. */
   local?: true;
   /** --node is a request parameter, and does not select the node to connect to. */
@@ -69,7 +71,7 @@ export function nodeOptions(): Option[] {
 
 export function addLeaf<O extends object>(parent: Command, session: CliSession, leaf: Leaf<O>): Command {
   const command = parent
-    .command(leaf.usage)
+    .command(leaf.usage, { isDefault: leaf.isDefault === true })
     .summary(leaf.summary)
     .description(leaf.details === undefined ? leaf.summary : `${leaf.summary}. ${leaf.details}`);
   for (const option of leaf.options ?? []) command.addOption(option);

@@ -17,6 +17,8 @@ import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
 import { addRestoreCommand } from './restore.ts';
 import { addRotateSecretCommand } from './rotate-secret.ts';
+import { addShareCommands } from './share.ts';
+import { addSyncCommand } from './sync.ts';
 import { addTransferCommands } from './transfer-commands.ts';
 import { addVolumeCommands } from './volume.ts';
 
@@ -85,6 +87,8 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addGcCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addObjectCommands(program, session);
+  addSyncCommand(program, session);
+  addShareCommands(program, session);
   addGanetiCommands(program, session);
   addCsiCommand(program, session, version);
   addCompletion(program, session);

@@ -10,10 +10,10 @@ import { allocatedText } from './views.ts';
 import { blockSizeOption, sizeField } from './volume.ts';
 import { checkedName } from './volume-names.ts';
 
-const progressOption = () =>
+export const progressOption = () =>
   new Option('--progress <form>', 'print progress on standard error as one JSON line per second').choices(['json']);
 
-function progressForm({ progress }: { progress?: 'json' }, asJson: boolean): ProgressForm {
+export function progressForm({ progress }: { progress?: 'json' }, asJson: boolean): ProgressForm {
   return progress ?? (asJson ? 'none' : 'bar');
 }
 

@@ -169,7 +169,22 @@ describe('completion', () => {
   it.each([
     [
       [''],
-      ['volume', 'up', 'down', 'cluster', 'node', 'doctor', 'gc', 'account', 'objects', 'ganeti', 'csi', 'completion'],
+      [
+        'volume',
+        'up',
+        'down',
+        'cluster',
+        'node',
+        'doctor',
+        'gc',
+        'account',
+        'objects',
+        'sync',
+        'share',
+        'ganeti',
+        'csi',
+        'completion',
+      ],
     ],
     [['vol'], ['volume']],
     [

@@ -1,0 +1,204 @@
+/** The requests for one container and its objects. */
+import { hash } from 'node:crypto';
+import { ArchipelagoError, SerialQueue } from '../base/index.ts';
+import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock } from './hashmap.ts';
+import type { Response } from './http.ts';
+import { formatLocation } from './location.ts';
+import { expectStatus, headerOf, jsonOf, type Session, type StorageRequest, unexpectedResponse } from './session.ts';
+
+const FOLDER_TYPE = 'application/directory';
+/** The content types with which Swift clients mark a folder. */
+const FOLDER_TYPES = /^(application\/(x-directory|directory|folder)|text\/directory)\b/;
+/** A gateway handles only two larger hashmaps of an account at a time, and each may take minutes. */
+const LARGE_HASHMAP_BYTES = 256 << 10;
+const HASHMAP = { hashmap: '', format: 'json' };
+
+export interface RemoteObject {
+  readonly name: string;
+  readonly bytes: number;
+  /** The MD5 of the content, for an object that has one. */
+  readonly etag: string;
+  /** Null if the server would have to read the object for it. */
+  readonly merkleHash: string | null;
+  readonly isFolderMarker: boolean;
+  /** Null for an entry of a listing. */
+  readonly headers: Response['headers'] | null;
+}
+
+export interface Listing {
+  readonly objects: RemoteObject[];
+  /** The listing has only what is shared with the user. */
+  readonly isFiltered: boolean;
+}
+
+interface ListingRow {
+  name: string;
+  bytes: number;
+  hash: string;
+  content_type: string;
+  x_object_hash?: string;
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+export class Container {
+  readonly name: string;
+  private readonly session: Session;
+  private readonly account: string;
+  private readonly largeHashmaps = new SerialQueue();
+
+  constructor(session: Session, account: string, name: string) {
+    this.session = session;
+    this.account = account;
+    this.name = name;
+  }
+
+  /** The size of the largest object that a hashmap can create. */
+  get maxHashmapBytes(): number {
+    return this.session.maxHashes * BLOCK_BYTES;
+  }
+
+  /** Returns the location of an object as the user writes it. */
+  describe(name = ''): string {
+    return formatLocation({ account: this.account, container: this.name, name });
+  }
+
+  /** Returns whether the container is missing from the user's own account. */
+  async isCreatable(): Promise<boolean> {
+    return this.account === this.session.account && (await this.send('', { method: 'HEAD' })).status === 404;
+  }
+
+  async create(): Promise<void> {
+    await this.expect('', { method: 'PUT' }, 201, 202);
+  }
+
+  async list(prefix: string): Promise<Listing> {
+    const objects: RemoteObject[] = [];
+    let isFiltered = false;
+    const subject = this.describe(prefix);
+    for await (const page of this.session.list<ListingRow>(subject, [this.account, this.name], { prefix })) {
+      isFiltered ||= page.isFiltered;
+      for (const { name, bytes, hash: etag, content_type: type, x_object_hash: merkleHash } of page.rows) {
+        if (!name.startsWith(prefix) || !Number.isSafeInteger(bytes)) throw unexpectedResponse(subject);
+        const isFolderMarker = marksFolder(name, bytes, type);
+        objects.push({ name, bytes, etag, merkleHash: merkleHash || null, isFolderMarker, headers: null });
+      }
+    }
+    return { objects, isFiltered };
+  }
+
+  async stat(name: string): Promise<RemoteObject | 'missing' | 'forbidden'> {
+    const response = await this.expect(name, { method: 'HEAD' }, 200, 403, 404);
+    return response.status === 200 ? objectOf(name, response) : response.status === 404 ? 'missing' : 'forbidden';
+  }
+
+  /** Returns null if the object is longer than `maxBodyBytes`. */
+  async get(name: string, maxBodyBytes: number): Promise<{ object: RemoteObject; content: Buffer } | null> {
+    const response = await this.expect(name, { method: 'GET', maxBodyBytes }, 200);
+    const { body: content } = response;
+    return content && { object: objectOf(name, response, content.byteLength), content };
+  }
+
+  async put(name: string, body: Uint8Array, headers: Headers): Promise<void> {
+    await this.expect(name, { method: 'PUT', body, headers: { ...headers, etag: hash('md5', body) } }, 201);
+  }
+
+  /** Does nothing if an object has the name. */
+  async putFolderMarker(name: string): Promise<void> {
+    const headers = { 'content-type': FOLDER_TYPE, 'if-none-match': '*' };
+    await this.expect(name, { method: 'PUT', headers }, 201, 412);
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.expect(name, { method: 'DELETE' }, 204, 404);
+  }
+
+  async getHashmap(name: string): Promise<{ object: RemoteObject; hashmap: Hashmap }> {
+    const response = await this.expect(name, { method: 'GET', query: HASHMAP }, 200);
+    const body = jsonOf(this.describe(name), response) as Partial<Record<string, unknown>> | null;
+    const { block_size: blockBytes, block_hash: algorithm, bytes, hashes } = body ?? {};
+    const isValid = blockBytes === BLOCK_BYTES && algorithm === 'sha256' && typeof bytes === 'number';
+    if (!isValid || !isHashList(hashes) || hashes.length !== countBlocks(bytes))
+      throw unexpectedResponse(this.describe(name));
+    return { object: objectOf(name, response, bytes), hashmap: { bytes, hashes } };
+  }
+
+  /** Creates the object and returns null, or returns the hashes of the blocks that the server lacks. */
+  async putHashmap(name: string, { bytes, hashes }: Hashmap, headers: Headers): Promise<string[] | null> {
+    const body = Buffer.from(JSON.stringify({ bytes, hashes }));
+    // Interim responses keep the connection from timing out while the server verifies its blocks.
+    const request = { method: 'PUT', query: HASHMAP, body, headers: { ...headers, prefer: 'processing' } } as const;
+    const put = () => this.expect(name, request, 201, 409);
+    const response = await (body.byteLength > LARGE_HASHMAP_BYTES ? this.largeHashmaps.run(put) : put());
+    if (response.status === 201) return null;
+    const missing = jsonOf(this.describe(name), response);
+    if (!isHashList(missing)) throw unexpectedResponse(this.describe(name));
+    return missing;
+  }
+
+  /** Stores a block of the object `name` in the user's own account, where a hashmap can refer to it for a day. */
+  async postBlock(name: string, body: Uint8Array, expectedHash: string): Promise<void> {
+    const subject = this.describe(name);
+    const response = await this.session.send({
+      method: 'POST',
+      resource: [this.session.account, this.name],
+      query: { update: '', format: 'json' },
+      headers: { 'content-type': 'application/octet-stream' },
+      body,
+    });
+    const hashes = jsonOf(subject, expectStatus(subject, response, 202));
+    if (!isHashList(hashes) || hashes[0] !== expectedHash)
+      throw new ArchipelagoError('corrupt', `${subject}: a block was damaged on its way to the server`);
+  }
+
+  /** Reads and verifies one block of exactly this version of the object. */
+  async getBlock({ name, bytes, etag }: RemoteObject, index: number, expectedHash: string): Promise<Buffer> {
+    const [start, length] = [index * BLOCK_BYTES, blockLength(bytes, index)];
+    const headers = { 'if-match': `"${etag}"`, range: `bytes=${start}-${start + length - 1}` };
+    const { status, body } = await this.expect(name, { method: 'GET', headers, maxBodyBytes: length }, 206, 412);
+    if (status === 412)
+      throw new ArchipelagoError('conflict', `${this.describe(name)} was replaced during its download`, {
+        hint: 'run the command again',
+      });
+    if (body?.byteLength === length && hashBlock(body) === expectedHash) return body;
+    throw new ArchipelagoError('corrupt', `${this.describe(name)}: the block at byte ${start} fails its SHA-256`, {
+      hint: 'run the command again; if the error remains, `archipelago scrub run` names damaged objects',
+    });
+  }
+
+  /** Returns the segments of a static large object, as `/CONTAINER/NAME`. */
+  async getSegments(name: string): Promise<string[]> {
+    const response = await this.expect(name, { method: 'GET', query: { 'multipart-manifest': 'get' } }, 200);
+    const segments = jsonOf(this.describe(name), response);
+    if (!Array.isArray(segments)) throw unexpectedResponse(this.describe(name));
+    // A segment with inline data has no name.
+    return segments.flatMap((segment) => (typeof segment?.name === 'string' ? [segment.name] : []));
+  }
+
+  private async expect(name: string, request: Omit<StorageRequest, 'resource'>, ...statuses: number[]) {
+    return expectStatus(this.describe(name), await this.send(name, request), ...statuses);
+  }
+
+  private send(name: string, request: Omit<StorageRequest, 'resource'>): Promise<Response> {
+    return this.session.send({ ...request, resource: [this.account, this.name, ...(name === '' ? [] : [name])] });
+  }
+}
+
+function objectOf(name: string, response: Response, bytes = Number(response.headers['content-length'])): RemoteObject {
+  return {
+    name,
+    bytes,
+    etag: headerOf(response, 'etag')?.replaceAll('"', '') ?? '',
+    merkleHash: headerOf(response, 'x-object-hash'),
+    isFolderMarker: marksFolder(name, bytes, headerOf(response, 'content-type') ?? ''),
+    headers: response.headers,
+  };
+}
+
+function marksFolder(name: string, bytes: number, contentType: string): boolean {
+  return bytes === 0 && (name.endsWith('/') || FOLDER_TYPES.test(contentType));
+}
+
+function isHashList(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((each) => typeof each === 'string' && /^[0-9a-f]{64}$/.test(each));
+}

@@ -1,0 +1,73 @@
+/** The groups of an account, and the names by which shares and groups refer to users. */
+import { ArchipelagoError } from '../base/index.ts';
+import { ACCOUNT_PREFIX, expectStatus, fromHeader, type Session, toHeader } from './session.ts';
+
+const GROUP_HEADER = 'x-account-group-';
+
+export interface Group {
+  readonly name: string;
+  readonly members: readonly string[];
+}
+
+export async function listGroups(session: Session, account = session.account): Promise<Group[]> {
+  const response = await session.send({ method: 'HEAD', resource: [account] });
+  return Object.entries(expectStatus(`the account '${account}'`, response, 200, 204).headers)
+    .filter(([header]) => header.startsWith(GROUP_HEADER))
+    .map(([header, value]) => ({
+      name: header.slice(GROUP_HEADER.length),
+      members: parseGrantees(fromHeader(String(value))),
+    }));
+}
+
+/** Adds members or removes them. Revoking without members removes all, and a group without members ceases to exist. */
+export async function changeGroup(
+  session: Session,
+  givenName: string,
+  given: readonly string[],
+  revokes: boolean,
+): Promise<Group> {
+  // The name is a part of a header name, which has no case.
+  const name = givenName.toLowerCase();
+  if (!/^[\w.-]+$/.test(name))
+    throw new ArchipelagoError('invalid-argument', `'${givenName}' is not a group name`, {
+      hint: 'use letters, digits, dots, hyphens and underscores',
+    });
+  const named = checkGrantees(given);
+  const before = (await listGroups(session)).find((group) => group.name === name);
+  if (before === undefined && (revokes || named.length === 0))
+    throw new ArchipelagoError('not-found', `the account '${session.account}' has no group '${name}'`);
+  const present = before?.members ?? [];
+  if (named.length === 0 && !revokes) return { name, members: present };
+  const members = revokes ? withoutGrantees(present, named.length > 0 ? named : present) : withGrantees(present, named);
+  const headers = { [GROUP_HEADER + name]: toHeader(members.join(',')) };
+  const response = await session.send({ method: 'POST', resource: [session.account], query: { update: '' }, headers });
+  expectStatus(`the group '${name}'`, response, 202, 204);
+  return { name, members };
+}
+
+export function parseGrantees(list: string): string[] {
+  return list.split(',').flatMap((each) => each.trim() || []);
+}
+
+/** Splits comma-separated arguments, and rejects what would change the meaning of a header. */
+export function checkGrantees(given: readonly string[]): string[] {
+  const grantees = given.flatMap((each) => each.split(',')).map((each) => each.trim());
+  const invalid = grantees.find((each) => !/^[^;=\p{Cc}]+$/u.test(each));
+  if (invalid === undefined) return grantees;
+  throw new ArchipelagoError('invalid-argument', `'${invalid}' is not an account, a user or a group`, {
+    hint: 'use ACCOUNT, ACCOUNT:USER, or the name of a group',
+  });
+}
+
+/** The prefix of an account is optional. */
+const keyOf = (grantee: string) =>
+  grantee.startsWith(ACCOUNT_PREFIX) ? grantee.slice(ACCOUNT_PREFIX.length) : grantee;
+
+export function withGrantees(list: readonly string[], added: readonly string[]): string[] {
+  return [...new Map([...list, ...added].map((each) => [keyOf(each), each])).values()];
+}
+
+export function withoutGrantees(list: readonly string[], removed: readonly string[]): string[] {
+  const keys = new Set(removed.map(keyOf));
+  return list.filter((each) => !keys.has(keyOf(each)));
+}

@@ -1,0 +1,216 @@
+/** An authenticated session with an object gateway (TempAuth), and the errors that its responses stand for. */
+import { readFile } from 'node:fs/promises';
+import { ArchipelagoError, abbreviate, type Clock, type ErrorCode } from '../base/index.ts';
+import { HttpClient, type Request, type Response } from './http.ts';
+
+export const ACCOUNT_PREFIX = 'AUTH_';
+/** A wrong URL must fail soon, but a gateway needs a moment to start after the first user is created. */
+const FIRST_RETRIES = 5;
+const MAX_MESSAGE_LENGTH = 300;
+
+export interface SessionOptions {
+  /** Has ST_AUTH, ST_USER and ST_KEY, and optionally OS_CACERT. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+export interface StorageRequest extends Omit<Request, 'origin' | 'path'> {
+  /** The account, the container and the object name, as far as the request has them. */
+  readonly resource: readonly string[];
+  readonly query?: Readonly<Record<string, string>>;
+}
+
+interface Credentials {
+  readonly authUrl: URL;
+  readonly user: string;
+  readonly key: string;
+}
+
+interface Grant {
+  readonly token: string;
+  /** The URL that precedes `/v1`. */
+  readonly root: URL;
+}
+
+/** Authenticates, runs `work`, and closes the connections. */
+export async function withSession<Result>(
+  { environment, clock, signal }: SessionOptions,
+  work: (session: Session) => Promise<Result>,
+): Promise<Result> {
+  const credentials = credentialsOf(environment);
+  const ca = environment.OS_CACERT ? await readAuthority(environment.OS_CACERT) : undefined;
+  const http = new HttpClient({ clock, signal, ...(ca && { ca }) });
+  try {
+    const grant = await authenticate(http, credentials, { retries: FIRST_RETRIES });
+    return await work(new Session(http, credentials, grant, await readHashmapLimit(http, grant.root)));
+  } finally {
+    http.close();
+  }
+}
+
+export class Session {
+  /** The user's own account. */
+  readonly account: string;
+  /** The number of blocks in the largest hashmap that the server accepts. */
+  readonly maxHashes: number;
+  private readonly http: HttpClient;
+  private readonly credentials: Credentials;
+  private grant: Promise<Grant>;
+
+  constructor(http: HttpClient, credentials: Credentials, grant: Grant, maxHashes: number) {
+    this.maxHashes = maxHashes;
+    this.http = http;
+    this.credentials = credentials;
+    this.account = credentials.user.split(':')[0]!;
+    this.grant = Promise.resolve(grant);
+  }
+
+  /** Sends a request, and once more with a new token if the token has expired. */
+  async send(request: StorageRequest): Promise<Response> {
+    const used = this.grant;
+    const response = await this.sendWith(await used, request);
+    if (response.status !== 401) return response;
+    // Concurrent requests share one authentication.
+    if (this.grant === used) this.grant = authenticate(this.http, this.credentials);
+    return this.sendWith(await this.grant, request);
+  }
+
+  /** Yields the pages of a JSON listing. Only an empty page ends it, because a filter may shorten any page. */
+  async *list<Row extends { name: string }>(
+    subject: string,
+    resource: readonly string[],
+    query: Readonly<Record<string, string>> = {},
+  ): AsyncGenerator<{ rows: Row[]; isFiltered: boolean }> {
+    for (let marker = ''; ; ) {
+      const response = await this.send({ method: 'GET', resource, query: { ...query, format: 'json', marker } });
+      const rows = jsonOf(subject, expectStatus(subject, response, 200));
+      if (!Array.isArray(rows) || !rows.every((row) => typeof row?.name === 'string'))
+        throw unexpectedResponse(subject);
+      yield { rows, isFiltered: response.headers['x-listing-filtered'] === 'true' };
+      if (rows.length === 0) return;
+      if (rows.at(-1).name === marker) throw unexpectedResponse(subject);
+      marker = rows.at(-1).name;
+    }
+  }
+
+  private sendWith({ token, root }: Grant, { resource, query = {}, ...request }: StorageRequest): Promise<Response> {
+    const names = resource.map((name, index) => (index === 0 ? `${ACCOUNT_PREFIX}${name}` : name));
+    const path = names.join('/').split('/').map(encodeURIComponent).join('/');
+    const search = String(new URLSearchParams(query));
+    return this.http.send({
+      ...request,
+      origin: root,
+      path: `${root.pathname}v1/${path}${search === '' ? '' : `?${search}`}`,
+      headers: { ...request.headers, 'x-auth-token': token },
+    });
+  }
+}
+
+function credentialsOf(environment: SessionOptions['environment']): Credentials {
+  const { ST_AUTH: url, ST_USER: user, ST_KEY: key } = environment;
+  const invalid = (message: string) =>
+    new ArchipelagoError('invalid-argument', message, {
+      hint: 'export ST_AUTH, ST_USER and ST_KEY as `archipelago account create` prints them',
+    });
+  if (!url || !user || !key) throw invalid(`${url ? (user ? 'ST_KEY' : 'ST_USER') : 'ST_AUTH'} is not set`);
+  const authUrl = httpUrl(url);
+  if (authUrl === null) throw invalid(`ST_AUTH '${url}' is not an HTTP or HTTPS URL`);
+  if (!/^[^:]+:./.test(user)) throw invalid(`ST_USER '${user}' does not have the form ACCOUNT:USER`);
+  if (/[^\P{Cc}\t]/u.test(user + key)) throw invalid('ST_USER or ST_KEY contains a control character');
+  return { authUrl, user, key };
+}
+
+function httpUrl(text: string): URL | null {
+  const url = URL.parse(text);
+  return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null;
+}
+
+function readAuthority(path: string): Promise<Buffer> {
+  return readFile(path).catch((error) => {
+    throw ArchipelagoError.from(error, 'cannot read OS_CACERT');
+  });
+}
+
+async function authenticate(
+  http: HttpClient,
+  { authUrl, user, key }: Credentials,
+  limits: Pick<Request, 'retries'> = {},
+): Promise<Grant> {
+  const headers = { 'x-auth-user': toHeader(user), 'x-auth-key': toHeader(key) };
+  const response = await http.send({ method: 'GET', origin: authUrl, path: authUrl.pathname, headers, ...limits });
+  if (response.status === 401)
+    throw new ArchipelagoError('forbidden', `cannot authenticate as '${user}': the user or the key is wrong`, {
+      hint: 'check ST_USER and ST_KEY',
+    });
+  if (response.status >= 500) throw responseError(authUrl.href, response);
+  const token = headerOf(response, 'x-auth-token');
+  const root = httpUrl(/^(.*\/)v1\/[^/]+$/.exec(headerOf(response, 'x-storage-url') ?? '')?.[1] ?? '');
+  if (response.status === 200 && token !== null && root !== null) return { token, root };
+  throw new ArchipelagoError('invalid-argument', `${authUrl.href} issued no token (HTTP ${response.status})`, {
+    hint: 'ST_AUTH must be the authentication URL, which ends with /auth/v1.0',
+  });
+}
+
+/** Also rejects version 0.3.0, which would store a hashmap as content, and take a share for a change of metadata. */
+async function readHashmapLimit(http: HttpClient, root: URL): Promise<number> {
+  const subject = `${root.href}info`;
+  const response = await http.send({ method: 'GET', origin: root, path: `${root.pathname}info` });
+  const info = jsonOf(subject, expectStatus(subject, response, 200)) as { pithos?: { max_hashes?: unknown } } | null;
+  if (typeof info?.pithos?.max_hashes === 'number') return info.pithos.max_hashes;
+  throw new ArchipelagoError('unsupported-version', `the server at ${root.origin} has no hashmaps and no sharing`, {
+    hint: 'upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `swift` or `rclone`',
+  });
+}
+
+/** Encodes text as the UTF-8 bytes of a header value. */
+export const toHeader = (text: string): string => Buffer.from(text).toString('latin1');
+
+export const fromHeader = (value: string): string => Buffer.from(value, 'latin1').toString();
+
+export function headerOf({ headers }: Pick<Response, 'headers'>, name: string): string | null {
+  const value = headers[name];
+  return typeof value === 'string' ? value : null;
+}
+
+export function expectStatus(subject: string, response: Response, ...statuses: readonly number[]): Response {
+  if (statuses.includes(response.status)) return response;
+  throw responseError(subject, response);
+}
+
+export function jsonOf(subject: string, { body }: Response): unknown {
+  try {
+    return JSON.parse(String(body ?? ''));
+  } catch (cause) {
+    throw unexpectedResponse(subject, cause);
+  }
+}
+
+export function unexpectedResponse(subject: string, cause?: unknown): ArchipelagoError {
+  return new ArchipelagoError('io-error', `${subject}: the server's response is malformed`, { cause });
+}
+
+/** The text stands in for a response without a body. */
+const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]>> = {
+  400: ['invalid-argument', 'the request is invalid'],
+  401: ['forbidden', 'the token was rejected'],
+  403: ['forbidden', 'access is denied'],
+  404: ['not-found', 'it does not exist'],
+  405: ['read-only', 'it is read-only'],
+  409: ['conflict', 'the request conflicts with its state'],
+  413: ['no-space', 'a quota or a size limit is exceeded'],
+  429: ['unavailable', 'the server is busy'],
+  501: ['unsupported-version', 'the server needs `archipelago cluster upgrade --finish`'],
+  502: ['unavailable', 'the server is unavailable'],
+  503: ['unavailable', 'the server is unavailable'],
+  504: ['unavailable', 'the server is unavailable'],
+  507: ['no-space', 'the store has no free space'],
+};
+
+function responseError(subject: string, { status, headers, body }: Response): ArchipelagoError {
+  const [code, fallback] = STATUSES[status] ?? ['io-error', 'the request failed'];
+  const isText = status >= 400 && headers['content-type']?.startsWith('text/plain') === true;
+  const text = (isText && String(body ?? '').trim()) || fallback;
+  const sentence = abbreviate(text, MAX_MESSAGE_LENGTH).replace(/\.$/, '');
+  return new ArchipelagoError(code, `${subject}: ${sentence} (HTTP ${status})`);
+}

@@ -1,0 +1,190 @@
+/** Changes and lists the shares and public links of objects and folders. */
+import { ArchipelagoError } from '../base/index.ts';
+import { Container } from './container.ts';
+import { checkGrantees, type Group, listGroups, parseGrantees, withGrantees, withoutGrantees } from './groups.ts';
+import { formatLocation, type ObjectLocation } from './location.ts';
+import { ACCOUNT_PREFIX, expectStatus, type Session, toHeader } from './session.ts';
+
+export interface Share {
+  /** As `sync` and `share` take it. */
+  readonly path: string;
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly publicUrl: string | null;
+}
+
+interface ReceivedShare {
+  readonly path: string;
+  readonly access: 'read' | 'write';
+}
+
+export interface ShareListing {
+  readonly shared: readonly Share[];
+  readonly sharedWithMe: readonly ReceivedShare[];
+  readonly groups: readonly Group[];
+}
+
+export interface ShareChange {
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly isPublic: boolean;
+  /** Removes what the other fields name, or everything if they name nothing. */
+  readonly revokes: boolean;
+}
+
+export interface ShareResult extends Share {
+  /** The nearest share above the path. It decides only if the path has no grantees of its own. */
+  readonly parent: Share | null;
+  readonly warnings: string[];
+}
+
+interface ShareRow {
+  name: string;
+  x_object_sharing?: string;
+  x_object_public?: string;
+  x_object_allowed_to?: string;
+}
+
+type Path = Omit<ObjectLocation, 'isFolder'>;
+
+const hasGrantees = ({ read, write }: Pick<Share, 'read' | 'write'>): boolean => read.length + write.length > 0;
+
+/** A change that names nothing and revokes nothing only returns the share. */
+export async function changeShare(
+  session: Session,
+  location: ObjectLocation,
+  given: ShareChange,
+): Promise<ShareResult> {
+  if (location.name === '')
+    throw new ArchipelagoError('invalid-argument', `${formatLocation(location)} is a container`, {
+      hint: 'share an object or a folder in it, or set the ACLs of the container with `swift post`',
+    });
+  const spellings = [location.name, `${location.name}/`].map((name) => ({ ...location, name }));
+  const path = spellings[location.isFolder ? 1 : 0]!;
+  const change = await resolveGroups(session, location.account, given);
+  const warnings: string[] = [];
+  if (change.revokes) {
+    // `a` and `a/` are two shares on the server. Whichever the user types, access to the folder must end.
+    const before = await Promise.all(spellings.map((each) => getShare(session, each)));
+    for (const [index, share] of before.entries()) await revoke(session, spellings[index]!, share, change);
+    for (const right of ['read', 'write'] as const) {
+      const granted = before.flatMap((share) => share[right]);
+      for (const grantee of withoutGrantees(given[right], granted))
+        if (!isGroupOf(location.account, grantee, granted))
+          warnings.push(`'${grantee}' was not in the ${right} list of ${formatLocation(path)}`);
+    }
+  } else if (hasGrantees(change) || change.isPublic) await grant(session, path, change);
+  const [share, parent] = await Promise.all([getShare(session, path), findParent(session, path)]);
+  if (hasGrantees(share) && !(await exists(session, location)))
+    warnings.push(`no object is at or below ${share.path} yet`);
+  return { ...share, parent, warnings };
+}
+
+/** Returns the shares of the user's own account, and those of any account that name the user. */
+export async function listShares(session: Session): Promise<ShareListing> {
+  const sharers = (await listRows(session, [])).map(({ name }) => name.replace(ACCOUNT_PREFIX, ''));
+  const [shared, sharedWithMe]: [Share[], ReceivedShare[]] = [[], []];
+  for (const account of new Set([session.account, ...sharers]))
+    for (const { name: container } of await listRows(session, [account]).catch(ignoreUnshared))
+      for (const row of await listRows(session, [account, container]).catch(ignoreUnshared)) {
+        const share = shareOf({ account, container, name: row.name }, row);
+        const access = row.x_object_allowed_to;
+        if (access === 'read' || access === 'write') sharedWithMe.push({ path: share.path, access });
+        else if (account === session.account) shared.push(share);
+      }
+  return { shared, sharedWithMe, groups: await listGroups(session).catch(ignoreUnshared) };
+}
+
+/** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
+async function resolveGroups(session: Session, account: string, change: ShareChange): Promise<ShareChange> {
+  const [read, write] = [checkGrantees(change.read), checkGrantees(change.write)];
+  const groups = hasGrantees(change) && !change.revokes ? await listGroups(session, account) : [];
+  const resolve = (grantee: string) => {
+    const qualified = `${ACCOUNT_PREFIX}${account}:${grantee.toLowerCase()}`;
+    // The group may have been removed since it was named in the share.
+    if (change.revokes) return [grantee, qualified];
+    return groups.some(({ name }) => name === grantee.toLowerCase()) ? qualified : grantee;
+  };
+  return { ...change, read: read.flatMap(resolve), write: write.flatMap(resolve) };
+}
+
+function isGroupOf(account: string, name: string, grantees: readonly string[]): boolean {
+  return withoutGrantees([`${account}:${name.toLowerCase()}`], grantees).length === 0;
+}
+
+async function grant(session: Session, path: Path, change: ShareChange): Promise<void> {
+  const { read, write } = await getShare(session, path);
+  await update(session, path, {
+    ...(hasGrantees(change) && sharingHeader(withGrantees(read, change.read), withGrantees(write, change.write))),
+    ...(change.isPublic && { 'x-object-public': 'true' }),
+  });
+}
+
+async function revoke(session: Session, path: Path, share: Share, change: ShareChange): Promise<void> {
+  const removed = hasGrantees(change) || change.isPublic ? change : { ...share, isPublic: true };
+  const [read, write] = [withoutGrantees(share.read, removed.read), withoutGrantees(share.write, removed.write)];
+  const headers = {
+    ...(read.length + write.length < share.read.length + share.write.length && sharingHeader(read, write)),
+    ...(removed.isPublic && share.publicUrl !== null && { 'x-object-public': 'false' }),
+  };
+  if (Object.keys(headers).length > 0) await update(session, path, headers);
+}
+
+function sharingHeader(read: readonly string[], write: readonly string[]) {
+  const lists = Object.entries({ read, write }).filter(([, list]) => list.length > 0);
+  return { 'x-object-sharing': toHeader(lists.map(([right, list]) => `${right}=${list.join(',')}`).join(';')) };
+}
+
+async function update(session: Session, path: Path, headers: Record<string, string>): Promise<void> {
+  const resource = [path.account, path.container, path.name];
+  const response = await session.send({ method: 'POST', resource, query: { update: '' }, headers });
+  expectStatus(formatLocation(path), response, 202);
+}
+
+/** A name sorts before all others that it is a prefix of, so the first row decides. */
+async function getShare(session: Session, path: Path): Promise<Share> {
+  const query = { shared: '', prefix: path.name, limit: '1' };
+  const page = await session.list<ShareRow>(formatLocation(path), [path.account, path.container], query).next();
+  const row: ShareRow | undefined = page.value?.rows[0];
+  // A grantee sees the shares that name it, but not their lists.
+  if (page.value?.isFiltered)
+    throw new ArchipelagoError('forbidden', `only an owner of the account '${path.account}' manages its shares`);
+  return shareOf(path, row?.name === path.name ? row : { name: path.name });
+}
+
+async function findParent(session: Session, path: Path): Promise<Share | null> {
+  const above = Array.from(path.name.matchAll(/\//g), ({ index }) => [index, index + 1]).flat();
+  for (const length of above.filter((each) => each > 0 && each < path.name.length).reverse()) {
+    const share = await getShare(session, { ...path, name: path.name.slice(0, length) });
+    if (hasGrantees(share)) return share;
+  }
+  return null;
+}
+
+async function exists(session: Session, { account, container, name }: Path): Promise<boolean> {
+  if ((await new Container(session, account, container).stat(name)) !== 'missing') return true;
+  const query = { prefix: `${name}/`, limit: '1' };
+  const page = await session.list(formatLocation({ account, container, name }), [account, container], query).next();
+  return page.value?.rows.length > 0;
+}
+
+function shareOf(path: Path, { x_object_sharing: sharing = '', x_object_public: publicUrl }: ShareRow): Share {
+  const listOf = (right: string) =>
+    parseGrantees(new RegExp(`(?:^|;)\\s*${right}\\s*=([^;]*)`).exec(sharing)?.[1] ?? '');
+  return { path: formatLocation(path), read: listOf('read'), write: listOf('write'), publicUrl: publicUrl || null };
+}
+
+/** Lists the accounts, containers or paths that have shares. */
+async function listRows(session: Session, resource: readonly string[]): Promise<ShareRow[]> {
+  const query = resource.length > 0 ? { shared: '' } : {};
+  const rows: ShareRow[] = [];
+  for await (const page of session.list<ShareRow>(`object:/${resource.join('/')}`, resource, query))
+    rows.push(...page.rows);
+  return rows;
+}
+
+/** A member may not read its own account, and a share may end between two listings. */
+function ignoreUnshared(error: unknown): [] {
+  if (error instanceof ArchipelagoError && ['forbidden', 'not-found'].includes(error.code)) return [];
+  throw error;
+}

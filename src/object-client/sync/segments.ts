@@ -1,0 +1,43 @@
+/** The segments of large objects (DLO, SLO) have no local counterpart, but deleting them would destroy the objects. */
+import { unescape as decodeLeniently } from 'node:querystring';
+import { forEachBounded } from '../../base/index.ts';
+import type { Container, RemoteObject } from '../container.ts';
+import { fromHeader } from '../session.ts';
+
+const PARALLEL_REQUESTS = 16;
+
+/** Returns the candidates that no kept object needs as a segment, directly or through another manifest. */
+export async function withoutSegments(
+  container: Container,
+  candidates: readonly RemoteObject[],
+  kept: readonly RemoteObject[],
+): Promise<RemoteObject[]> {
+  const unneeded = new Map(candidates.map((object) => [`${container.name}/${object.name}`, object]));
+  for (let manifests = kept; manifests.length > 0 && unneeded.size > 0; ) {
+    const segments: RemoteObject[] = [];
+    await forEachBounded(manifests.filter(mayBeManifest), PARALLEL_REQUESTS, async ({ name }) => {
+      for (const path of await segmentPaths(container, name, unneeded)) {
+        const segment = unneeded.get(path);
+        if (segment !== undefined) segments.push(segment);
+        unneeded.delete(path);
+      }
+    });
+    manifests = segments;
+  }
+  return [...unneeded.values()];
+}
+
+/** A listing describes the manifest of a dynamic large object, which is empty, and not its content. */
+const mayBeManifest = ({ bytes, merkleHash }: RemoteObject) => bytes === 0 || merkleHash === null;
+
+/** Returns paths of the form `CONTAINER/NAME`. */
+async function segmentPaths(container: Container, name: string, known: ReadonlyMap<string, unknown>) {
+  const object = await container.stat(name);
+  if (typeof object === 'string') return [];
+  const { 'x-object-manifest': dynamic, 'x-static-large-object': isStatic } = object.headers ?? {};
+  if (typeof dynamic === 'string') {
+    const prefix = decodeLeniently(fromHeader(dynamic));
+    return [...known.keys()].filter((path) => path.startsWith(prefix));
+  }
+  return isStatic === undefined ? [] : (await container.getSegments(name)).map((path) => path.replace(/^\//, ''));
+}
