@@ -12,6 +12,7 @@ import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts'
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
+import type { PostedCalls } from './index/posted-blocks.ts';
 
 /** The reason why the owner changed nothing. */
 export type Refusal =
@@ -137,8 +138,10 @@ interface ObjectVersion extends ObjectKey {
 }
 
 export interface ObjectChange extends ObjectVersion {
-  /** These replace all of the object's headers. */
+  /** These replace all of the object's headers, unless `isMerge` is set. */
   readonly headers: Headers;
+  /** Sent from feature level 4. The object keeps its other headers, and its expiry time if `deleteAt` is null. */
+  readonly isMerge?: true;
   /** Null leaves it unchanged. */
   readonly contentType: string | null;
   readonly deleteAt: number | null;
@@ -202,7 +205,7 @@ export interface HashmapCalls {
   ): Promise<Refused | null>;
 }
 
-export interface ObjectCalls extends PieceCalls, HashmapCalls {
+export interface ObjectCalls extends PostedCalls, PieceCalls, HashmapCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -249,6 +252,7 @@ export const CHANGES = {
   copySnapshot: { idempotent: true },
   changeObject: { idempotent: true },
   remove: { idempotent: true },
+  postBlock: { idempotent: true },
   // A second bulk delete could remove a newer object with the same name.
   removeAll: { idempotent: false },
 } satisfies Partial<Record<keyof ObjectCalls, unknown>>;
@@ -360,6 +364,11 @@ const REPEATABLE = [
   'pieces',
   'findBlock',
   'forgetBlock',
+  'findHashes',
+  'reserveBlocks',
+  'takeBlocks',
+  'forgetPosted',
+  'endTenancy',
   'hashmapPage',
   'storeHashmapPage',
   'convertObject',

@@ -17,6 +17,8 @@ const accounts = recordCodec<AccountRecord>('account', {
   bytes: { id: 3, type: 'double' },
   createdAtMs: { id: 4, type: 'double' },
   headers: headers(5),
+  postedBytes: { id: 20, type: 'double' },
+  tenancy: { id: 21, type: 'double' },
 });
 const containers = recordCodec<ContainerRecord>('container', {
   objects: { id: 1, type: 'double' },
@@ -44,8 +46,16 @@ const receipts = recordCodec<{ readonly json: string }>('operation receipt', { j
 
 export function accountOf(entry: TableEntry | null): AccountRecord | null {
   if (entry === null) return null;
-  const { containers, objects, bytes, createdAtMs, headers } = accounts.decode(entry.value);
-  return { containers, objects, bytes, createdAtMs, headers };
+  const { containers, objects, bytes, createdAtMs, headers, postedBytes, tenancy } = accounts.decode(entry.value);
+  return {
+    containers,
+    objects,
+    bytes,
+    createdAtMs,
+    headers,
+    ...(postedBytes && { postedBytes }),
+    ...(tenancy && { tenancy }),
+  };
 }
 
 export function containerOf(entry: TableEntry | null): ContainerRecord | null {

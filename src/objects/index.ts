@@ -16,10 +16,11 @@ export type {
 } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
+export type { Metadata } from './core/copies.ts';
 export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
-export { hasPieces } from './core/pieces.ts';
+export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
 export type { AccountRecord, Headers, ObjectRecord } from './core/records.ts';
 export type { GenerationSource } from './data/block-ids.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
@@ -40,9 +41,12 @@ export {
   type ObjectCore,
   openRequest,
   type RequestContext,
+  requireUpgrade,
   whileAuthorized,
 } from './operations/context.ts';
 export { copyObject } from './operations/copy.ts';
+export type { Hashmap } from './operations/hashmap-blocks.ts';
+export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
 export {
   deleteObject,
   getObject,

@@ -49,6 +49,8 @@ export interface ListRecord {
 export interface HashRecord {
   readonly block: ObjectName;
   readonly pieces: number;
+  /** The account's tenancy when it last received this content. A hashmap may use the entry only in that tenancy. */
+  readonly tenancy?: number;
 }
 
 const pages = recordCodec<StoredContent>('piece list page', CONTENT_FIELDS, { messages: CONTENT_MESSAGES });
@@ -59,7 +61,10 @@ const lists = recordCodec<ListRecord>('piece list', {
   generation: { id: 4, type: 'double' },
   hasGap: { id: 5, type: 'bool' },
 });
-const hashes = recordCodec<Omit<HashRecord, 'block'>>('block hash', { pieces: { id: 1, type: 'double' } });
+const hashes = recordCodec<Omit<HashRecord, 'block'>>('block hash', {
+  pieces: { id: 1, type: 'double' },
+  tenancy: { id: 2, type: 'double' },
+});
 
 export function storedContent({ pieces = [], list }: PieceContent): StoredContent {
   if (list !== undefined) return { list };
@@ -126,5 +131,6 @@ export function hashOf(entry: TableEntry | null): HashRecord | null {
   if (entry === null) return null;
   const [run] = entry.blocks;
   if (run === undefined) throw new ArchipelagoError('corrupt', 'a stored block hash record has no block');
-  return { block: { generation: run.generation, index: run.first }, pieces: hashes.decode(entry.value).pieces };
+  const { pieces, tenancy } = hashes.decode(entry.value);
+  return { block: { generation: run.generation, index: run.first }, pieces, ...(tenancy && { tenancy }) };
 }

@@ -5,7 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/node-http.ts';
-import type { Log } from '../../base/index.ts';
+import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { type TlsFiles, tlsServer } from '../sockets/certificates.ts';
 import { limitConnections } from '../sockets/connection-limit.ts';
 import { listenAt } from '../sockets/listeners.ts';
@@ -22,6 +22,7 @@ const SOCKETS_PER_CONNECTION = 2;
 const HEADERS_TIMEOUT_MS = 10_000;
 /** The longest time without a byte in either direction. */
 const IDLE_TIMEOUT_MS = 60_000;
+const KEEP_ALIVE_MS = 10_000;
 /** An upload has no time limit as long as data keeps arriving. */
 const LIMITS = {
   headersTimeout: HEADERS_TIMEOUT_MS,
@@ -84,7 +85,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     const pending =
       release === null
         ? Promise.resolve(ACCOUNT_BUSY)
-        : handler.handle({ method, url, origin, headers, address, body });
+        : handler.handle({ method, url, origin, headers, address, body, keepAlive: keepAliveOf(request, response) });
     pending
       .then((reply) => {
         record.requestId = reply.requestId ?? null;
@@ -137,6 +138,19 @@ function logFailure(log: Log, { method, url = '/' }: IncomingMessage, { error, r
   const { code, message, hint } = error;
   const fields = { method, path: loggablePath(url), transaction: requestId, code, error: message };
   log.warn({ ...fields, ...(hint !== null && { hint }) }, 'a request failed');
+}
+
+/** Only a client that asks for it gets `102 Processing`: Python's HTTP client takes it for the final response. */
+function keepAliveOf({ socket, headers }: IncomingMessage, response: ServerResponse): () => void {
+  let lastMs: number | undefined;
+  return () => {
+    if (socket.destroyed) throw new ArchipelagoError('unavailable', 'the client has disconnected');
+    lastMs ??= performance.now();
+    if (performance.now() - lastMs < KEEP_ALIVE_MS) return;
+    lastMs = performance.now();
+    socket.setTimeout(IDLE_TIMEOUT_MS);
+    if (/\bprocessing\b/i.test(String(headers.prefer))) response.writeProcessing();
+  };
 }
 
 /** With `expectsContinue`, the client sends its body only after `100 Continue`. */

@@ -1,6 +1,7 @@
 /** Requests for an account or a container. */
 import * as core from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
+import { BLOCK_HASH } from './hashmaps.ts';
 import { formatContainers, formatObjects, listResponse } from './listing.ts';
 import { parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
@@ -13,7 +14,7 @@ export async function handleAccount(request: SwiftRequest, context: core.Request
   const { method } = request;
   if (method === 'POST') {
     await core.updateAccount(context, parseMetadata('account', request.headers));
-    return empty(204);
+    return empty(postStatus(request));
   }
   if (!isReading(method)) return notAllowed(['GET', 'HEAD', 'POST'], 'Only an administrator manages accounts.');
   const account = await core.getAccount(context);
@@ -38,8 +39,11 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
   if (![undefined, '', POLICY].includes(firstHeader(headers, 'x-storage-policy')?.toLowerCase()))
     return text(400, `The only storage policy is '${POLICY}'.`);
   const { isNew } = await core.putContainer(context, parseMetadata('container', headers), method === 'PUT');
-  return empty(method === 'POST' ? 204 : isNew ? 201 : 202);
+  return empty(method === 'POST' ? postStatus(request) : isNew ? 201 : 202);
 }
+
+/** Pithos clients send `?update`, and accept only Pithos' status. */
+const postStatus = ({ query }: SwiftRequest): number => (query.has('update') ? 202 : 204);
 
 async function readContainer(request: SwiftRequest, context: core.ContainerContext): Promise<HttpResponse> {
   const { objects, bytes, record, list } = await core.getContainer(context);
@@ -47,6 +51,8 @@ async function readContainer(request: SwiftRequest, context: core.ContainerConte
     ...record?.headers,
     'x-container-object-count': objects,
     'x-container-bytes-used': bytes,
+    'x-container-block-size': core.BLOCK_BYTES,
+    'x-container-block-hash': BLOCK_HASH,
     ...(record && {
       'x-storage-policy': POLICY,
       'x-timestamp': timestamp(record.createdAtMs),

@@ -1,7 +1,16 @@
 /** Returns the capabilities for `/info`, on which Swift's clients and tests rely. */
-import { HEADER_LIMITS, MAX_CONTAINER_BYTES, MAX_NAME_BYTES, MAX_OBJECT_BYTES } from '../../objects/index.ts';
+
+import {
+  BLOCK_BYTES,
+  HEADER_LIMITS,
+  MAX_CONTAINER_BYTES,
+  MAX_HASHES,
+  MAX_NAME_BYTES,
+  MAX_OBJECT_BYTES,
+} from '../../objects/index.ts';
 import { MAX_REMOVED } from './bulk.ts';
 import { POLICY } from './containers.ts';
+import { BLOCK_HASH } from './hashmaps.ts';
 import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
@@ -26,6 +35,7 @@ export function infoOf(version: string): object {
     },
     bulk_delete: { max_deletes_per_request: MAX_REMOVED, max_failed_deletes: MAX_REMOVED },
     tempurl: { methods: SIGNED_METHODS, allowed_digests: DIGESTS },
+    pithos: { block_size: BLOCK_BYTES, block_hash: BLOCK_HASH, max_hashes: MAX_HASHES },
     tempauth: { account_acls: false },
   };
 }

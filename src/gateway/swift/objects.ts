@@ -4,6 +4,7 @@ import mime from 'mime';
 import * as core from '../../objects/index.ts';
 import { conditionsOf, decodeName, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse, rangesOf } from './downloads.ts';
+import { hashList, hashmapResponse, putHashmap } from './hashmaps.ts';
 import { parseExpiry, parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
@@ -14,6 +15,7 @@ const SMALL_UPLOAD_BYTES = 64 << 10;
 
 export async function handleObject(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const { method, headers, query } = request;
+  if (isReading(method) && query.has('hashmap')) return hashmapResponse(request, context);
   if (isReading(method)) return downloadResponse(await core.getObject(context), headers, query);
   if (isCopy(method, headers)) return copy(request, context);
   if (method === 'PUT') return upload(request, context);
@@ -21,6 +23,7 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
     await core.updateObject(context, () => ({
       ...changeOf(headers, context.wallMs),
       conditions: conditionsOf(headers),
+      ...(query.has('update') && { isMerge: true }),
     }));
     return empty(202);
   }
@@ -37,12 +40,14 @@ export function isCopy(method: string, headers: SwiftRequest['headers']): boolea
 }
 
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */
-export function isSmallUpload({ method, headers }: SwiftRequest): boolean {
+export function isSmallUpload({ method, headers, query }: SwiftRequest): boolean {
+  if (query.has('hashmap')) return false;
   if (method !== 'PUT' || ['expect', 'etag', 'x-copy-from'].some((name) => headers[name] !== undefined)) return false;
   return Number(firstHeader(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
 }
 
-async function upload({ headers, body }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+async function upload(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+  const { headers, body, query } = request;
   const change = changeOf(headers, context.wallMs);
   const declaredType = isTrue(firstHeader(headers, 'x-detect-content-type')) ? null : change.contentType;
   const [encoding, length] = [
@@ -52,9 +57,14 @@ async function upload({ headers, body }: SwiftRequest, context: core.ObjectConte
   if (encoding !== undefined && encoding !== 'chunked')
     return text(501, 'Only chunked transfer encoding is supported.');
   if ((encoding ?? length) === undefined) return text(411, 'Content-Length or chunked transfer encoding is required.');
+  const contentType = declaredType ?? mime.getType(extname(context.resource.name)) ?? 'application/octet-stream';
+  if (query.has('hashmap')) {
+    const result = await putHashmap(request, context, { ...change, contentType });
+    return 'missing' in result ? hashList(409, result.missing) : created(result, { 'x-object-hash': result.merkle });
+  }
   const committed = await core.putObject(context, {
     ...change,
-    contentType: declaredType ?? mime.getType(extname(context.resource.name)) ?? 'application/octet-stream',
+    contentType,
     conditions: conditionsOf(headers),
     body,
     length: encoding === undefined ? Number(length) : null,

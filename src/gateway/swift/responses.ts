@@ -11,6 +11,8 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'object-name': [400, `An object name must not exceed ${MAX_NAME_BYTES} bytes.`],
   'bad-condition': [400, 'If-None-Match must be * on a write.'],
   'too-many-headers': [400, 'The metadata would exceed the limits listed at /info.'],
+  'block-count': [400, 'A hashmap must have one hash for each 4 MiB of "bytes".'],
+  'block-length': [400, 'The last block of the hashmap is longer than "bytes" allows.'],
   unauthenticated: [401, 'Authenticate at /auth/v1.0 and send the token in X-Auth-Token.'],
   'bad-signature': [401, 'The temporary URL has expired or its signature does not match.'],
   revoked: [401, 'Access was revoked during the request.'],
@@ -21,10 +23,13 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'not-empty': [409, 'The container is not empty.'],
   unmet: [412, 'A precondition of the request failed.'],
   'too-large': [413, 'An object must not exceed 5 TiB.'],
+  'too-many-blocks': [413, 'A hashmap or an upload of blocks must not exceed 1 TiB, and its JSON 20 MiB.'],
   'bad-range': [416, 'A copy takes a single range, which must be within the source.'],
   'md5-mismatch': [422, 'The ETag of the request does not match the MD5 of its body.'],
+  'hashmap-mismatch': [422, 'The ETag of the request is neither the ETag nor the Merkle hash of the hashmap.'],
   'needs-upgrade': [501, 'This feature is available after an administrator has run `cluster upgrade --finish`.'],
   'stale-source': [503, 'The source of the data changed during the request. Send it again.'],
+  'hashmaps-busy': [503, 'Too many requests with long hashmaps are in flight. Send it again.'],
   closed: [503, 'The upload expired before it was committed. Send it again.'],
 };
 

@@ -5,6 +5,7 @@ import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { handleBulkDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
+import { handleBlockUpload, isBlockUpload } from './hashmaps.ts';
 import { infoOf } from './info.ts';
 import { handleObject, isCopy, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isReading, type SwiftRequest } from './parsing.ts';
@@ -117,6 +118,8 @@ export class Swift implements http.ProtocolHandler {
       return unauthorized(prefixed.account, 'X-Auth-Token is missing, invalid or expired. Authenticate at /auth/v1.0.');
     if (!hasPrefix) throw new core.ObjectError('forbidden');
     const resource = { ...prefixed, account: prefixed.account.slice(ACCOUNT_PREFIX.length) };
+    if (identity !== null && resource.container !== null && resource.name === null && isBlockUpload(request))
+      return handleBlockUpload(request, this.core, identity);
     const ignoresSignature = method !== 'COPY' && core.isVirtual(this.core, resource);
     const isSignedWith = ignoresSignature ? null : signatureTest(request, resource);
     const context = await core.openRequest(

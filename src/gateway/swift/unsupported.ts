@@ -5,6 +5,7 @@
  */
 import type { Resource } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
+import { isCopy } from './objects.ts';
 import { isReading, isTrue, type SwiftRequest } from './parsing.ts';
 
 const WRITING = ['PUT', 'POST', 'COPY'];
@@ -46,8 +47,10 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
   if (query.has('until')) return ['?until', VERSIONS];
   if (query.get('delimiter') && !isReading(method)) return ['?delimiter', 'recursive copies and deletions'];
   if (name === null) return null;
-  if (query.has('hashmap')) return ['?hashmap', 'hashmaps'];
-  if (query.has('update') && !isReading(method)) return ['?update', 'merging object metadata (send all of it)'];
+  if (query.has('hashmap') && !isReading(method) && (method !== 'PUT' || isCopy(method, headers)))
+    return ['?hashmap', 'hashmaps in this request (use GET, or PUT without a source)'];
+  if (query.has('update') && !isReading(method) && method !== 'POST')
+    return ['?update', 'merging metadata in this request (use POST)'];
   if (query.get('multipart-manifest') === 'put') return ['?multipart-manifest=put', SEGMENTS];
   // In Swift, `null` is the version of an object in a container without versioning.
   if ((query.get('version-id') || 'null') !== 'null') return ['?version-id', VERSIONS];
@@ -78,5 +81,5 @@ function inBody({ method, headers, query }: SwiftRequest, { container }: Resourc
   const isData = /^(application\/octet-stream|multipart\/form-data)\b/i.test(
     firstHeader(headers, 'content-type') ?? '',
   );
-  return hasBody && isData ? ['POST with data', 'uploads of blocks or forms (use PUT)'] : null;
+  return hasBody && isData ? ['POST with data', 'forms, or appending to an object (use PUT)'] : null;
 }

@@ -9,6 +9,7 @@ const TOKEN_TTL_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
 const REMEMBERED_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
+const KEY_ID_LENGTH = 12;
 /**
  * How long a valid token, or the existence of an account, is cached: a registry query costs more than most requests.
  */
@@ -22,6 +23,8 @@ const FAILING = '';
 export interface Identity {
   readonly account: string;
   readonly user: string;
+  /** Changes with the user's key, and differs between a removed user and a new one with the same name. */
+  readonly keyId: string;
   /** An operator of the cluster may use every account. */
   readonly isOperator: boolean;
   /** A member has only the rights that container ACLs grant. */
@@ -137,6 +140,7 @@ export class Authentication {
     const hasThatKey =
       keySign === null ? issuedAtMs >= changedAtMs : keySign === fingerprintKey(found.tokenSecret, keyHash);
     if (!hasThatKey) return null;
-    return { account, user, isOperator: found.user.role === 'operator', isMember: found.user.role === 'member' };
+    const keyId = createHash('sha256').update(`${changedAtMs} ${keyHash}`).digest('base64url').slice(0, KEY_ID_LENGTH);
+    return { account, user, keyId, isOperator: found.user.role === 'operator', isMember: found.user.role === 'member' };
   }
 }

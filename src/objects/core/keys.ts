@@ -10,6 +10,7 @@
  *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
  *     m ...                                    a page of a computed hashmap, see `hashmaps.ts`; from feature level 4
+ *     n ACCOUNT 0 USER 0 SHA256                a posted block, see `PostedBlocks`; from feature level 4
  *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
@@ -33,6 +34,7 @@ export interface ObjectKey {
 }
 
 export const TOMBSTONES = Buffer.from('g');
+export const POSTED = Buffer.from('n');
 export const TENURES = Buffer.from('q');
 export const RECEIPTS = Buffer.from('r');
 export const SNAPSHOTS = Buffer.from('s');
@@ -53,6 +55,14 @@ export const hashKey = (sha256: string, account: string): Uint8Array =>
   key('h', Buffer.from(sha256, 'hex').toString('base64url'), account);
 /** Returns the key prefix of all accounts' entries for a hash. */
 export const hashesOf = (sha256: string): Uint8Array => hashKey(sha256, '');
+
+export const postedKey = ({ account, user }: { account: string; user: string }, sha256: string): Uint8Array =>
+  key('n', account, user, Buffer.from(sha256, 'hex').toString('base64url'));
+/** Returns the key prefix of an account's posted blocks. */
+export const postedKeysOf = (account: string): Uint8Array => key('n', account, '');
+export const parsePostedKey = (found: Uint8Array): { readonly account: string } => ({
+  account: textOf(found.subarray(POSTED.byteLength)).split(SEPARATOR)[0]!,
+});
 
 export const listKey = (list: string): Uint8Array => key('l', list, '');
 export const pageKey = (list: string, end: number): Uint8Array => key('l', list, String(end).padStart(ID_DIGITS, '0'));

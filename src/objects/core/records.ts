@@ -14,6 +14,10 @@ interface Counts {
 
 export interface AccountRecord extends Counts {
   readonly containers: number;
+  /** The bytes of the posted blocks that no object has taken yet. Absent for 0. */
+  readonly postedBytes?: number;
+  /** How often the account has lost its users together with its data. Absent for 0. */
+  readonly tenancy?: number;
   readonly headers: Headers;
   /** Wall-clock time, like all timestamps of these records. */
   readonly createdAtMs: number;

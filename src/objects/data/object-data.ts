@@ -80,11 +80,47 @@ export class ObjectData {
     commit: (written: WrittenObject) => Promise<Result | Refused>,
     target: UploadTarget,
   ): Promise<Result | Refused> {
+    const hasPieces = await this.isUpgraded();
+    return this.receive(body, length, target.tenant, async (storeAll, { upload, generation, first: index }, blocks) => {
+      const content = hasPieces
+        ? await this.storePieces(storeAll, target, { upload, generation })
+        : await this.storeRun(storeAll, { generation, index }, blocks);
+      return commit({ upload, generation, ...content, etag: blocks.md5() });
+    });
+  }
+
+  /** Stores each block of a body by itself, and calls `commit` for one after the other. Needs feature level 4. */
+  writeBlocks(
+    body: AsyncIterable<Uint8Array>,
+    length: number | null,
+    account: string,
+    commit: (piece: NewPiece, generation: Generation) => Promise<Refused | null>,
+  ): Promise<{ readonly count: number } | Refused> {
+    return this.receive(body, length, account, async (storeAll, { generation }) => ({
+      count: await storeAll(async (block, bytes, release) => {
+        const piece = await this.writer.write(block, bytes, true).finally(release);
+        const deduplicated = await this.writer.deduplicate(piece, account, { findPending: () => undefined });
+        const refusal = await commit(deduplicated, generation);
+        if (refusal !== null) throw new DraftRefused(refusal);
+      }),
+    }));
+  }
+
+  /** Calls `use` with the ids for the blocks of a body, and a function that stores all of them. */
+  private async receive<Result extends object>(
+    body: AsyncIterable<Uint8Array>,
+    length: number | null,
+    tenant: string,
+    use: (
+      storeAll: (store: StoreBlock) => Promise<number>,
+      ids: CommitIds & Pick<BlockIdRange, 'first'>,
+      blocks: BodyBlocks,
+    ) => Promise<Result | Refused>,
+  ): Promise<Result | Refused> {
     const { memory } = this;
     const { uploads } = this.options.blockStore;
     if (uploads !== undefined) await uploads.admitData(length ?? 0);
-    const hasPieces = await this.isUpgraded();
-    const blocks = new BodyBlocks({ body, length, memory, tenant: target.tenant, clock: this.options.clock });
+    const blocks = new BodyBlocks({ body, length, memory, tenant, clock: this.options.clock });
     try {
       const first = await blocks.next();
       const isOne = first === null || first.byteLength < BLOCK_BYTES;
@@ -92,12 +128,9 @@ export class ObjectData {
         length === null && !isOne
           ? Number.POSITIVE_INFINITY
           : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
-      return await this.withIds(count, async ({ upload, generation, first: index }) => {
-        const storeAll = (store: StoreBlock) => storeBlocks({ generation, index }, first, blocks, store);
-        const content = hasPieces
-          ? await this.storePieces(storeAll, target, { upload, generation })
-          : await this.storeRun(storeAll, { generation, index }, blocks);
-        return commit({ upload, generation, ...content, etag: blocks.md5() });
+      return await this.withIds(count, (ids) => {
+        const firstBlock = { generation: ids.generation, index: ids.first };
+        return use((store) => storeBlocks(firstBlock, first, blocks, store), ids, blocks);
       });
     } finally {
       await blocks.end();

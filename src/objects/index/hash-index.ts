@@ -6,7 +6,8 @@
 import type { Generation } from '../../base/index.ts';
 import type { Table } from '../../mapper/index.ts';
 import type { Refused, Request } from '../calls.ts';
-import { hashesOf, hashKey } from '../core/keys.ts';
+import { accountOf } from '../codec.ts';
+import { accountKey, hashesOf, hashKey } from '../core/keys.ts';
 import {
   type HeldBlock,
   holderOf,
@@ -57,7 +58,7 @@ export class HashIndex {
     return resolved;
   }
 
-  private isHeld(step: Step, { block, holder }: HeldBlock): boolean {
+  isHeld(step: Step, { block, holder }: HeldBlock): boolean {
     return includesBlock(step.get(keyOfHolder(holder))?.blocks ?? [], block);
   }
 
@@ -67,9 +68,12 @@ export class HashIndex {
     for (const { sha256, block } of pieces.filter(isDeduplicated)) {
       const key = hashKey(sha256, account);
       const before = hashOf(step.get(key));
-      if (before === null ? change < 0 : !isSameBlock(before.block, block)) continue;
-      const count = (before?.pieces ?? 0) + change;
-      if (count > 0) step.put(hashEntry(key, { block, pieces: count }));
+      const tenancy = change < 0 ? before?.tenancy : accountOf(step.get(accountKey(account)))?.tenancy;
+      const isCounted = before === null ? change > 0 : isSameBlock(before.block, block);
+      if (!isCounted && tenancy === before?.tenancy) continue;
+      const count = (before?.pieces ?? 0) + (isCounted ? change : 0);
+      if (count > 0)
+        step.put(hashEntry(key, { block: before?.block ?? block, pieces: count, ...(tenancy && { tenancy }) }));
       else step.remove(key);
     }
   }
@@ -77,7 +81,8 @@ export class HashIndex {
 
 /** Returns the keys that `count` reads. */
 export function hashKeys(account: string, pieces: readonly Piece[] = []): Uint8Array[] {
-  return pieces.filter(isDeduplicated).map(({ sha256 }) => hashKey(sha256, account));
+  const keys = pieces.filter(isDeduplicated).map(({ sha256 }) => hashKey(sha256, account));
+  return keys.length === 0 ? keys : [...keys, accountKey(account)];
 }
 
 /** Returns the keys that `resolve` and `count` read. */

@@ -37,6 +37,7 @@ import { HashIndex, newPieceKeys } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
 import { PieceLists } from './piece-lists.ts';
+import { PostedBlocks } from './posted-blocks.ts';
 import { Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
@@ -66,6 +67,7 @@ export class ObjectService implements ObjectCalls {
   readonly hashmaps: StoredHashmaps;
   readonly lists: PieceLists;
   readonly tombstones: Tombstones;
+  readonly posted: PostedBlocks;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
   private recordedMs: number;
@@ -81,6 +83,7 @@ export class ObjectService implements ObjectCalls {
     this.hashmaps = new StoredHashmaps(table, this.steps);
     this.lists = new PieceLists(table, this.steps, this.hashes);
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
+    this.posted = new PostedBlocks(options, this.steps, this.hashes);
     this.recordedMs = this.indexClock.beganMs;
   }
 
@@ -131,6 +134,12 @@ export class ObjectService implements ObjectCalls {
   pieces = (request: Request<'pieces'>) => this.lists.page(request);
   findBlock = (request: Request<'findBlock'>) => this.hashes.find(request);
   forgetBlock = (request: Request<'forgetBlock'>) => this.hashes.forget(request);
+  postBlock = (request: Request<'postBlock'>, attempt: Attempt | null = null) => this.posted.post(request, attempt);
+  findHashes = (request: Request<'findHashes'>) => this.posted.find(request);
+  reserveBlocks = (request: Request<'reserveBlocks'>) => this.posted.reserve(request);
+  takeBlocks = (request: Request<'takeBlocks'>) => this.posted.take(request);
+  forgetPosted = (request: Request<'forgetPosted'>) => this.posted.forget(request);
+  endTenancy = (request: Request<'endTenancy'>) => this.posted.endTenancy(request);
   hashmapPage = (request: Request<'hashmapPage'>) => this.hashmaps.page(request);
   storeHashmapPage = (request: Request<'storeHashmapPage'>) => this.hashmaps.store(request);
   convertObject = (request: Request<'convertObject'>): Promise<Refused | null> => convertObject(this, request);
@@ -250,7 +259,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeObject(
-    { upload, headers, contentType, deleteAt, conditions, ...key }: Request<'changeObject'>,
+    { upload, headers, contentType, deleteAt, conditions, isMerge, ...key }: Request<'changeObject'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     return this.onObject<Refused | Committed>(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
@@ -259,7 +268,8 @@ export class ObjectService implements ObjectCalls {
       if (tombstone !== null) return committed(tombstone);
       if (object === null) return refusal('no-object');
       if (evaluateConditions(conditions, object) !== 'met') return refusal('unmet');
-      const changed = { headers: mergeHeaders({}, headers), deleteAt, contentType: contentType ?? object.contentType };
+      const changed = mergeMetadata({ headers, contentType, deleteAt, isFresh: !isMerge }, object);
+      if (headersProblem(changed.headers) !== null) return refusal('too-many-headers');
       if (hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType }))
         step.grow();
       const after = { ...object, ...changed, modifiedAtMs: this.clock.wallMs() };
@@ -312,8 +322,9 @@ export class ObjectService implements ObjectCalls {
     const over = await dueExpiries(table, clock.wallMs(), limit);
     await Promise.all(over.entries.map(({ key }) => this.expire(key)));
     const hasMore = (await this.tombstones.purgeExpired(limit, atMs)) || over.next !== null;
-    if (!hasMore) await this.lists.dismantleUnheld();
-    return hasMore;
+    if (hasMore || (await this.posted.dropExpired(limit))) return true;
+    await this.lists.dismantleUnheld();
+    return false;
   }
 
   /**

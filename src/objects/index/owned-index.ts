@@ -127,6 +127,7 @@ export class OwnedIndex {
     await this.generations.closeMaps();
     await this.service.tombstones.releaseData(startedMs);
     await this.service.lists.dismantleUnheld();
+    await this.service.posted.dropTaken();
     await this.removeOrphanedHashmaps();
     // GC keeps all blocks that the journal refers to.
     await this.space.checkpoint();

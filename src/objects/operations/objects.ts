@@ -7,7 +7,7 @@ import type { ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
 import { isMd5 } from '../object-codec.ts';
-import { enforce, isVirtual, NOT_LOOKED_UP, type RequestContext, whileAuthorized } from './context.ts';
+import { enforce, isVirtual, NOT_LOOKED_UP, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
@@ -58,14 +58,15 @@ export async function putObject(context: ObjectContext, { body, length, md5, ...
   return unlessRefused(result);
 }
 
-/** Replaces the object's metadata. `describe` is called only if the object exists. */
+/** Replaces the object's metadata, or merges into it. `describe` is called only if the object exists. */
 export async function updateObject(
   context: ObjectContext,
-  describe: () => Omit<MetadataChange, 'isFresh'> & { readonly conditions: Conditions },
+  describe: () => Omit<MetadataChange, 'isFresh'> & { readonly conditions: Conditions; readonly isMerge?: true },
 ): Promise<Committed> {
   enforce(context, 'write');
   const { upload } = existingRecord(context);
   const change = describe();
+  if (change.isMerge) await requireUpgrade(context.core);
   if (headersProblem(change.headers) !== null) throw new ObjectError('too-many-headers');
   return unlessRefused(await context.core.index.changeObject({ ...context.resource, upload, ...change }));
 }

@@ -9,7 +9,8 @@ import type { ObjectRecord } from '../core/records.ts';
 export type ObjectErrorReason =
   | Refusal
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'revoked' | 'read-only' | 'needs-upgrade')
-  | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range');
+  | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range')
+  | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy');
 
 /** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */
 export class ObjectError extends Error {

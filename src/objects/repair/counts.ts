@@ -33,6 +33,8 @@ export class CountsStep implements RebuildStep {
   /** Containers that were not compared yet. More objects may follow for the last one. */
   private readonly counted: Totals[] = [];
   private account: Totals | null = null;
+  /** By account key. Posted blocks sort before objects, so the sums are complete before an account is compared. */
+  private readonly postedBytes = new Map<ByteString, number>();
 
   constructor({ records, findings }: StepContext) {
     this.findings = findings;
@@ -41,6 +43,8 @@ export class CountsStep implements RebuildStep {
   }
 
   visit({ kind, names, value }: IndexRecord): void {
+    if (kind === 'n' && value.isCounted)
+      this.postedBytes.set(`a${names[0]}`, (this.postedBytes.get(`a${names[0]}`) ?? 0) + value.bytes);
     if (kind !== 'o') return;
     const key = `c${names[0]}\0${names[1]}`;
     if (this.counted.at(-1)?.key !== key) this.counted.push(emptyTotals(key));
@@ -83,8 +87,15 @@ export class CountsStep implements RebuildStep {
     { key, containers, objects, bytes, oldestMs }: Totals,
     stored: RecordOf<'a'>['value'] | null,
   ): void {
-    if (stored?.containers === containers && stored.objects === objects && stored.bytes === bytes) return;
-    const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs }), containers, objects, bytes };
+    const postedBytes = this.postedBytes.get(key) ?? 0;
+    const isPostedRight = (stored?.postedBytes ?? 0) === postedBytes;
+    const counts = { containers, objects, bytes, ...(!isPostedRight && { postedBytes }) };
+    const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs }), ...counts };
+    if (stored?.containers === containers && stored.objects === objects && stored.bytes === bytes) {
+      const problem = `counts ${stored.postedBytes ?? 0} bytes of posted blocks, but has ${postedBytes}`;
+      if (!isPostedRight) this.findings.put(accountEntry(toBytes(key), record), `account ${pathOf(key)} ${problem}`);
+      return;
+    }
     if (stored === null) this.findings.loseAccessRules(key);
     this.findings.put(accountEntry(toBytes(key), record), `account ${pathOf(key)} ${disagreement(record, stored)}`);
   }

@@ -8,6 +8,7 @@ import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.t
 import { hashmapPageOf } from '../index/stored-hashmaps.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
+import { postedOf } from '../posted-codec.ts';
 
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {
@@ -18,6 +19,7 @@ export const KINDS = {
   h: { title: 'block hashes', parts: 2, decode: hashOf },
   l: { title: 'piece lists', parts: 2, decode: listOrPageOf },
   m: { title: 'computed hashmaps', parts: 5, decode: hashmapPageOf },
+  n: { title: 'posted blocks', parts: 3, decode: postedOf },
   o: { title: 'objects', parts: 3, decode: objectOf },
   q: { title: 'index clock', parts: 1, decode: tenuresOf },
   r: { title: 'receipts', parts: 1, decode: receiptOf },

@@ -18,13 +18,10 @@ beforeAll(async () => {
 
 describe('an unsupported request', () => {
   it.each<[string, Request]>([
-    ['?hashmap', { method: 'PUT', path: `${OBJECT}?hashmap=True&format=json`, body: HASHMAP }],
-    ['?hashmap', { method: 'PUT', path: `${OBJECT}?hashmap`, headers: { expect: '100-continue' }, body: HASHMAP }],
-    ['?hashmap', { method: 'GET', path: `${OBJECT}?hashmap&format=json` }],
-    ['?hashmap', { method: 'GET', path: 'demo/snapshots/demo-disk?hashmap' }],
+    ['?hashmap', { method: 'POST', path: `${OBJECT}?hashmap=True&format=json`, body: HASHMAP }],
     ['?multipart-manifest=put', { method: 'PUT', path: `${OBJECT}?multipart-manifest=put`, body: '[]' }],
     ['?extract-archive', { method: 'PUT', path: `${OBJECT}?extract-archive=tar`, body: 'archive' }],
-    ['?update', { method: 'POST', path: `${OBJECT}?update`, headers: { 'x-object-meta-more': '1' } }],
+    ['?update', { method: 'PUT', path: `${OBJECT}?update`, body: 'new' }],
     ['?version', { method: 'GET', path: `${OBJECT}?version=list` }],
     ['?version-id', { method: 'PUT', path: `${OBJECT}?version-id=1700000000.00000`, body: '' }],
     ['?version-id', { method: 'DELETE', path: `${OBJECT}?version-id=1700000000.00000` }],
@@ -58,7 +55,6 @@ describe('an unsupported request', () => {
       { method: 'PUT', path: 'demo/new', headers: { 'x-container-policy-versioning': 'auto' } },
     ],
     ['x-account-group-staff', { method: 'POST', path: 'demo', headers: { 'x-account-group-staff': 'other' } }],
-    ['POST with data', { method: 'POST', path: 'demo/box?update', headers: BINARY, body: 'block' }],
     [
       'POST with data',
       { method: 'POST', path: OBJECT, headers: { 'content-type': 'multipart/form-data; boundary=x' }, body: '--x--' },
@@ -86,7 +82,7 @@ describe('a similar supported request', () => {
       },
     ],
     [202, { method: 'POST', path: OBJECT, headers: BINARY, body: '' }],
-    [204, { method: 'POST', path: 'demo/box?update', headers: { 'x-container-meta-more': '1' } }],
+    [202, { method: 'POST', path: 'demo/box?update', headers: { 'x-container-meta-more': '1' } }],
     [204, { method: 'DELETE', path: `${OBJECT}?version-id=null` }],
     [200, { method: 'POST', path: 'demo/box?bulk-delete', headers: BINARY, body: 'box/report' }],
   ])('is carried out with %i (%#)', async (status, request) => {

@@ -6,6 +6,7 @@ import { type Action, authorize, type Verdict } from '../../../src/objects/auth/
 const user = (account: string, name: string, rest: object = {}) => ({
   account,
   user: name,
+  keyId: 'key',
   isOperator: false,
   isMember: false,
   ...rest,

@@ -34,7 +34,7 @@ it.each(['read', 'write'] as const)('a %s ACL on a container allows only its own
   for (const [name, [allowedBy, operation]] of Object.entries(OPERATIONS)) {
     const world = newWorld(clock, { authentication: users.authentication });
     const open = async (account: string, wanted: typeof action) => {
-      const identity = { account, user: 'anna', isOperator: false, isMember: false };
+      const identity = { account, user: 'anna', keyId: 'key', isOperator: false, isMember: false };
       const credentials = { token: undefined, isSignedWith: null, referer: undefined };
       const request = { action: wanted, resource: KEY, mayDefer: false };
       return { ...(await core.openRequest(world.core, credentials, identity, request)), resource: KEY };

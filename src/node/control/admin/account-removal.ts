@@ -13,6 +13,7 @@ import {
   LISTED_AT_ONCE,
   type ListedContainer,
   objectsIn,
+  RECEIPTS_LEVEL,
   REMOVED_AT_ONCE,
   REVOCATION_MS,
 } from '../../../objects/index.ts';
@@ -51,7 +52,7 @@ export class AccountRemoval {
     if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
     if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
     const remains = describeRemains(record, this.volumesOf(account).length);
-    if (remains === '') return;
+    if (remains === '') return record === null ? undefined : this.endTenancy(account);
     const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
     throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
   }
@@ -87,6 +88,7 @@ export class AccountRemoval {
     const after = before === null || before.containers === 0 ? before : await this.deleteSome(account, before);
     const done = after === null || after.containers === 0;
     if (done && after !== null) await this.deleteAccountHeaders(account, after.headers, /./);
+    if (done && after !== null) await this.endTenancy(account);
     const deleted = (count: 'containers' | 'objects' | 'bytes') =>
       Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
     const counts = {
@@ -97,6 +99,11 @@ export class AccountRemoval {
       bytes: deleted('bytes'),
     };
     return { account, ...counts, remainingBytes: after?.bytes ?? 0, done };
+  }
+
+  /** Otherwise a hashmap of the next user could name the blocks of deleted objects. */
+  private async endTenancy(account: string): Promise<void> {
+    if (this.cluster.registry.level >= RECEIPTS_LEVEL) await this.files('endTenancy', { account });
   }
 
   private async unlabelVolumes(account: string): Promise<number> {

@@ -1,0 +1,151 @@
+/** Pithos' hashmaps, which describe an object by the hashes of its blocks, and the uploads of those blocks. */
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import * as core from '../../objects/index.ts';
+import { conditionsOf, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
+import { downloadResponse } from './downloads.ts';
+import { FORMS, formOf } from './listing.ts';
+import type { SwiftRequest } from './parsing.ts';
+
+export const BLOCK_HASH = 'sha256';
+/** `MAX_HASHES` hashes with some white space. */
+const MAX_HASHMAP_BYTES = 20 << 20;
+/** A longer hashmap takes megabytes of memory for as long as its blocks are verified. It describes about 15 GiB. */
+const SHORT_HASHMAP_BYTES = 256 << 10;
+const MAX_LONG_HASHMAPS = 4;
+const MAX_LONG_HASHMAPS_PER_ACCOUNT = 2;
+/** Well below the idle timeouts of this server, of proxies and of clients. */
+const BLANK_EVERY_MS = 5_000;
+const CHUNK_BYTES = 64 << 10;
+/** These headers describe the object's content, and would be wrong for its hashmap. */
+const CONTENT_HEADERS = ['accept-ranges', 'content-encoding', 'content-length'];
+
+/** The accounts of the requests with long hashmaps that are in flight in this process. */
+const longHashmaps: string[] = [];
+
+export async function hashmapResponse(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+  const object = await core.getObject(context);
+  await core.requireUpgrade(context.core);
+  if ((request.query.get('format') ?? 'json') !== 'json') return text(406, 'A hashmap needs format=json.');
+  const { range: _range, ...conditions } = request.headers;
+  const plain = downloadResponse(object, conditions, new URLSearchParams());
+  if (plain.status !== 200) return plain;
+  const headers = Object.entries(plain.headers).filter(([name]) => !CONTENT_HEADERS.includes(name));
+  const hashes = context.core.data.hashmaps.of(context.resource, object);
+  const body = withBlanks(hashmapText(object.bytes, hashes), context.core.clock);
+  return { status: 200, headers: { ...Object.fromEntries(headers), 'content-type': FORMS.json }, body };
+}
+
+async function* hashmapText(bytes: number, hashes: AsyncIterable<string>): AsyncGenerator<Uint8Array> {
+  let chunk = `{"block_size":${core.BLOCK_BYTES},"block_hash":"${BLOCK_HASH}","bytes":${bytes},"hashes":[`;
+  let separator = '';
+  for await (const hash of hashes) {
+    chunk += `${separator}"${hash}"`;
+    separator = ',';
+    if (chunk.length < CHUNK_BYTES) continue;
+    yield Buffer.from(chunk);
+    chunk = '';
+  }
+  yield Buffer.from(`${chunk}]}`);
+}
+
+/** Keeps the connection busy while the next chunk is computed. JSON allows blanks between any two tokens. */
+async function* withBlanks(chunks: AsyncGenerator<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
+  try {
+    for (let pending = chunks.next(); ; ) {
+      const { promise: due, resolve } = Promise.withResolvers<null>();
+      const timer = clock.setTimer(BLANK_EVERY_MS, () => resolve(null));
+      const result = await Promise.race([pending, due]).finally(() => timer.cancel());
+      if (result?.done) return;
+      yield result?.value ?? Buffer.from(' ');
+      if (result !== null) pending = chunks.next();
+    }
+  } finally {
+    await chunks.return(undefined);
+  }
+}
+
+export async function putHashmap(
+  request: SwiftRequest,
+  context: core.ObjectContext,
+  metadata: core.Metadata,
+): Promise<core.HashmapResult> {
+  const { headers, query } = request;
+  if ((query.get('format') ?? 'json') !== 'json') throw invalid('A hashmap must be sent with format=json.');
+  const account = context.principal.identity?.account ?? '';
+  let isLong = false;
+  const admitLong = () => {
+    const own = longHashmaps.filter((each) => each === account).length;
+    if (longHashmaps.length >= MAX_LONG_HASHMAPS || own >= MAX_LONG_HASHMAPS_PER_ACCOUNT)
+      throw new core.ObjectError('hashmaps-busy');
+    longHashmaps.push(account);
+    isLong = true;
+  };
+  try {
+    return await core.putHashmap(context, {
+      ...metadata,
+      conditions: conditionsOf(headers),
+      etag: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
+      readHashmap: async () => parseHashmap(await readBody(request, admitLong)),
+      progress: request.keepAlive ?? (() => undefined),
+    });
+  } finally {
+    if (isLong) longHashmaps.splice(longHashmaps.indexOf(account), 1);
+  }
+}
+
+async function readBody({ headers, body }: SwiftRequest, admitLong: () => void): Promise<string> {
+  if (Number(firstHeader(headers, 'content-length')) > MAX_HASHMAP_BYTES) throw new core.ObjectError('too-many-blocks');
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    if (bytes <= SHORT_HASHMAP_BYTES && bytes + chunk.byteLength > SHORT_HASHMAP_BYTES) admitLong();
+    bytes += chunk.byteLength;
+    if (bytes > MAX_HASHMAP_BYTES) throw new core.ObjectError('too-many-blocks');
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+function parseHashmap(json: string): core.Hashmap {
+  let fields: Record<string, unknown>;
+  try {
+    fields = JSON.parse(json) ?? {};
+  } catch {
+    throw invalid('The hashmap is not valid JSON.');
+  }
+  const { bytes, hashes, block_size: blockSize = core.BLOCK_BYTES, block_hash: blockHash = BLOCK_HASH } = fields;
+  if (typeof bytes !== 'number' || !Number.isSafeInteger(bytes) || bytes < 0)
+    throw invalid('The field "bytes" of a hashmap must be the length of the object.');
+  if (!Array.isArray(hashes) || !hashes.every((hash) => typeof hash === 'string' && /^[0-9a-f]{64}$/i.test(hash)))
+    throw invalid('The field "hashes" of a hashmap must be an array of SHA-256 hashes in hex.');
+  if (blockSize !== core.BLOCK_BYTES || blockHash !== BLOCK_HASH)
+    throw invalid(`A hashmap must have the block size ${core.BLOCK_BYTES} and the block hash ${BLOCK_HASH}.`);
+  return { bytes, hashes: hashes.map((hash: string) => hash.toLowerCase()) };
+}
+
+/** Whether a request for a container uploads blocks. */
+export function isBlockUpload({ method, headers, query }: SwiftRequest): boolean {
+  if (method !== 'POST' || query.has('bulk-delete')) return false;
+  const hasBody = Number(firstHeader(headers, 'content-length')) > 0 || headers['transfer-encoding'] !== undefined;
+  return hasBody && /^application\/octet-stream\b/i.test(firstHeader(headers, 'content-type') ?? '');
+}
+
+export async function handleBlockUpload(
+  request: SwiftRequest,
+  objectCore: core.ObjectCore,
+  identity: core.Identity,
+): Promise<HttpResponse> {
+  const { headers, body } = request;
+  const changing = Object.keys(headers).find((name) => /^x-(remove-)?(container|versions|history)-/.test(name));
+  if (changing !== undefined) return text(400, `${changing}: an upload of blocks cannot also change the container.`);
+  const length = headers['transfer-encoding'] === undefined ? Number(firstHeader(headers, 'content-length')) : null;
+  const hashes = await core.postBlocks(objectCore, identity, body!, length);
+  if (formOf(request) === 'json') return hashList(202, hashes);
+  return { status: 202, headers: { 'content-type': FORMS.plain }, body: hashes.map((hash) => `${hash}\n`).join('') };
+}
+
+export function hashList(status: number, hashes: readonly string[]): HttpResponse {
+  return { status, headers: { 'content-type': FORMS.json }, body: JSON.stringify(hashes) };
+}
+
+const invalid = (message: string) => new ArchipelagoError('invalid-argument', message);

@@ -1,0 +1,42 @@
+/** Hashes a stored block object, for a piece whose checksums are not known. */
+import { createHash } from 'node:crypto';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ObjectName } from '../../blocker/index.ts';
+import { checksumsOf, withoutTrailingZeros } from '../core/hashes.ts';
+import { runsOf } from '../core/pieces.ts';
+import type { ContentReader } from './content-reader.ts';
+
+const ZEROS = Buffer.alloc(64 << 10);
+
+/**
+ * Returns the checksums of the first `length` bytes if they have the block hash `sha256`. Returns null if they have
+ * another, or if the store has lost them.
+ */
+export async function checksumsIfIntact(
+  reader: Pick<ContentReader, 'read'>,
+  { block, length, sha256 }: { block: ObjectName; length: number; sha256: string },
+): Promise<string | null> {
+  const hash = createHash('sha256');
+  const checksums: Buffer[] = [];
+  // Zeros are hashed only once other bytes follow them.
+  let zeros = 0;
+  try {
+    // All chunks but the last consist of whole checksum units.
+    for await (const chunk of reader.read(
+      { size: length, blockBytes: length, blocks: runsOf([{ block }]) },
+      0,
+      length,
+    )) {
+      checksums.push(Buffer.from(checksumsOf(chunk), 'base64'));
+      const data = withoutTrailingZeros(chunk);
+      for (; data.byteLength > 0 && zeros > 0; zeros -= Math.min(zeros, ZEROS.byteLength))
+        hash.update(ZEROS.subarray(0, zeros));
+      hash.update(data);
+      zeros += chunk.byteLength - data.byteLength;
+    }
+  } catch (error) {
+    if (error instanceof ArchipelagoError && (error.code === 'not-found' || error.code === 'corrupt')) return null;
+    throw error;
+  }
+  return hash.digest('hex') === sha256 ? Buffer.concat(checksums).toString('base64') : null;
+}

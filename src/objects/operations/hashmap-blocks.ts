@@ -1,0 +1,174 @@
+/**
+ * Finds and verifies the blocks of one hashmap. Knowing a hash grants no access: the client gets only blocks that it
+ * has posted, or that it may read anyway.
+ */
+import { hash } from 'node:crypto';
+import type { Identity } from '../auth/authentication.ts';
+import { objectKey } from '../core/keys.ts';
+import {
+  BLOCK_BYTES,
+  type HeldBlock,
+  hasPieces,
+  holderOf,
+  isSameBlock,
+  type NewPiece,
+  PAGE_PIECES,
+  ZERO_HASH,
+  zeroPiece,
+} from '../core/pieces.ts';
+import { checksumsIfIntact } from '../data/block-inspection.ts';
+import type { Uploader } from '../index/posted-blocks.ts';
+import { type RequestContext, verdictOf } from './context.ts';
+import type { ObjectContext } from './objects.ts';
+import { ObjectError } from './types.ts';
+
+/** The blocks that one request reads concurrently. */
+const VERIFIED_AT_ONCE = 4;
+
+export interface Hashmap {
+  readonly bytes: number;
+  /** One for each `BLOCK_BYTES`, in lower-case hex. */
+  readonly hashes: readonly string[];
+}
+
+interface Sources {
+  /** The uploader's own entry, which no other client can release. */
+  posted: HeldBlock | null;
+  /** From the account's hash index and from the object being replaced. */
+  readable: HeldBlock[];
+  /** How often the hashmap has the hash. */
+  uses: number;
+  /** Kept only for a hash that is repeated. */
+  fullPiece?: Promise<NewPiece | null>;
+}
+
+/** A block failed its verification. */
+export class DamagedBlocks extends Error {}
+
+/** Only users upload by hashmap: a temporary URL has no account for blocks, and may not allow reading. */
+export function requireUser({ principal: { identity, temporaryUrl }, resource }: RequestContext): Identity {
+  if (temporaryUrl !== null) throw new ObjectError('forbidden');
+  if (identity === null) throw new ObjectError('unauthenticated', resource.account);
+  return identity;
+}
+
+export const uploaderOf = ({ account, user, keyId }: Identity): Uploader => ({ account, user: `${user}:${keyId}` });
+
+export class HashmapBlocks {
+  /** The bytes of the posted blocks that count towards the quota until the object takes them. */
+  postedBytes = 0;
+  private readonly context: ObjectContext;
+  private readonly hashmap: Hashmap;
+  private readonly progress: () => void;
+  private readonly page: { readonly uploader: Uploader; readonly upload: string };
+  private readonly sources = new Map<string, Sources>();
+  /** The hashes for which the uploader has an entry. */
+  private readonly entries: string[] = [];
+
+  /** `progress` is called after each short part of the work. */
+  constructor(context: ObjectContext, hashmap: Hashmap, progress: () => void) {
+    this.context = context;
+    this.hashmap = hashmap;
+    this.progress = progress;
+    const upload = hash('sha256', objectKey(context.resource), 'base64url').slice(0, 8);
+    this.page = { uploader: uploaderOf(requireUser(context)), upload };
+    for (const sha256 of hashmap.hashes) {
+      const known = this.sources.get(sha256);
+      if (known !== undefined) known.uses++;
+      else if (sha256 !== ZERO_HASH) this.sources.set(sha256, { posted: null, readable: [], uses: 1 });
+    }
+  }
+
+  /** Reads no data. Returns whether each hash has a block. */
+  async find(): Promise<boolean> {
+    const { core, principal } = this.context;
+    const usesIndex = principal.identity?.isMember === false;
+    for (const hashes of this.pages([...this.sources.keys()])) {
+      const found = await core.index.findHashes({ uploader: this.page.uploader, usesIndex, hashes });
+      for (const [place, { posted, indexed, countedBytes, hasEntry }] of found.entries()) {
+        Object.assign(this.sources.get(hashes[place]!)!, { posted, readable: indexed === null ? [] : [indexed] });
+        this.postedBytes += countedBytes;
+        if (hasEntry) this.entries.push(hashes[place]!);
+      }
+    }
+    await this.findInReplaced();
+    return [...this.sources.values()].every(({ posted, readable }) => posted !== null || readable.length > 0);
+  }
+
+  private async findInReplaced(): Promise<void> {
+    const { core, found, resource } = this.context;
+    const verdict = verdictOf(this.context, 'read');
+    if (found.object === null || !hasPieces(found.object) || (verdict !== 'owner' && verdict !== 'granted')) return;
+    for await (const { sha256, shared } of core.data.reader.pieces(found.object, holderOf(objectKey(resource)))) {
+      const readable = this.sources.get(sha256 ?? '')?.readable;
+      if (shared !== undefined && readable !== undefined && readable.length < 2) readable.push(shared);
+      this.progress();
+    }
+  }
+
+  /** Keeps the blocks that were found for the next request, and returns the other hashes. */
+  async reserve(): Promise<string[]> {
+    const missing: string[] = [];
+    for (const hashes of this.pages([...this.sources.keys()])) {
+      const blocks = hashes.map((sha256) => ({ sha256, found: this.sources.get(sha256)!.readable[0] ?? null }));
+      missing.push(...(await this.context.core.index.reserveBlocks({ ...this.page, blocks })));
+    }
+    return missing;
+  }
+
+  /** Must follow the commit. */
+  async take(): Promise<void> {
+    for (const hashes of this.pages(this.entries)) await this.context.core.index.takeBlocks({ ...this.page, hashes });
+  }
+
+  /** Yields the verified pieces. After a damaged block it verifies the rest, so that one response names all of them. */
+  async *pieces(): AsyncGenerator<NewPiece> {
+    const { bytes, hashes } = this.hashmap;
+    let isDamaged = false;
+    for (let first = 0; first < hashes.length; first += VERIFIED_AT_ONCE) {
+      const verifying = hashes
+        .slice(first, first + VERIFIED_AT_ONCE)
+        .map((sha256, place) => this.pieceOf(sha256, Math.min(BLOCK_BYTES, bytes - (first + place) * BLOCK_BYTES)));
+      for (const piece of await Promise.all(verifying)) {
+        if (piece === null) isDamaged = true;
+        else if (!isDamaged) yield piece;
+      }
+      this.progress();
+    }
+    if (isDamaged) throw new DamagedBlocks();
+  }
+
+  private async pieceOf(sha256: string, length: number): Promise<NewPiece | null> {
+    const sources = this.sources.get(sha256);
+    if (sources === undefined) return zeroPiece(length);
+    if (sources.uses === 1 || length < BLOCK_BYTES) return this.verify(sha256, length, sources);
+    sources.fullPiece ??= this.verify(sha256, length, sources);
+    return sources.fullPiece;
+  }
+
+  /** Tries each source of a hash. A damaged block leaves the sources, the hash index and the posted blocks. */
+  private async verify(sha256: string, length: number, sources: Sources): Promise<NewPiece | null> {
+    const { index, data } = this.context.core;
+    for (;;) {
+      const shared = sources.posted ?? sources.readable[0];
+      if (shared === undefined) return null;
+      const { block } = shared;
+      const checksums = await checksumsIfIntact(data.reader, { block, length, sha256 });
+      if (checksums !== null) return { length, block, sha256, checksums, shared };
+      if (length < BLOCK_BYTES && (await checksumsIfIntact(data.reader, { block, length: BLOCK_BYTES, sha256 })))
+        throw new ObjectError('block-length');
+      data.reader.mismatches++;
+      await index.forgetBlock({ sha256, block });
+      await index.forgetPosted({ uploader: this.page.uploader, sha256, block });
+      sources.posted = null;
+      sources.readable = sources.readable.filter((each) => !isSameBlock(each.block, block));
+    }
+  }
+
+  private *pages(hashes: readonly string[]): Generator<string[]> {
+    for (let first = 0; first < hashes.length; first += PAGE_PIECES) {
+      yield hashes.slice(first, first + PAGE_PIECES);
+      this.progress();
+    }
+  }
+}

@@ -1,0 +1,121 @@
+/** Uploads by hashmap: the client posts the blocks that the server lacks, and describes the object by their hashes. */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Identity } from '../auth/authentication.ts';
+import type { Committed, Refused } from '../calls.ts';
+import type { Conditions } from '../core/conditions.ts';
+import type { Metadata } from '../core/copies.ts';
+import { MerkleHash } from '../core/hashes.ts';
+import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
+import { type ObjectCore, openOther, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
+import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
+import { checkTarget, type ObjectContext, writerOf } from './objects.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+
+/** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
+export const MAX_HASHES = 2 ** 18;
+/** For blocks that other clients keep releasing. */
+const MAX_ATTEMPTS = 5;
+
+export interface HashmapUpload extends Metadata {
+  /** Called once the request is known to be allowed. */
+  readonly readHashmap: () => Promise<Hashmap>;
+  /** The ETag or the Merkle hash that the client expects. */
+  readonly etag: string | undefined;
+  readonly conditions: Conditions;
+  /** Called often while the server works. It may throw to end the work. */
+  readonly progress: () => void;
+}
+
+export type HashmapResult = (Committed & { readonly merkle: string }) | { readonly missing: readonly string[] };
+
+export async function putHashmap(
+  opened: ObjectContext,
+  { readHashmap, etag: expected, progress, ...fields }: HashmapUpload,
+): Promise<HashmapResult> {
+  const { core, resource } = opened;
+  checkTarget(opened, fields);
+  requireUser(opened);
+  await requireUpgrade(core);
+  const hashmap = checked(await readHashmap());
+  const merkle = merkleOf(hashmap);
+  // The MD5 is unknown. Clients recognize the form of a multipart upload's ETag, and do not compare it with one.
+  const etag = `${merkle.slice(0, 32)}-${hashmap.hashes.length}`;
+  if (expected !== undefined && expected !== etag && expected !== merkle) throw new ObjectError('hashmap-mismatch');
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+    await confirmAuthorized(opened);
+    const context = attempt === 0 ? opened : await openOther(opened, 'write', resource);
+    const blocks = new HashmapBlocks(context, hashmap, progress);
+    const result = (await blocks.find()) ? await assemble(opened, blocks, { ...fields, etag }) : null;
+    if (result === null) {
+      const missing = await blocks.reserve();
+      if (missing.length > 0) return { missing };
+    } else if (!('refused' in result && result.refused === 'stale-source')) {
+      const committed = unlessRefused(result);
+      // The object is stored, whatever happens here. Entries that stay behind expire.
+      await blocks.take().catch((error: unknown) => {
+        if (!(error instanceof ArchipelagoError)) throw error;
+      });
+      return { ...committed, merkle };
+    }
+  }
+  throw new ObjectError('stale-source');
+}
+
+/** Returns null if a block is damaged. */
+async function assemble(
+  context: ObjectContext,
+  blocks: HashmapBlocks,
+  fields: Metadata & { readonly conditions: Conditions; readonly etag: string },
+): Promise<Committed | Refused | null> {
+  const { core, resource } = context;
+  try {
+    return await core.data.assemble<Committed>(resource.account, blocks.pieces(), async (content) => {
+      await confirmAuthorized(context);
+      return core.index.commit({ ...resource, ...content, ...fields, ...writerOf(context) });
+    });
+  } catch (error) {
+    if (error instanceof DamagedBlocks) return null;
+    throw error;
+  }
+}
+
+/** Verifying a large hashmap takes as long as receiving a large body. */
+async function confirmAuthorized(context: RequestContext): Promise<void> {
+  for await (const _ of whileAuthorized(context, undefined));
+}
+
+function checked({ bytes, hashes }: Hashmap): Hashmap {
+  // Pithos describes an empty object by the hash of an empty block.
+  if (bytes === 0 && hashes.length === 1 && hashes[0] === ZERO_HASH) return { bytes, hashes: [] };
+  if (hashes.length > MAX_HASHES) throw new ObjectError('too-many-blocks');
+  if (hashes.length !== Math.ceil(bytes / BLOCK_BYTES)) throw new ObjectError('block-count');
+  return { bytes, hashes };
+}
+
+function merkleOf({ hashes }: Hashmap): string {
+  const merkle = new MerkleHash();
+  for (const sha256 of hashes) merkle.add(sha256);
+  return merkle.digest();
+}
+
+/**
+ * Stores the blocks of a body for the user's later hashmaps, and returns their hashes. Every user may do that,
+ * and they go to the user's own account.
+ */
+export async function postBlocks(
+  core: ObjectCore,
+  identity: Identity,
+  body: AsyncIterable<Uint8Array>,
+  length: number | null,
+): Promise<string[]> {
+  const uploader = uploaderOf(identity);
+  await requireUpgrade(core);
+  if ((length ?? 0) > MAX_HASHES * BLOCK_BYTES) throw new ObjectError('too-many-blocks');
+  const hashes: string[] = [];
+  const result = await core.data.writeBlocks(body, length, uploader.account, async (piece, generation) => {
+    if (hashes.push(piece.sha256!) > MAX_HASHES) throw new ObjectError('too-many-blocks');
+    return piece.block === null ? null : core.index.postBlock({ uploader, generation, piece });
+  });
+  unlessRefused(result);
+  return hashes;
+}

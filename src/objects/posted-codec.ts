@@ -1,0 +1,40 @@
+/** The stored form of posted blocks. */
+import type { ObjectName } from '../blocker/index.ts';
+import type { TableEntry } from '../mapper/index.ts';
+import { runsOf } from './core/pieces.ts';
+import { recordCodec } from './record-codec.ts';
+
+/** What one user holds of one block hash for uploads by hashmap. */
+export interface PostedRecord {
+  /** Null while an upload waits for the block. */
+  readonly block: ObjectName | null;
+  /** The length of the block's data, or an upper bound. */
+  readonly bytes: number;
+  /** Whether `bytes` are part of the account's `postedBytes`: no object has taken the block yet. */
+  readonly isCounted: boolean;
+  /** The tags of the uploads that have got a 409 and need the block. */
+  readonly uploads: readonly string[];
+  /** Wall-clock time. A wrong clock makes a client post a block again, and loses nothing. */
+  readonly expiresAtMs: number;
+}
+
+const posted = recordCodec<Omit<PostedRecord, 'block'>>('posted block', {
+  bytes: { id: 1, type: 'uint32' },
+  isCounted: { id: 2, type: 'bool' },
+  uploads: { id: 3, type: 'string', rule: 'repeated' },
+  expiresAtMs: { id: 4, type: 'double' },
+});
+
+export function postedEntry(key: Uint8Array, { block, ...fields }: PostedRecord): TableEntry {
+  return { key, value: posted.encode(fields), blocks: runsOf([{ block }]) };
+}
+
+export function postedOf(entry: TableEntry | null): PostedRecord | null {
+  if (entry === null) return null;
+  const { bytes, isCounted, uploads, expiresAtMs } = posted.decode(entry.value);
+  const [run] = entry.blocks;
+  const block = run === undefined ? null : { generation: run.generation, index: run.first };
+  return { block, bytes, isCounted, uploads, expiresAtMs };
+}
+
+export const countedBytes = (record: PostedRecord | null): number => (record?.isCounted ? record.bytes : 0);
