@@ -28,7 +28,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-revive-a-collected-block',
     mistake: 'the same, without the assertion',
-    seed: 1,
+    seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
       trustLookups(service);
@@ -67,7 +67,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-copy-does-not-hold-its-list',
     mistake: 'a copy names the list of its source without being counted',
-    seed: 1,
+    seed: 5,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service: { lists } }) => {
       const hold = lists.hold.bind(lists);
