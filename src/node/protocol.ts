@@ -232,6 +232,8 @@ export const NODE_METHODS = {
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
   removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000 }),
   collectNow: method<None>(QUERY),
+  /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
+  releaseGenerations: method<None>({ ...QUERY, level: 4 }),
   /** Responds once the data process has applied everything that was committed before the call. */
   settle: method<None>(QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */

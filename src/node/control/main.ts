@@ -463,6 +463,7 @@ class ControlProcess {
         reaches: ({ node }) => this.links.isConnected(node),
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
         collectNow: () => this.gcSchedule.collectNow(),
+        releaseGenerations: () => this.objectGateway.request('releaseGenerations', {}),
         heartbeat: (heartbeat) => this.leases?.renew(heartbeat) ?? null,
       },
     });

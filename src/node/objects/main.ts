@@ -28,6 +28,7 @@ const UPLOAD_BYTES = 128 << 20;
 /** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null } | null = null;
+let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
 const handlers: Handlers<GatewayMethods> = {
@@ -39,6 +40,7 @@ const handlers: Handlers<GatewayMethods> = {
     const droppedLogLines = accessLog?.droppedLines ?? null;
     return { connections: server.countConnections(), droppedLogLines, operations: monitor.statistics() };
   },
+  releaseGenerations: () => releaseGenerations(),
   layOut: async (query) => (await disks.promise).layOut(query),
 };
 const channel = new Channel<GatewayMethods, GatewayControlMethods>(process, handlers, GATEWAY_CONTROL, systemClock);
@@ -66,15 +68,17 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
   const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
   const index = objectCalls(files);
+  const generations = new GatewayGenerations(files, systemClock, log);
   const data = new ObjectData({
     blockStore,
     pageCache,
     index,
     isUpgraded: upgradeCheck(files),
-    names: new GatewayGenerations(files, systemClock, log),
+    names: generations,
     clock: systemClock,
     uploadBytes: UPLOAD_BYTES,
   });
+  releaseGenerations = () => data.retireSharedGeneration().then(() => generations.report());
   disks.resolve(new DiskLayouts({ blockStore, data, files, clock: systemClock }));
   const authentication = new Authentication(users, systemClock);
   const handler = new Swift({ authentication, index, data, virtual, clock: systemClock }, VERSION);

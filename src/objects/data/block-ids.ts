@@ -76,6 +76,12 @@ export class BlockIdAllocator {
     };
   }
 
+  /** Ends the generation of small uploads early. It is released once its uploads in flight have ended. */
+  async retireShared(): Promise<void> {
+    const shared = await this.shared;
+    if (shared?.isOver === false) this.retire(shared);
+  }
+
   private current(): Promise<Shared> {
     this.shared ??= this.begin().catch((error: unknown) => {
       this.shared = null;

@@ -40,12 +40,17 @@ export class GatewayGenerations implements GenerationSource {
     this.scheduleReport();
   }
 
+  /** Reports at once, without waiting for the timer. */
+  async report(): Promise<void> {
+    const { released } = this;
+    this.released = [];
+    await this.call('keepGenerations', { generations: [...this.needed], released });
+  }
+
   private scheduleReport(): void {
     this.timer = this.clock.setTimer(this.released.length > 0 ? REPORT_RELEASED_MS : REPORT_MS, () => {
       this.timer = null;
-      const { released } = this;
-      this.released = [];
-      this.call('keepGenerations', { generations: [...this.needed], released })
+      this.report()
         .catch((error: unknown) => {
           // A new owner waits for a while before it closes any generation.
           this.log.info(

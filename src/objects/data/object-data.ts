@@ -213,6 +213,11 @@ export class ObjectData {
     }
   }
 
+  /** See `BlockIdAllocator.retireShared`. */
+  retireSharedGeneration(): Promise<void> {
+    return this.names.retireShared();
+  }
+
   /** See `ContentReader.read`. */
   read(content: Content, start: number, end: number): AsyncGenerator<Uint8Array> {
     return this.reader.read(content, start, end);

@@ -32,11 +32,14 @@ const expectContent = async (path: string, content: Buffer) =>
 function keptBlocks(): ObjectName[] {
   const names = world.table.entries
     .flatMap(({ blocks }) => blocks)
-    .flatMap(({ generation, first, count }) => Array.from({ length: count }, (_, at) => ({ generation, index: first + at })));
+    .flatMap(({ generation, first, count }) =>
+      Array.from({ length: count }, (_, at) => ({ generation, index: first + at })),
+    );
   return [...new Map(names.map((name) => [`${name.generation}/${name.index}`, name])).values()];
 }
 
-const keysOf = (letters: string) => world.table.entries.filter(({ key }) => letters.includes(String.fromCharCode(key[0]!)));
+const keysOf = (letters: string) =>
+  world.table.entries.filter(({ key }) => letters.includes(String.fromCharCode(key[0]!)));
 
 async function purgeTombstones(): Promise<void> {
   clock.advance(1);
@@ -136,12 +139,15 @@ describe('deduplication', () => {
 it('a range is verified, and one beside the damage is served', async () => {
   await put('demo/box/a', DATA);
   await overwrite(keptBlocks()[0]!, flipped(CHECKSUM_BYTES + 7));
-  const get = (first: number, last: number) => request('GET', 'demo/box/a', undefined, { range: `bytes=${first}-${last}` });
+  const get = (first: number, last: number) =>
+    request('GET', 'demo/box/a', undefined, { range: `bytes=${first}-${last}` });
   expect((await get(CHECKSUM_BYTES + 7, CHECKSUM_BYTES + 7)).status).toBe(500);
   expect((await get(CHECKSUM_BYTES - 1, CHECKSUM_BYTES)).status).toBe(500);
   expect(world.core.data.reader.mismatches).toBe(2);
   expect((await get(5, CHECKSUM_BYTES - 1)).body.equals(DATA.subarray(5, CHECKSUM_BYTES))).toBe(true);
-  expect((await get(2 * CHECKSUM_BYTES + 1, DATA.length)).body.equals(DATA.subarray(2 * CHECKSUM_BYTES + 1))).toBe(true);
+  expect((await get(2 * CHECKSUM_BYTES + 1, DATA.length)).body.equals(DATA.subarray(2 * CHECKSUM_BYTES + 1))).toBe(
+    true,
+  );
 });
 
 describe('a draft', () => {

@@ -17,7 +17,8 @@ it('the Merkle hash equals that of the whole padded tree', () => {
     const merkle = new MerkleHash();
     for (const leaf of level) merkle.add(leaf.toString('hex'));
     while ((level.length & (level.length - 1)) !== 0) level.push(Buffer.alloc(32));
-    while (level.length > 1) level = level.flatMap((left, at, all) => (at % 2 === 0 ? [sha256(left, all[at + 1]!)] : []));
+    while (level.length > 1)
+      level = level.flatMap((left, at, all) => (at % 2 === 0 ? [sha256(left, all[at + 1]!)] : []));
     expect(merkle.digest(), `${count} leaves`).toBe((level[0] ?? sha256()).toString('hex'));
   }
 });

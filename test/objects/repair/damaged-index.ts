@@ -1,7 +1,7 @@
 /** An object index of three levels in a memory store, and ways to damage it. */
 import { expect } from 'vitest';
-import { nextTurn, type PageRef } from '../../../src/base/index.ts';
-import { decodeHeader, toText } from '../../../src/mapper/index.ts';
+import { type Epoch, nextTurn, type PageRef, silentLog } from '../../../src/base/index.ts';
+import { decodeHeader, OpenTable, PageCache, StoredTable, type TableEntry, toText } from '../../../src/mapper/index.ts';
 import { TablePage } from '../../../src/mapper/table/core/page.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
 import type { IndexReport } from '../../../src/objects/repair/findings.ts';
@@ -129,4 +129,41 @@ export const objectKeyOf = (name: string) => `odemo\0box\0${name}`;
 export function isReportedLost({ lost }: IndexReport, name: string): boolean {
   const path = `demo/box/${name}`;
   return lost.some(({ kind, from, to }) => kind === 'objects' && (from ?? '') <= path && (to === null || path < to));
+}
+
+/** Changes the index directly, bypassing the object service. */
+export async function tamper(index: DamagedIndex, put: TableEntry[], remove: Uint8Array[] = []): Promise<void> {
+  const { cluster } = index;
+  await index.node.owner.release();
+  const { id } = cluster.record;
+  const acquire = {
+    type: 'acquire',
+    id,
+    node: index.node.name,
+    livenessEpoch: index.node.livenessEpoch,
+    epoch: cluster.record.epoch,
+  } as const;
+  const { generation } = cluster.apply<'acquire'>(acquire);
+  const epoch: Epoch = cluster.record.epoch;
+  const takeover = await cluster.store.takeOver(id, epoch, true);
+  const log = {
+    takeover,
+    volume: id,
+    epoch,
+    initialRoot: null,
+    naming: { generation },
+    bootId: 'boot',
+    log: silentLog,
+  };
+  const table = await OpenTable.open({ ...log, blockStore: cluster.store, cache: new PageCache() });
+  await table.change([], () => ({ put, remove, result: null }));
+  await table.close();
+  index.restart();
+}
+
+export async function entriesOf({ cluster }: DamagedIndex): Promise<TableEntry[]> {
+  const table = await StoredTable.read(cluster.store, cluster.record.id, 'boot');
+  const entries: TableEntry[] = [];
+  for await (const entry of table!.entries(Uint8Array.of(), Uint8Array.of(255))) entries.push(entry);
+  return entries;
 }

@@ -1,7 +1,7 @@
 /** Checks and repairs of records that are stored intact, but cannot be decoded or disagree with each other. */
 import { expect, it } from 'vitest';
-import { type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
-import { OpenTable, PageCache, StoredTable, type TableEntry } from '../../../src/mapper/index.ts';
+import type { VolumeId } from '../../../src/base/index.ts';
+import type { TableEntry } from '../../../src/mapper/index.ts';
 import { accountEntry, bareEntry, containerEntry, diskEntry } from '../../../src/objects/codec.ts';
 import {
   accountKey,
@@ -12,7 +12,7 @@ import {
   snapshotKey,
 } from '../../../src/objects/core/keys.ts';
 import { CONTAINER } from '../owner-cluster.ts';
-import { DamagedIndex } from './damaged-index.ts';
+import { DamagedIndex, entriesOf, tamper } from './damaged-index.ts';
 
 const LATER = 4_000_000_000;
 const placeOf = (name: string) => ({ ...CONTAINER, name });
@@ -44,43 +44,6 @@ async function withAllKinds() {
   for (const each of ['in a tombstone', 'current']) await node.owner.handle('copySnapshot', { ...copy, upload: each });
   expect(await index.check()).toMatchObject({ ok: true, objects: 7 });
   return index;
-}
-
-/** Changes the index directly, bypassing the object service. */
-async function tamper(index: DamagedIndex, put: TableEntry[], remove: Uint8Array[] = []): Promise<void> {
-  const { cluster } = index;
-  await index.node.owner.release();
-  const { id } = cluster.record;
-  const acquire = {
-    type: 'acquire',
-    id,
-    node: index.node.name,
-    livenessEpoch: index.node.livenessEpoch,
-    epoch: cluster.record.epoch,
-  } as const;
-  const { generation } = cluster.apply<'acquire'>(acquire);
-  const epoch: Epoch = cluster.record.epoch;
-  const takeover = await cluster.store.takeOver(id, epoch, true);
-  const log = {
-    takeover,
-    volume: id,
-    epoch,
-    initialRoot: null,
-    naming: { generation },
-    bootId: 'boot',
-    log: silentLog,
-  };
-  const table = await OpenTable.open({ ...log, blockStore: cluster.store, cache: new PageCache() });
-  await table.change([], () => ({ put, remove, result: null }));
-  await table.close();
-  index.restart();
-}
-
-async function entriesOf({ cluster }: DamagedIndex): Promise<TableEntry[]> {
-  const table = await StoredTable.read(cluster.store, cluster.record.id, 'boot');
-  const entries: TableEntry[] = [];
-  for await (const entry of table!.entries(Uint8Array.of(), Uint8Array.of(255))) entries.push(entry);
-  return entries;
 }
 
 it('finds each disagreement, and restores the records exactly', async () => {

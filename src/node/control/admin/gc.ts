@@ -7,7 +7,7 @@ import type { RaftNode } from '../../../raft/index.ts';
 import { gcSuspendedError, rewordError } from '../../../registry/index.ts';
 import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
-import type { DataMethods } from '../../protocol.ts';
+import { type DataMethods, NODE_METHODS } from '../../protocol.ts';
 import { type AdoptionOptions, adopt } from '../../recovery/adoption.ts';
 import { proposeUntilKnown } from '../proposing.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
@@ -29,7 +29,12 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
   return {
     async collect({ query }) {
       if (registry.collection().suspended) throw rewordError(gcSuspendedError().toBody());
-      if (query.now && registry.table() !== null) await files('giveUpGraves', {});
+      if (query.now && registry.table() !== null) {
+        // The blocks of a gateway that does not respond wait for a later cycle.
+        if (registry.level >= NODE_METHODS.releaseGenerations.level!)
+          await Promise.all(cluster.members().map((node) => cluster.tryNode(node, 'releaseGenerations', {})));
+        await files('giveUpGraves', {});
+      }
       const cycle = await cluster.propose({ type: 'requestCollection' });
       // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.
       await retryUntil({ clock, timeoutMs: START_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
