@@ -20,7 +20,7 @@ daemonTest('no acknowledged object is lost, and guests keep their data process a
   for (let round = 0; round < ROUNDS; round++) {
     await load.progress();
     // The cycle may fail with the process in which it runs.
-    const gc = cluster.cli(['gc', 'run', '--now']);
+    const gc = cluster.cli(['gc', 'run']);
     await load.progress();
     const identity = identityOf(cluster.indexPid(indexOwner(cluster)!)!)!;
     process.kill(identity.pid, round % 2 === 0 ? 'SIGKILL' : 'SIGSTOP');
@@ -28,7 +28,7 @@ daemonTest('no acknowledged object is lost, and guests keep their data process a
     await gc;
   }
   await load.progress();
-  await cluster.json('gc', 'run', '--now');
+  await cluster.json('gc', 'run');
   expect(await guestSide()).toEqual(before);
   await load.finish();
   expect(await cluster.json('objects', 'check')).toMatchObject({ ok: true });

@@ -1,7 +1,8 @@
 /**
  * Checkpoints changes into a table's tree: writes new pages for the leaves that they touch and for the ancestors of
  * those leaves. Keys arrive in any order, so a checkpoint may touch every leaf, most of them with one or two
- * changes. Pages are therefore produced lazily, and a leaf that neither splits nor merges is patched in its stored form.
+ * changes. Pages are therefore produced lazily, and a leaf that neither splits nor merges is patched in its stored
+ * form.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { CheckpointPage } from '../core/checkpoint.ts';

@@ -1,4 +1,4 @@
-/** The RPC methods of the index process: with its parent, the data process, and with the clients of the object index. */
+/** The RPC methods between the index process, the data process and the clients of the object index. */
 import type { Epoch, VolumeId } from '../../base/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';

@@ -81,6 +81,7 @@ it('releases an acquisition that commits after the process has died, and only th
   const { index, proposals, children, wait } = supervise();
   await index.call('own', {});
   const acquire = { type: 'acquire', id, node: 'n1', livenessEpoch, epoch: 4 as Epoch } as const;
+  // The call ends with the channel.
   children[0]!.channel.request('propose', acquire).catch(() => undefined);
   await settle();
   children[0]!.port.close();
