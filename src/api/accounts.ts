@@ -21,6 +21,18 @@ const keyView = (z: Zod) =>
 
 const indexCount = (z: Zod) => z.number().nullable().describe('null while the object index is unavailable');
 
+const quotaLimit = (z: Zod) => z.int().min(0).nullable();
+
+export type QuotaView = Infer<typeof quotaView>;
+const quotaView = (z: Zod) =>
+  z.object({
+    account: z.string(),
+    usedBytes: z.number().describe('the sizes of objects, old versions and posted blocks, before deduplication'),
+    usedObjects: z.number().describe('objects, old versions and delete markers'),
+    quotaBytes: quotaLimit(z).describe('null for no limit'),
+    quotaObjects: quotaLimit(z).describe('null for no limit'),
+  });
+
 export type AccountView = Infer<typeof accountView>;
 const accountView = (z: Zod) =>
   z.object({
@@ -31,6 +43,12 @@ const accountView = (z: Zod) =>
     objects: indexCount(z),
     bytes: indexCount(z).describe('the sum of the object sizes; null while the object index is unavailable'),
     unpackedBytes: indexCount(z).describe('images that were unpacked for clones; also null below feature level 4'),
+    versions: indexCount(z).describe('old versions and delete markers'),
+    versionBytes: indexCount(z),
+    usedBytes: indexCount(z).describe('what counts towards `quotaBytes`'),
+    usedObjects: indexCount(z).describe('what counts towards `quotaObjects`'),
+    quotaBytes: indexCount(z).describe('also null for no limit'),
+    quotaObjects: indexCount(z).describe('also null for no limit'),
   });
 
 export type PurgeView = Infer<typeof purgeView>;
@@ -101,6 +119,21 @@ export const accountOperations = {
     summary: 'List every account that has a user, a volume or a container, with its space usage',
     role: 'viewer',
     response: (z) => z.array(accountView(z)),
+  },
+  getQuota: {
+    route: 'GET /v1/accounts/:account/quota',
+    summary: "Show an account's quota and what counts towards it",
+    role: 'viewer',
+    params: (z) => z.strictObject({ account: accountName(z) }),
+    response: quotaView,
+  },
+  setQuota: {
+    route: 'POST /v1/accounts/:account/quota',
+    summary: "Change an account's quota; null removes a limit, and an absent field keeps it",
+    role: 'admin',
+    params: (z) => z.strictObject({ account: accountName(z) }),
+    body: (z) => z.strictObject({ bytes: quotaLimit(z).optional(), objects: quotaLimit(z).optional() }),
+    response: quotaView,
   },
   purgeAccount: {
     route: 'POST /v1/accounts/:account/purge',

@@ -9,6 +9,7 @@ import type { HashmapSubject } from './core/hashmaps.ts';
 import type { ObjectKey } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
 import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
+import type { QuotaChange } from './core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
@@ -24,6 +25,8 @@ export type Refusal =
   | 'not-empty'
   /** The metadata would exceed `HEADER_LIMITS`. */
   | 'too-many-headers'
+  /** The account or the container would exceed its quota. */
+  | 'over-quota'
   /** A block that the request wanted to share is no longer where it was found. */
   | 'stale-source'
   /** The upload's generation was closed because its gateway seemed dead. The client must upload again. */
@@ -219,7 +222,12 @@ export interface ObjectCalls extends PostedCalls, PieceCalls, HashmapCalls {
     readonly query: ListQuery;
   }): Promise<PackedList>;
   /** An empty value removes a header. */
-  changeAccount(request: { readonly account: string; readonly headers: Headers }): Promise<Refused | null>;
+  changeAccount(request: {
+    readonly account: string;
+    readonly headers: Headers;
+    /** Sent from feature level 4. */
+    readonly quota?: QuotaChange;
+  }): Promise<Refused | null>;
   changeContainer(request: ContainerChange): Promise<Refused | { readonly isNew: boolean }>;
   removeContainer(request: { readonly account: string; readonly container: string }): Promise<Refused | null>;
   commit(request: UploadCommit): Promise<Refused | Committed>;

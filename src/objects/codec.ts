@@ -11,21 +11,31 @@ type StoredDisk = DiskLayout & Pick<DiskQuery, 'segmentsTag'>;
 
 const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
 
-const accounts = recordCodec<AccountRecord>('account', {
-  containers: { id: 1, type: 'double' },
-  objects: { id: 2, type: 'double' },
-  bytes: { id: 3, type: 'double' },
-  createdAtMs: { id: 4, type: 'double' },
-  headers: headers(5),
-  postedBytes: { id: 20, type: 'double' },
-  tenancy: { id: 21, type: 'double' },
-});
+const QUOTA_FIELDS = { bytes: { id: 1, type: 'double' }, objects: { id: 2, type: 'double' } };
+const VERSION_COUNTS = { versions: { id: 6, type: 'double' }, versionBytes: { id: 7, type: 'double' } };
+
+const accounts = recordCodec<AccountRecord>(
+  'account',
+  {
+    containers: { id: 1, type: 'double' },
+    objects: { id: 2, type: 'double' },
+    bytes: { id: 3, type: 'double' },
+    createdAtMs: { id: 4, type: 'double' },
+    headers: headers(5),
+    ...VERSION_COUNTS,
+    quota: { id: 8, type: 'Quota' },
+    postedBytes: { id: 20, type: 'double' },
+    tenancy: { id: 21, type: 'double' },
+  },
+  { messages: { Quota: { fields: QUOTA_FIELDS } } },
+);
 const containers = recordCodec<ContainerRecord>('container', {
   objects: { id: 1, type: 'double' },
   bytes: { id: 2, type: 'double' },
   createdAtMs: { id: 3, type: 'double' },
   modifiedAtMs: { id: 4, type: 'double' },
   headers: headers(5),
+  ...VERSION_COUNTS,
 });
 const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
   size: { id: 1, type: 'double' },
@@ -46,13 +56,18 @@ const receipts = recordCodec<{ readonly json: string }>('operation receipt', { j
 
 export function accountOf(entry: TableEntry | null): AccountRecord | null {
   if (entry === null) return null;
-  const { containers, objects, bytes, createdAtMs, headers, postedBytes, tenancy } = accounts.decode(entry.value);
+  const stored = accounts.decode(entry.value);
+  const { containers, objects, bytes, createdAtMs, headers, postedBytes, tenancy } = stored;
+  // Spreading copies only the limits that were stored, and 0 is a limit.
+  const quota = { ...stored.quota };
   return {
     containers,
     objects,
     bytes,
     createdAtMs,
     headers,
+    ...versionCountsOf(stored),
+    ...((quota.bytes ?? quota.objects) !== undefined && { quota }),
     ...(postedBytes && { postedBytes }),
     ...(tenancy && { tenancy }),
   };
@@ -60,8 +75,13 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
 
 export function containerOf(entry: TableEntry | null): ContainerRecord | null {
   if (entry === null) return null;
-  const { objects, bytes, createdAtMs, modifiedAtMs, headers } = containers.decode(entry.value);
-  return { objects, bytes, createdAtMs, modifiedAtMs, headers };
+  const stored = containers.decode(entry.value);
+  const { objects, bytes, createdAtMs, modifiedAtMs, headers } = stored;
+  return { objects, bytes, createdAtMs, modifiedAtMs, headers, ...versionCountsOf(stored) };
+}
+
+function versionCountsOf({ versions, versionBytes = 0 }: AccountRecord | ContainerRecord) {
+  return versions ? { versions, versionBytes } : {};
 }
 
 export function listedContainer(name: string, records: Buffer, start: number, end: number): ListedContainer {

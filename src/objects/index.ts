@@ -21,7 +21,8 @@ export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
 export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
-export type { AccountRecord, Headers, ObjectRecord } from './core/records.ts';
+export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, quotaStatus } from './core/quotas.ts';
+export type { AccountRecord, Headers, ObjectRecord, Quota } from './core/records.ts';
 export type { GenerationSource } from './data/block-ids.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
 export { GatewayGenerations } from './data/gateway-generations.ts';
@@ -56,6 +57,7 @@ export {
   putObject,
   updateObject,
 } from './operations/objects.ts';
+export { setAccountQuota } from './operations/quotas.ts';
 export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';

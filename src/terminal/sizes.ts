@@ -16,7 +16,8 @@ export function parseBlockSize(text: string): number {
   return bytes;
 }
 
-function parseBytes(text: string, option: string): number {
+/** Like `parseSize`, without the rules for the size of a volume. */
+export function parseBytes(text: string, option: string): number {
   const match = /^(\d+)([KMGTP]?)$/i.exec(text);
   if (match !== null) return Number(match[1]) * 1024 ** UNITS.indexOf(match[2]!.toUpperCase());
   const hint = 'sizes are bytes or a whole number with K, M, G, T or P, for example 10G';

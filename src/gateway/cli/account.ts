@@ -8,6 +8,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
+import { addQuotaCommand, describeQuota } from './account-quota.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { progressOf } from './progress.ts';
 
@@ -51,9 +52,9 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   });
   addLeaf<{ all?: true }>(account, session, {
     usage: 'ls',
-    summary: 'List accounts with their users and space usage',
+    summary: 'List accounts with their users, space usage and quota',
     details:
-      'UNPACKED is the space of images that were unpacked for clones. ' +
+      'UNPACKED is the space of images that were unpacked for clones, and VERSIONS that of old object versions. ' +
       'A count is shown as ? while the object index is unavailable.',
     options: [new Option('--all', 'with --json, include accounts without users, as the table does')],
     examples: ['account ls', 'account ls --json --all'],
@@ -62,6 +63,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       return { json: rows.filter(({ user }) => options.all || user !== null), text: accountTable(rows) };
     },
   });
+  addQuotaCommand(account, session);
   addLeaf<{ user?: string; keyFile?: string }>(account, session, {
     usage: 'key <user>',
     summary: "Rotate a user's key and print the new one",
@@ -228,9 +230,11 @@ function accountTable(rows: readonly AccountRow[]): string {
       shown(row.bytes, formatSize),
       shown(row.unpackedBytes, formatSize),
       shown(row.volumes, String),
+      shown(row.versionBytes, formatSize),
+      describeQuota(row),
     ];
     return [row.account, ...user, ...(rows[place - 1]?.account === row.account ? usage.map(() => '') : usage)];
   });
-  const usageColumns = ['OBJECTS', 'SIZE', 'UNPACKED', 'VOLUMES'];
-  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY CHANGED', ...usageColumns], cells, usageColumns);
+  const usageColumns = ['OBJECTS', 'SIZE', 'UNPACKED', 'VOLUMES', 'VERSIONS'];
+  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY CHANGED', ...usageColumns, 'QUOTA'], cells, usageColumns);
 }

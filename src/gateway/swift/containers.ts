@@ -5,6 +5,13 @@ import { BLOCK_HASH } from './hashmaps.ts';
 import { formatContainers, formatObjects, listResponse } from './listing.ts';
 import { parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
+import {
+  accountQuotaHeaders,
+  containerQuotaHeaders,
+  parseAccountQuota,
+  withContainerQuota,
+  withoutAccountQuota,
+} from './quotas.ts';
 import { empty, notAllowed, timestamp } from './responses.ts';
 
 /** The only storage policy. */
@@ -13,13 +20,16 @@ export const POLICY = 'default';
 export async function handleAccount(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
   const { method } = request;
   if (method === 'POST') {
-    await core.updateAccount(context, parseMetadata('account', request.headers));
+    const metadata = withoutAccountQuota(parseMetadata('account', request.headers));
+    const quota = parseAccountQuota(request.headers);
+    await (quota === null ? core.updateAccount(context, metadata) : core.setAccountQuota(context, quota, metadata));
     return empty(postStatus(request));
   }
   if (!isReading(method)) return notAllowed(['GET', 'HEAD', 'POST'], 'Only an administrator manages accounts.');
   const account = await core.getAccount(context);
   const headers = {
-    ...account.headers,
+    ...withoutAccountQuota(account.headers),
+    ...accountQuotaHeaders(account.quota),
     'x-account-container-count': account.containers,
     'x-account-object-count': account.objects,
     'x-account-bytes-used': account.bytes,
@@ -38,7 +48,11 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
   core.checkContainerName(context.resource.container);
   if (![undefined, '', POLICY].includes(firstHeader(headers, 'x-storage-policy')?.toLowerCase()))
     return text(400, `The only storage policy is '${POLICY}'.`);
-  const { isNew } = await core.putContainer(context, parseMetadata('container', headers), method === 'PUT');
+  const { isNew } = await core.putContainer(
+    context,
+    withContainerQuota(parseMetadata('container', headers), headers),
+    method === 'PUT',
+  );
   return empty(method === 'POST' ? postStatus(request) : isNew ? 201 : 202);
 }
 
@@ -54,6 +68,7 @@ async function readContainer(request: SwiftRequest, context: core.ContainerConte
     'x-container-block-size': core.BLOCK_BYTES,
     'x-container-block-hash': BLOCK_HASH,
     ...(record && {
+      ...containerQuotaHeaders(record),
       'x-storage-policy': POLICY,
       'x-timestamp': timestamp(record.createdAtMs),
       // Listings show fractions of a second, which Swift rounds up here.

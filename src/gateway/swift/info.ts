@@ -33,6 +33,8 @@ export function infoOf(version: string): object {
       account_autocreate: true,
       policies: [{ name: POLICY, aliases: POLICY, default: true }],
     },
+    account_quotas: {},
+    container_quotas: {},
     bulk_delete: { max_deletes_per_request: MAX_REMOVED, max_failed_deletes: MAX_REMOVED },
     tempurl: { methods: SIGNED_METHODS, allowed_digests: DIGESTS },
     pithos: { block_size: BLOCK_BYTES, block_hash: BLOCK_HASH, max_hashes: MAX_HASHES },

@@ -22,6 +22,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'read-only': [405, 'This resource is read-only.'],
   'not-empty': [409, 'The container is not empty.'],
   unmet: [412, 'A precondition of the request failed.'],
+  'over-quota': [413, 'Upload exceeds quota.'],
   'too-large': [413, 'An object must not exceed 5 TiB.'],
   'too-many-blocks': [413, 'A hashmap or an upload of blocks must not exceed 1 TiB, and its JSON 20 MiB.'],
   'bad-range': [416, 'A copy takes a single range, which must be within the source.'],

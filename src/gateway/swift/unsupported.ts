@@ -70,6 +70,8 @@ function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
 }
 
 function featureOf(header: string): string | undefined {
+  if (/^x-account-quota-(bytes|count)-policy-/.test(header)) return 'quotas for a storage policy (there is only one)';
+  if (header === 'x-container-policy-quota') return undefined;
   if (header.startsWith('x-container-policy-')) return 'container policies';
   return header.startsWith('x-account-group-') ? 'groups of users' : HEADERS.get(header);
 }

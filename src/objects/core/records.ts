@@ -10,10 +10,21 @@ export type Headers = Readonly<Record<string, string>>;
 interface Counts {
   readonly objects: number;
   readonly bytes: number;
+  /** The versions that are not current objects, with delete markers. Absent counts are 0. */
+  readonly versions?: number;
+  readonly versionBytes?: number;
+}
+
+/** An absent field sets no limit. */
+export interface Quota {
+  readonly bytes?: number;
+  readonly objects?: number;
 }
 
 export interface AccountRecord extends Counts {
   readonly containers: number;
+  /** Only operators change it. */
+  readonly quota?: Quota;
   /** The bytes of the posted blocks that no object has taken yet. Absent for 0. */
   readonly postedBytes?: number;
   /** How often the account has lost its users together with its data. Absent for 0. */

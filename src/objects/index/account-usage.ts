@@ -2,6 +2,7 @@
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import { accountOf, diskOf } from '../codec.ts';
 import { accountKey, diskKey, next, objectKey, parseTombstoneKey, prefixEnd } from '../core/keys.ts';
+import { quotaStatus } from '../core/quotas.ts';
 import { objectOf } from '../object-codec.ts';
 
 /** Nodes of version 0.3.0 do not implement the call `accountUsage`. */
@@ -10,12 +11,14 @@ const PAGE_ENTRIES = 500;
 const ACCOUNTS = accountKey('');
 const DISKS = diskKey({ account: '', container: '', name: '' }, '', '').subarray(0, 1);
 
-export interface AccountUsage {
+export interface AccountUsage extends Readonly<ReturnType<typeof quotaStatus>> {
   readonly account: string;
   readonly containers: number;
   readonly objects: number;
   /** The sum of the object sizes. */
   readonly bytes: number;
+  readonly versions: number;
+  readonly versionBytes: number;
   /** The blocks of the images that were unpacked for clones, and are stored with their objects. */
   readonly unpackedBytes: number;
 }
@@ -37,8 +40,10 @@ export async function accountUsage(
   const [first, last] = [names[0], names.at(-1)];
   const unpacked = first === undefined || last === undefined ? null : await unpackedBytesByAccount(table, first, last);
   const accounts = page.entries.map((entry): AccountUsage => {
-    const { containers, objects, bytes } = accountOf(entry)!;
-    return { account: nameOf(entry), containers, objects, bytes, unpackedBytes: unpacked?.get(nameOf(entry)) ?? 0 };
+    const record = accountOf(entry)!;
+    const { containers, objects, bytes, versions = 0, versionBytes = 0 } = record;
+    const counts = { containers, objects, bytes, versions, versionBytes, ...quotaStatus(record) };
+    return { account: nameOf(entry), ...counts, unpackedBytes: unpacked?.get(nameOf(entry)) ?? 0 };
   });
   return { accounts, next: page.next === null ? null : (last ?? after) };
 }

@@ -4,6 +4,7 @@ import type { Refused, Request } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
 import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
 import { accountKey, containerKey } from '../core/keys.ts';
+import { changeQuota } from '../core/quotas.ts';
 import type { ContainerRecord } from '../core/records.ts';
 import { readAccount } from './replace-object.ts';
 import type { Step } from './step.ts';
@@ -11,10 +12,14 @@ import type { Step } from './step.ts';
 export function changeAccount(
   step: Step,
   clock: Clock,
-  { account, headers }: Request<'changeAccount'>,
+  { account, headers, quota }: Request<'changeAccount'>,
 ): Refused | null {
   const before = readAccount(step, account, clock);
-  const after = { ...before, headers: mergeHeaders(before.headers, headers) };
+  const after = {
+    ...before,
+    headers: mergeHeaders(before.headers, headers),
+    ...(quota && { quota: changeQuota(before.quota ?? {}, quota) }),
+  };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (step.get(accountKey(account)) === null || hasGrown(before.headers, after.headers)) step.grow();
   step.put(accountEntry(accountKey(account), after));

@@ -55,7 +55,16 @@ export class OwnedIndex {
     const space = new IndexSpace({ table, store, generations, requestCollection, clock, log });
     const isOpen = generations.isOpen.bind(generations);
     const snapshots = keptSnapshots(registry, clock, { id, epoch });
-    const service = new ObjectService({ table: space.table, admit: space.admit, clock, epoch, isOpen, snapshots });
+    const isUpgraded = () => context.level() >= RECEIPTS_LEVEL;
+    const service = new ObjectService({
+      table: space.table,
+      admit: space.admit,
+      isUpgraded,
+      clock,
+      epoch,
+      isOpen,
+      snapshots,
+    });
     const maps = new DiskMaps({ table, generations, findDisk: (query) => findDisk(service, query) });
     this.pieceMaps = new PieceMaps({ table, generations, index: service, clock });
     [this.context, this.epoch, this.table] = [context, epoch, table];

@@ -7,6 +7,7 @@ import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/recor
 import { objectEntry, objectOf } from '../object-codec.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
 import type { PieceLists } from './piece-lists.ts';
+import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
 import type { Step } from './step.ts';
 import type { Tombstones } from './tombstones.ts';
 
@@ -56,6 +57,10 @@ export function replaceObject(
     const counted = updateCounts({ account: readAccount(step, key.account, clock), container }, before, after);
     step.put(accountEntry(accountKey(key.account), counted.account));
     step.put(containerEntry(containerKey(key.account, key.container), counted.container));
+    if (after !== null) {
+      enforceAccountQuota(step, key.account, counted.account);
+      enforceContainerQuota(step, key.account, key.container, container);
+    }
   }
   if (before?.upload !== after?.upload) {
     // The tombstone takes over the content, so the content's number of holders stays the same.

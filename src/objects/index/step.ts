@@ -6,7 +6,7 @@
  */
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
 import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
-import type { Attempt } from '../calls.ts';
+import type { Attempt, Refusal } from '../calls.ts';
 import type { Receipts } from './receipts.ts';
 
 /** A step whose keys keep changing under concurrent requests fails after this many runs. */
@@ -17,6 +17,8 @@ export interface StepOptions {
   readonly isOpen: (generation: Generation) => boolean;
   /** Throws `no-space` to refuse a step that makes the index grow. `dataBytes` is the size of its new data. */
   readonly admit?: (dataBytes: number) => void;
+  /** Whether this node has applied feature level 4. The default is false. */
+  readonly isUpgraded?: () => boolean;
 }
 
 /** Ends one run of a step. */
@@ -33,13 +35,20 @@ export class Step {
   /** Whether this run has ended with changes. They may still fail to become durable. */
   hasChanged = false;
   readonly isOpen: StepOptions['isOpen'];
+  readonly isUpgraded: boolean;
   private readonly admit: StepOptions['admit'];
   private readonly read = new Map<ByteString, TableEntry | null>();
   private readonly written = new Map<ByteString, { readonly key: Uint8Array; readonly entry: TableEntry | null }>();
+  private readonly checks: { readonly refused: Refusal; readonly applies: () => boolean }[] = [];
   private newDataBytes: number | null = null;
 
-  constructor({ isOpen, admit }: StepOptions, keys: readonly Uint8Array[], found: readonly (TableEntry | null)[]) {
+  constructor(
+    { isOpen, admit, isUpgraded }: StepOptions,
+    keys: readonly Uint8Array[],
+    found: readonly (TableEntry | null)[],
+  ) {
     this.isOpen = isOpen;
+    this.isUpgraded = isUpgraded?.() ?? false;
     this.admit = admit;
     for (const [place, key] of keys.entries()) this.read.set(toByteString(key), found[place] ?? null);
   }
@@ -51,6 +60,12 @@ export class Step {
     const entry = written === undefined ? this.read.get(name) : written.entry;
     if (entry === undefined) throw new KeysNeeded([key]);
     return entry;
+  }
+
+  /** Like `get`, without this step's own changes. */
+  original(key: Uint8Array): TableEntry | null {
+    this.need([key]);
+    return this.read.get(toByteString(key)) ?? null;
   }
 
   /** Loads many keys with one new start, instead of one for each `get`. */
@@ -72,10 +87,17 @@ export class Step {
     this.newDataBytes = (this.newDataBytes ?? 0) + dataBytes;
   }
 
+  /** Adds a check that sees all changes of the step. The step's result type must include `Refused`. */
+  refuseAtEnd(refused: Refusal, applies: () => boolean): void {
+    this.checks.push({ refused, applies });
+  }
+
   /** A step whose result is a refusal changes nothing, so a refusal may follow tentative changes. */
   decision<Result>(result: Result): Decision<Result> {
     const [put, remove]: [TableEntry[], Uint8Array[]] = [[], []];
     if (typeof result === 'object' && result !== null && 'refused' in result) return { result, put, remove };
+    const refused = this.checks.find(({ applies }) => applies())?.refused;
+    if (refused !== undefined) return { result: { refused } as Result, put, remove };
     for (const { key, entry } of this.written.values()) {
       if (entry === null) remove.push(key);
       else put.push(entry);

@@ -3,9 +3,10 @@ import { withoutSecrets } from '../auth/acl.ts';
 import type { Resource } from '../auth/authorize.ts';
 import { type DeleteTarget, LISTED_AT_ONCE, type ListedContainer, type Refused } from '../calls.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
+import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
-import { enforce, isVirtual, type ObjectCore, type RequestContext, verdictOf } from './context.ts';
+import { enforce, isVirtual, type ObjectCore, type RequestContext, requireUpgrade, verdictOf } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export const MAX_CONTAINER_BYTES = 256;
@@ -20,13 +21,14 @@ export async function getAccount(context: RequestContext) {
   const { account } = resource;
   // Empty virtual containers are hidden, because a client could not delete them.
   const virtual = (await core.virtual.containers(account, principal.identity!)).filter(({ objects }) => objects > 0);
-  const { containers, objects, bytes, headers, createdAtMs } = found.account ?? EMPTY_ACCOUNT;
+  const { containers, objects, bytes, headers, createdAtMs, quota } = found.account ?? EMPTY_ACCOUNT;
   return {
     containers: containers + virtual.length,
     objects: virtual.reduce((total, each) => total + each.objects, objects),
     bytes: virtual.reduce((total, each) => total + each.bytes, bytes),
     headers,
     createdAtMs,
+    quota,
     async list(query: ListQuery): Promise<(ListedContainer | Subdirectory)[]> {
       const stored = await inPages(query, (page) => core.index.containers({ account, query: page }).then(containersIn));
       const more = listRows(virtual, query).filter((row) => !stored.some((each) => nameOf(each) === nameOf(row)));
@@ -74,6 +76,7 @@ export async function putContainer(context: ContainerContext, headers: Headers, 
   enforce(context, 'administer');
   const { account, container } = context.resource;
   checkContainerName(container);
+  if (Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name])) await requireUpgrade(context.core);
   return unlessRefused(await context.core.index.changeContainer({ account, container, headers, mayCreate }));
 }
 

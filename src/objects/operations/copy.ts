@@ -8,6 +8,7 @@ import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { holderOf } from '../core/pieces.ts';
 import { isVirtual, openOther } from './context.ts';
 import { checkTarget, getObject, type ObjectContext, targetOf, writerOf } from './objects.ts';
+import { checkQuota } from './quotas.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
 /** For a source that other clients keep replacing. */
@@ -82,6 +83,7 @@ async function copy(
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
   const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard, ...writerOf(target) };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
+  await checkQuota(target, end - start);
   const snapshotId = isWhole ? source.snapshotId : undefined;
   let copied: Refused | Committed;
   if (snapshotId !== undefined)

@@ -8,6 +8,7 @@ import type { ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
 import { isMd5 } from '../object-codec.ts';
 import { enforce, isVirtual, NOT_LOOKED_UP, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
+import { checkQuota, withinQuota } from './quotas.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
@@ -45,8 +46,10 @@ export async function putObject(context: ObjectContext, { body, length, md5, ...
   const { core, resource } = context;
   if ((length ?? 0) > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
   checkTarget(context, fields);
+  const maxBytes = await checkQuota(context, length ?? 0);
+  const authorized = whileAuthorized(context, body);
   const result = await core.data.write<Committed>(
-    whileAuthorized(context, body),
+    length === null ? withinQuota(authorized, maxBytes) : authorized,
     length,
     (written) => {
       if (written.size > MAX_OBJECT_BYTES) throw new ObjectError('too-large');

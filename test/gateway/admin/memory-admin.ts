@@ -17,6 +17,8 @@ type Implementations = {
   ) => Promise<Contract[Id] extends { kind: 'stream' } ? Stream<Output<Id>> : Output<Id>>;
 };
 
+const QUOTA = { usedBytes: 4096, usedObjects: 3, quotaBytes: 16384, quotaObjects: null };
+
 export type MemoryAdmin = ReturnType<typeof memoryAdmin>;
 
 interface State {
@@ -300,8 +302,26 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     removeUser: async ({ account, user }) => ({ ...anna, account, user }),
     rotateSecret: async () => ({ rotated: true }),
     listAccounts: async () => [
-      { account: anna.account, users: 1, volumes: 0, containers: 1, objects: 2, bytes: 3072, unpackedBytes: 0 },
+      {
+        account: anna.account,
+        users: 1,
+        volumes: 0,
+        containers: 1,
+        objects: 2,
+        bytes: 3072,
+        unpackedBytes: 0,
+        versions: 1,
+        versionBytes: 1024,
+        ...QUOTA,
+      },
     ],
+    getQuota: async ({ account }) => ({ account, ...QUOTA }),
+    setQuota: async ({ account, body }) => ({
+      account,
+      ...QUOTA,
+      quotaBytes: body.bytes ?? null,
+      quotaObjects: body.objects ?? null,
+    }),
     checkObjects: async () => NO_INDEX_REPORT,
     repairObjects: async () => NO_INDEX_REPORT,
     objectsProgress: async () => null,

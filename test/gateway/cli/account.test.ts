@@ -22,6 +22,12 @@ it('lists usage, accounts without users, and unknown counts', async () => {
     objects: null,
     bytes: null,
     unpackedBytes: null,
+    versions: null,
+    versionBytes: null,
+    usedBytes: null,
+    usedObjects: null,
+    quotaBytes: null,
+    quotaObjects: null,
   };
   vi.spyOn(node.admin, 'listAccounts').mockResolvedValue([known!, closed]);
   const { stdout } = await run('account', 'ls');

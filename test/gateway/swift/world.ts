@@ -95,11 +95,13 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     names = { take: async () => ++lastGeneration as Generation, release: () => undefined },
     isOpen = () => true,
   } = parts;
-  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots });
+  // The owner has the level that the gateway saw last.
+  let isUpgraded = parts.isUpgraded === undefined;
+  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, isUpgraded: () => isUpgraded });
   const data = new ObjectData({
     blockStore,
     index: objects,
-    isUpgraded: parts.isUpgraded ?? (async () => true),
+    isUpgraded: async () => (isUpgraded = (await parts.isUpgraded?.()) ?? true),
     names,
     clock,
     uploadBytes: parts.uploadBytes ?? 64 << 20,

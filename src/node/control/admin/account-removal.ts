@@ -89,6 +89,8 @@ export class AccountRemoval {
     const done = after === null || after.containers === 0;
     if (done && after !== null) await this.deleteAccountHeaders(account, after.headers, /./);
     if (done && after !== null) await this.endTenancy(account);
+    if (done && after?.quota !== undefined)
+      await this.files('changeAccount', { account, headers: {}, quota: { bytes: null, objects: null } });
     const deleted = (count: 'containers' | 'objects' | 'bytes') =>
       Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
     const counts = {

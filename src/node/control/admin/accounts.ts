@@ -6,19 +6,28 @@
 import type { AccountView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type Clock, withTimeout } from '../../../base/index.ts';
-import { ACCOUNT_USAGE_LEVEL, type IndexCaller } from '../../../objects/index.ts';
+import { ACCOUNT_USAGE_LEVEL, type IndexCaller, quotaStatus } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { AccountRemoval } from './account-removal.ts';
 import type { ClusterAccess } from './cluster-access.ts';
+import { quotaHandlers } from './quotas.ts';
 import { userHandlers } from './users.ts';
 
 /** How long `listAccounts` waits for the object index. */
 const USAGE_TIMEOUT_MS = 3_000;
 /** Concurrent lookups below feature level 4, where the index cannot list its accounts. */
 const LOOKUPS_IN_FLIGHT = 64;
-const NO_USAGE = { containers: 0, objects: 0, bytes: 0, unpackedBytes: 0 };
-const UNKNOWN_USAGE = { containers: null, objects: null, bytes: null, unpackedBytes: null };
+const NO_USAGE = {
+  containers: 0,
+  objects: 0,
+  bytes: 0,
+  unpackedBytes: 0,
+  versions: 0,
+  versionBytes: 0,
+  ...quotaStatus(null),
+};
+const UNKNOWN_USAGE = Object.fromEntries(Object.keys(NO_USAGE).map((count) => [count, null])) as Usage;
 
 type Usage = Pick<AccountView, keyof typeof NO_USAGE>;
 
@@ -32,6 +41,7 @@ export function accountHandlers(cluster: ClusterAccess, { config, files }: Accou
   const removal = new AccountRemoval(cluster, files);
   return {
     ...userHandlers(cluster, config, removal),
+    ...quotaHandlers(cluster, files),
     async listAccounts() {
       await cluster.barrier();
       return accounts.list(USAGE_TIMEOUT_MS);
@@ -111,9 +121,9 @@ export class AccountList {
     const names = [...new Set([...users.keys(), ...volumes.keys()])];
     const usage = new Map<string, Usage>();
     const read = async (account: string) => {
-      const { containers, objects, bytes } =
-        (await this.options.files('look', { account, container: null, name: null })).account ?? NO_USAGE;
-      usage.set(account, { containers, objects, bytes, unpackedBytes: null });
+      const record = (await this.options.files('look', { account, container: null, name: null })).account;
+      const { containers, objects, bytes } = record ?? NO_USAGE;
+      usage.set(account, { ...NO_USAGE, containers, objects, bytes, unpackedBytes: null, ...quotaStatus(record) });
     };
     while (names.length > 0) await Promise.all(names.splice(0, LOOKUPS_IN_FLIGHT).map(read));
     return usage;

@@ -158,6 +158,12 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
     objects: 1,
     bytes,
     unpackedBytes: null,
+    versions: 0,
+    versionBytes: 0,
+    usedBytes: 0,
+    usedObjects: 0,
+    quotaBytes: null,
+    quotaObjects: null,
   });
   const accounts = { list: async () => Array.from({ length: 103 }, (_, index) => usage(index + 1)) };
   const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('no peer')) };

@@ -1,0 +1,22 @@
+/** Quotas are judged on the net change of a whole step, which makes them exact under any concurrency. */
+import { accountOf, containerOf } from '../codec.ts';
+import { accountKey, containerKey } from '../core/keys.ts';
+import { containerQuota, exceedsQuota, usageOf } from '../core/quotas.ts';
+import type { AccountRecord, ContainerRecord, Quota } from '../core/records.ts';
+import type { Step } from './step.ts';
+
+/** Makes the step end with the refusal `over-quota` if it grows the account beyond its quota. */
+export function enforceAccountQuota(step: Step, account: string, { quota }: AccountRecord): void {
+  enforce(step, accountKey(account), accountOf, quota ?? {});
+}
+
+export function enforceContainerQuota(step: Step, account: string, name: string, container: ContainerRecord): void {
+  enforce(step, containerKey(account, name), containerOf, containerQuota(container));
+}
+
+function enforce(step: Step, key: Uint8Array, decode: typeof accountOf | typeof containerOf, quota: Quota): void {
+  if ((quota.bytes ?? quota.objects) === undefined || !step.isUpgraded) return;
+  step.refuseAtEnd('over-quota', () =>
+    exceedsQuota(quota, usageOf(decode(step.original(key))), usageOf(decode(step.get(key)))),
+  );
+}

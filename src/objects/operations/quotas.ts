@@ -1,0 +1,47 @@
+/** Sets quotas, and refuses uploads before their data is transferred. The commit makes the exact decision. */
+import { containerQuota, type QuotaChange, usageOf } from '../core/quotas.ts';
+import type { AccountRecord, ContainerRecord, Headers, Quota } from '../core/records.ts';
+import { enforce, type RequestContext, requireUpgrade } from './context.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+
+/** Changes an account's quota together with its metadata. */
+export async function setAccountQuota(context: RequestContext, quota: QuotaChange, headers: Headers): Promise<void> {
+  const { core, principal, resource } = context;
+  enforce(context, 'administer');
+  if (!principal.identity?.isOperator) throw new ObjectError('forbidden');
+  await requireUpgrade(core);
+  unlessRefused(await core.index.changeAccount({ account: resource.account, headers, quota }));
+}
+
+/**
+ * Refuses an object of `bytes` that the quotas have no room for, according to the records in the context. Returns the
+ * size of the largest object that fits.
+ */
+export async function checkQuota(context: RequestContext, bytes: number): Promise<number> {
+  const { account, container, object: replaced } = context.found;
+  const rooms = [roomIn(account, account?.quota), roomIn(container, container && containerQuota(container))];
+  if (rooms.every((room) => room.bytes === UNLIMITED && room.objects === UNLIMITED)) return UNLIMITED;
+  if (!(await context.core.data.isUpgraded())) return UNLIMITED;
+  const maxBytes = Math.min(...rooms.map((room) => room.bytes)) + (replaced?.size ?? 0);
+  if (bytes > maxBytes || (replaced === null && rooms.some((room) => room.objects === 0)))
+    throw new ObjectError('over-quota');
+  return maxBytes;
+}
+
+/** Passes a body through, and fails once it exceeds `maxBytes`. Otherwise a body without a length could fill the store. */
+export async function* withinQuota(body: AsyncIterable<Uint8Array>, maxBytes: number) {
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += chunk.byteLength;
+    if (bytes > maxBytes) throw new ObjectError('over-quota');
+    yield chunk;
+  }
+}
+
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+function roomIn(record: AccountRecord | ContainerRecord | null, quota: Quota | null | undefined) {
+  const used = usageOf(record);
+  const room = (limit: keyof Quota) => Math.max(0, (quota?.[limit] ?? UNLIMITED) - used[limit]);
+  return { bytes: room('bytes'), objects: room('objects') };
+}
