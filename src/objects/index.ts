@@ -24,6 +24,7 @@ export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
 export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, quotaStatus } from './core/quotas.ts';
 export type { AccountRecord, Headers, ObjectRecord, Quota } from './core/records.ts';
 export type { GenerationSource } from './data/block-ids.ts';
+export { DigestThread } from './data/digest-thread.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
 export { GatewayGenerations } from './data/gateway-generations.ts';
 export { mapRanges } from './data/map-ranges.ts';

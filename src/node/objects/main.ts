@@ -9,7 +9,14 @@ import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
 import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { Authentication, GatewayGenerations, ObjectData, objectCalls, upgradeCheck } from '../../objects/index.ts';
+import {
+  Authentication,
+  DigestThread,
+  GatewayGenerations,
+  ObjectData,
+  objectCalls,
+  upgradeCheck,
+} from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
@@ -74,6 +81,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     pageCache,
     index,
     isUpgraded: upgradeCheck(files),
+    digest: new DigestThread().digest,
     names: generations,
     clock: systemClock,
     uploadBytes: UPLOAD_BYTES,

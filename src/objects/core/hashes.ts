@@ -1,7 +1,7 @@
 /** Block hashes and Merkle hashes as Pithos defines them, and the checksums that verify reads. */
 import { createHash, hash } from 'node:crypto';
 import { crc32, isZero } from '../../base/index.ts';
-import { CHECKSUM_BYTES, ZERO_HASH } from './pieces.ts';
+import { CHECKSUM_BYTES, type Piece, ZERO_HASH } from './pieces.ts';
 
 const CRC_BYTES = 4;
 /** Zeros are skipped in steps of this size, then byte by byte. */
@@ -27,6 +27,12 @@ export function checksumsOf(bytes: Uint8Array): string {
       unit * CRC_BYTES,
     );
   return checksums.toString('base64');
+}
+
+export type BlockDigest = Pick<Piece, 'sha256' | 'checksums'>;
+
+export function digestOf(bytes: Uint8Array, isHashed: boolean): BlockDigest {
+  return { sha256: isHashed ? blockHash(bytes) : null, checksums: checksumsOf(bytes) };
 }
 
 /** The number of bytes in the checksums of a piece with data. */

@@ -5,7 +5,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { PieceCalls } from '../calls.ts';
-import { blockHash, checksumsOf, withoutTrailingZeros } from '../core/hashes.ts';
+import { type BlockDigest, digestOf, withoutTrailingZeros } from '../core/hashes.ts';
 import { type HashedPiece, isDeduplicated, type NewPiece, type Piece, zeroPiece } from '../core/pieces.ts';
 import type { ContentReader } from './content-reader.ts';
 import type { PieceDraft } from './piece-draft.ts';
@@ -13,8 +13,8 @@ import type { PieceDraft } from './piece-draft.ts';
 export interface PieceWriterOptions {
   readonly blockStore: Pick<BlockStore, 'writeBlock'>;
   readonly index: Pick<PieceCalls, 'findBlock' | 'forgetBlock'>;
-  /** Computes a SHA-256 in hex without blocking this thread. */
-  readonly sha256?: (bytes: Uint8Array) => Promise<string>;
+  /** Replaces `digestOf`. It must not use `bytes` after it has returned. */
+  readonly digest?: (bytes: Uint8Array, isHashed: boolean) => BlockDigest | Promise<BlockDigest>;
 }
 
 export class PieceWriter {
@@ -28,15 +28,13 @@ export class PieceWriter {
 
   /** The caller may reuse `bytes` once the call has settled. */
   async write(block: ObjectName, bytes: Uint8Array, isHashed: boolean): Promise<Piece> {
-    const { blockStore, sha256: hashOf = blockHash } = this.options;
+    const { blockStore, digest = digestOf } = this.options;
     const data = withoutTrailingZeros(bytes);
     if (data.byteLength === 0) return zeroPiece(bytes.byteLength);
     const writing = blockStore.writeBlock(block.generation, block.index, data);
-    const hashing = isHashed ? hashOf(data) : null;
-    const checksums = checksumsOf(bytes);
-    await Promise.allSettled([writing, hashing]);
+    const digesting = digest(bytes, isHashed);
     await writing;
-    return { length: bytes.byteLength, block, sha256: await hashing, checksums };
+    return { length: bytes.byteLength, block, ...(await digesting) };
   }
 
   /** Returns the piece with the block that it should share, if there is one. */
