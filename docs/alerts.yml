@@ -192,6 +192,31 @@ groups:
           description: Removed volumes still use space in the store. The usual cause is a volume with a damaged map.
           runbook: docs/guides/disaster-recovery.md#damaged-map
 
+      - alert: ArchipelagoDamagedData
+        expr: max by (job) (archipelago_scrub_damaged) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A scrub has found damaged data in {{ $labels.job }}
+          description: The command `archipelago scrub status` names the {{ $value }} damaged items.
+          runbook: docs/guides/integrity.md#repair
+
+      - alert: ArchipelagoChecksumMismatch
+        expr: increase(archipelago_object_checksum_mismatches_total[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The object gateway of {{ $labels.instance }} has read damaged data
+          description: The data was not served. A scrub names the damaged objects.
+          runbook: docs/guides/integrity.md#repair
+
+      - alert: ArchipelagoScrubStalled
+        expr: max by (job) (archipelago_scrub_stalled) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The scrub of {{ $labels.job }} cannot continue
+          description: The store or the object index is unreadable. The command `archipelago scrub status` shows why.
+          runbook: docs/guides/integrity.md#scrub
+
       - alert: ArchipelagoTwoVersions
         expr: count by (job) (count by (job, version) (archipelago_build_info)) > 1
         for: 1d

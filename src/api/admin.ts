@@ -8,6 +8,7 @@ import { diagnosticsOperations } from './diagnostics.ts';
 import { gcOperations } from './gc.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
+import { scrubOperations } from './scrub.ts';
 import { lockOperations, transferOperations, volumeOperations } from './volumes.ts';
 
 export type * from './accounts.ts';
@@ -15,6 +16,7 @@ export type * from './cluster.ts';
 export type * from './diagnostics.ts';
 export type * from './gc.ts';
 export type * from './object-index.ts';
+export type * from './scrub.ts';
 export type * from './volumes.ts';
 
 export const OPERATIONS = {
@@ -23,6 +25,7 @@ export const OPERATIONS = {
   ...transferOperations,
   ...gcOperations,
   ...objectIndexOperations,
+  ...scrubOperations,
   ...clusterOperations,
   ...diagnosticsOperations,
   ...accountOperations,

@@ -75,7 +75,7 @@ const volumeInfoView = (z: Zod) =>
     lostWritesAt: z.string().nullable().describe("when the store's disk was last found to have lost writes; ISO 8601"),
   });
 
-const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });
+export const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });
 
 /** Makes a create request idempotent, so that a client can retry it after a timeout. */
 const createQuery = (z: Zod) =>

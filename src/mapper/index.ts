@@ -6,6 +6,7 @@ export { type MapChange, type PartialEntry, SUB_BLOCKS } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';
 export { ClosedLogs } from './gc/closed-logs.ts';
 export { GcCycle, type GcProgress } from './gc/collector.ts';
+export { RateLimiter } from './gc/rate-limiter.ts';
 export { mayHaveGaps } from './log-damage.ts';
 export type { OpenLogOptions, RecordWaiter, SnapshotPoint } from './open-log-types.ts';
 export { OpenMap, type OpenMapOptions } from './open-map.ts';

@@ -177,6 +177,23 @@ const gcSchema = z.strictObject({
     .describe("The memory for GC's set of live objects. If the set is larger, GC makes several passes over the maps"),
 });
 
+const scrubSchema = z.strictObject({
+  intervalMs: z
+    .int()
+    .min(0)
+    .max(366 * 86_400_000)
+    .default(7 * 86_400_000)
+    .describe(
+      'The time from the end of one scrub to the start of the next. With 0, only `archipelago scrub run` starts one',
+    ),
+  bytesPerSecond: z
+    .int()
+    .min(1 << 20)
+    .max(2 ** 40)
+    .default(128 << 20)
+    .describe('The rate limit for the reads of a scrub. Each read counts as at least 64 KiB'),
+});
+
 export const memberSchema = z.strictObject({
   name: nodeName.describe("The member's node name"),
   peerId: z.string().min(1).describe('Its libp2p peer id'),
@@ -211,6 +228,7 @@ export const nodeFileSchema = z.strictObject({
     .describe('How long I/O waits for an owner or a quorum before it fails'),
   volume: volumeSchema.prefault({}),
   gc: gcSchema.prefault({}),
+  scrub: scrubSchema.prefault({}),
   bootstrap: membersSchema
     .optional()
     .describe(

@@ -12,6 +12,7 @@ import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts'
 import type { QuotaChange } from './core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 import type { UsageCalls } from './index/account-usage.ts';
+import type { ScanCalls } from './index/content-scan.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
 
@@ -357,7 +358,7 @@ export interface DiskCalls extends PieceMapCalls {
   layOut(request: LayOut): Promise<Refused | null>;
 }
 
-export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls;
+export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls & ScanCalls;
 
 export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]>[0];
 type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;

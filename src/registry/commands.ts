@@ -13,6 +13,7 @@ import { objectIndexCommands } from './object-index.ts';
 import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
+import { scrubCommands } from './scrub.ts';
 import { userCommands } from './users.ts';
 import { volumeCommands } from './volumes.ts';
 
@@ -27,6 +28,7 @@ export const COMMANDS = {
   ...userCommands,
   ...objectIndexCommands,
   ...logCommands,
+  ...scrubCommands,
 };
 
 type Commands = typeof COMMANDS;

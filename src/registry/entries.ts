@@ -20,6 +20,7 @@ import {
   type User,
   userRecord,
 } from './records.ts';
+import { type ScrubRecord, scrubRecord } from './scrub.ts';
 import type { StoredEntry } from './state.ts';
 
 interface EntryFormat<Value> {
@@ -34,6 +35,7 @@ export interface Entries {
   readonly invitation: Invitation;
   readonly node: NodeRecord;
   readonly removedNode: RemovedNode;
+  readonly scrub: ScrubRecord;
   readonly tokenSecret: TokenSecret;
   readonly user: User;
   readonly volume: StoredVolume;
@@ -45,6 +47,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
+  scrub: { schema: scrubRecord, keyOf: () => 'h' },
   tokenSecret: { schema: tokenSecret, keyOf: () => 's' },
   user: { schema: userRecord, keyOf: ({ account, name }) => `u/${account}/${name}` },
   volume: { schema: storedVolume, keyOf: ({ record }) => `v/${hex16(record.id)}` },
@@ -53,6 +56,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
 const KINDS: Readonly<Record<string, keyof Entries>> = {
   c: 'counters',
   g: 'collection',
+  h: 'scrub',
   i: 'invitation',
   n: 'node',
   r: 'removedNode',

@@ -15,6 +15,7 @@ export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './ob
 export type { FreedSpace, GcCycleStart, GcRecord, LogEnd, NodeRecord, User, VolumeRecord } from './records.ts';
 export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
+export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { ROTATION_LEVEL } from './users.ts';
 export { ACCOUNT_LABEL } from './volumes.ts';

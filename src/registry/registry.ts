@@ -11,6 +11,7 @@ import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import type { GcRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
 import { incarnationOf } from './recovery.ts';
+import type { ScrubRecord } from './scrub.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 
 /** Commands for which client I/O waits until a node other than the proposer has applied them. */
@@ -157,6 +158,10 @@ export class Registry implements StateMachine {
 
   collection(): GcRecord {
     return this.state.gc();
+  }
+
+  scrub(): ScrubRecord {
+    return this.state.scrub();
   }
 
   /** Returns the volumes that a node owns or imports, ordered by id. */

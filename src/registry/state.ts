@@ -17,6 +17,7 @@ import type {
   User,
   VolumeRecord,
 } from './records.ts';
+import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
 
 const INITIAL_GC: GcRecord = {
   cycle: 0,
@@ -40,6 +41,7 @@ export type RegistryChange =
   | { readonly kind: 'nodeRemoved'; readonly name: string }
   | { readonly kind: 'collection'; readonly collection: GcRecord }
   | { readonly kind: 'level'; readonly level: number }
+  | { readonly kind: 'scrub' }
   | { readonly kind: 'users' }
   | { readonly kind: 'reset' };
 
@@ -56,6 +58,7 @@ export class State {
   private readonly volumesByNode = new Map<string, Set<VolumeId>>();
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
   private cycles = freeze(INITIAL_GC);
+  private scrubs: ScrubRecord | null = null;
   private pendingWrites = new Map<string, Uint8Array | null>();
   private pendingEvents: RegistryChange[] = [];
 
@@ -65,6 +68,7 @@ export class State {
     const stored = Array.from(entries, ({ key, value }) => decodeEntry(key, value));
     for (const { kind, value } of stored) if (kind === 'counters') state.counters = value;
     for (const { kind, value } of stored) if (kind === 'collection') state.cycles = freeze(value);
+    for (const { kind, value } of stored) if (kind === 'scrub') state.scrubs = freeze(value);
     for (const { kind, value } of stored) if (kind === 'node') state.nodes.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'removedNode') state.loadRemoved(value);
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
@@ -82,6 +86,7 @@ export class State {
     const all: Entry[] = [
       { kind: 'counters', value: this.counters },
       { kind: 'collection', value: this.cycles },
+      ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
@@ -188,6 +193,17 @@ export class State {
   requestGc(): GcRecord {
     const { cycle, wanted } = this.cycles;
     return wanted > cycle ? this.cycles : this.putGc({ ...this.cycles, wanted: cycle + 1 });
+  }
+
+  scrub(): ScrubRecord {
+    return this.scrubs ?? NO_SCRUB;
+  }
+
+  putScrub(scrub: ScrubRecord): ScrubRecord {
+    this.scrubs = freeze(scrub);
+    this.write('scrub', scrub);
+    this.pendingEvents.push({ kind: 'scrub' });
+    return scrub;
   }
 
   putVolume(volume: StoredVolume): VolumeRecord {

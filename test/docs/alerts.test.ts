@@ -98,6 +98,17 @@ const CASES: Readonly<Record<string, Case>> = {
     quiet: { collection_last_failed: '1x45 0x45' },
     at: '80m',
   },
+  ArchipelagoDamagedData: { fires: { scrub_damaged: '0x20 2x40' }, quiet: { scrub_damaged: '2x20 0x40' } },
+  ArchipelagoChecksumMismatch: {
+    fires: { object_checksum_mismatches_total: '0x20 1x40' },
+    quiet: { object_checksum_mismatches_total: '1x60' },
+  },
+  ArchipelagoScrubStalled: {
+    fires: { scrub_stalled: '1x120' },
+    quiet: { scrub_stalled: '1x40 0 1x80' },
+    at: '90m',
+    notYetAt: '30m',
+  },
   ArchipelagoTwoVersions: {
     fires: { 'build_info{instance="n1",version="1"}': '1x310', 'build_info{instance="n2",version="2"}': '1x310' },
     quiet: { 'build_info{instance="n1",version="1"}': '1x310', 'build_info{instance="n2",version="1"}': '1x310' },

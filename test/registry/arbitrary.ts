@@ -1,9 +1,11 @@
 /** Generators of random commands: arbitrary ones, and plausible ones that include late and invalid proposals. */
+
 import fc from 'fast-check';
 import type { Command } from '../../src/registry/commands.ts';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
+import { SCRUB_START } from '../../src/registry/scrub.ts';
 import { creation, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
 
 const counter = fc.nat({ max: 2 ** 31 - 1 });
@@ -279,6 +281,10 @@ const TYPES: [Command['type'], number][] = [
   ['changeKey', 4],
   ['removeUser', 2],
   ['rotateSecret', 1],
+  ['beginScrub', 2],
+  ['recordScrub', 2],
+  ['finishScrub', 1],
+  ['cancelScrub', 1],
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
@@ -464,6 +470,14 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, tokenSecret: hashOf(name) };
     case 'removeUser':
       return { type, account: node, name };
+    case 'beginScrub':
+      return { type, startedAt: NOON, isPeriodic: flag };
+    case 'recordScrub':
+      return { type, run: registry.scrub().run, progress: SCRUB_START, error: null };
+    case 'finishScrub':
+      return { type, run: registry.scrub().run, finishedAt: NOON, findings: SCRUB_START.findings };
+    case 'cancelScrub':
+      return { type, run: registry.scrub().run, canceledAt: NOON };
     case 'createTable':
       return { type, createdAt: NOON };
     case 'cloneFile': {

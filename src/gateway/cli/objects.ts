@@ -1,13 +1,11 @@
 /** `archipelago objects …`: checking and repairing the object index. */
 import { type Command, Option } from 'commander';
 import type { IndexCheckView } from '../../api/admin.ts';
-import { pause } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
-import { progressOf } from './progress.ts';
+import { counted, withProgress } from './progress.ts';
 
-const POLL_MS = 500;
 /** `--json` lists up to 100. */
 const SHOWN_PROBLEMS = 10;
 const ADVICE = [
@@ -27,7 +25,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
       'damage it prints the lost key ranges and exits with status 1.',
     examples: ['objects check', 'objects check --json'],
     async run(call) {
-      const view = await withProgress('Checking', call, call.api('checkObjects'));
+      const view = await withRecords('Checking', call, call.api('checkObjects'));
       return { json: view, text: report(view, false), exitStatus: view.ok ? 0 : 1 };
     },
   });
@@ -44,33 +42,15 @@ export function addObjectCommands(program: Command, session: CliSession): void {
     examples: ['objects repair', 'objects repair --i-accept-loss'],
     async run(call) {
       const acceptLoss = call.options.iAcceptLoss === true;
-      const view = await withProgress('Repairing', call, call.api('repairObjects', { body: { acceptLoss } }));
+      const view = await withRecords('Repairing', call, call.api('repairObjects', { body: { acceptLoss } }));
       return { json: view, text: report(view, acceptLoss), exitStatus: view.ok || view.repaired ? 0 : 1 };
     },
   });
 }
 
-async function withProgress<View>(
-  title: string,
-  { api, clock, asJson }: CommandContext<object>,
-  work: Promise<View>,
-): Promise<View> {
-  const progress = progressOf(title, clock, asJson ? 'none' : 'bar', (records) => `${records} records`);
-  let isRunning = !asJson && process.stderr.isTTY;
-  const poll = async () => {
-    for (await pause(clock, POLL_MS); isRunning; await pause(clock, POLL_MS)) {
-      // Ignore errors here: the main request reports a node failure.
-      const view = await api('objectsProgress').catch(() => null);
-      if (view !== null) progress.update(view.done, view.total);
-    }
-  };
-  if (isRunning) void poll();
-  try {
-    return await work;
-  } finally {
-    isRunning = false;
-    progress.stop();
-  }
+function withRecords<View>(title: string, call: CommandContext<object>, work: Promise<View>): Promise<View> {
+  const poll = () => call.api('objectsProgress');
+  return withProgress(title, call, work, poll, (records) => `${records} records`);
 }
 
 function report(view: IndexCheckView, hasAccepted: boolean): string {
@@ -125,5 +105,3 @@ function listed(lines: readonly string[], count: number): string {
   const more = count > lines.length ? [`and ${count - lines.length} more`] : [];
   return [...lines.map(visible), ...more].map((line) => `  ${line}`).join('\n');
 }
-
-const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;

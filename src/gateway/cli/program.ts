@@ -17,6 +17,7 @@ import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
 import { addRestoreCommand } from './restore.ts';
 import { addRotateSecretCommand } from './rotate-secret.ts';
+import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addShareCommands } from './share.ts';
 import { addSyncCommand } from './sync.ts';
 import { addTransferCommands } from './transfer-commands.ts';
@@ -77,6 +78,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addVolumeCommands(volume, session);
   addTransferCommands(volume, session);
   addDiffCommand(volume, session);
+  addHashCommand(volume, session);
   addMappingCommands(volume, session);
   const cluster = addClusterCommands(program, session, handlers);
   addMemberCommands(cluster, session, handlers);
@@ -85,6 +87,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addRotateSecretCommand(cluster, session);
   addDoctorCommand(program, session, handlers.doctor);
   addGcCommands(program, session);
+  addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addObjectCommands(program, session);
   addSyncCommand(program, session);

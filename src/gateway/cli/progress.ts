@@ -2,11 +2,12 @@
  * Progress reporting on standard error: on a terminal, a bar that appears after one second; for programs, one JSON line
  * per second and one at the end.
  */
-import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, type Timer } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 
 const EVERY_MS = 1_000;
+const POLL_MS = 500;
 const UPDATES_A_SECOND = 8;
 /** Window over which throughput is averaged, so that a stall becomes visible. */
 const RATE_SECONDS = 10;
@@ -69,6 +70,34 @@ export function progressOf(
     },
   };
 }
+
+/** Shows a bar while a node runs a job. `poll` returns null while the job reports no progress. */
+export async function withProgress<View>(
+  title: string,
+  { clock, asJson }: { readonly clock: Clock; readonly asJson: boolean },
+  work: Promise<View>,
+  poll: () => Promise<{ readonly done: number; readonly total: number } | null>,
+  formatAmount?: (amount: number) => string,
+): Promise<View> {
+  const progress = progressOf(title, clock, asJson ? 'none' : 'bar', formatAmount);
+  let isRunning = !asJson && process.stderr.isTTY;
+  const follow = async () => {
+    for (await pause(clock, POLL_MS); isRunning; await pause(clock, POLL_MS)) {
+      // Ignore errors here: the main request reports a node failure.
+      const view = await poll().catch(() => null);
+      if (view !== null) progress.update(view.done, view.total);
+    }
+  };
+  if (isRunning) void follow();
+  try {
+    return await work;
+  } finally {
+    isRunning = false;
+    progress.stop();
+  }
+}
+
+export const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
 function lines(): Display {
   const print = (progress: State) => void process.stderr.write(`${JSON.stringify({ progress })}\n`);

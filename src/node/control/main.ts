@@ -43,6 +43,7 @@ import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
+import { ScrubSchedule } from './jobs/scrub-schedule.ts';
 import { NodeLeases } from './leases/leases.ts';
 import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
 import { Admission } from './membership/admission.ts';
@@ -125,6 +126,7 @@ class ControlProcess {
   private readonly draining: Draining;
   private readonly addresses: LastAddresses;
   private readonly gcSchedule: GcSchedule;
+  private readonly scrubSchedule: ScrubSchedule;
   private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectChild;
@@ -172,6 +174,7 @@ class ControlProcess {
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
     this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
+    this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose });
     this.backup = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
@@ -242,6 +245,7 @@ class ControlProcess {
         node.counts.leaderChanged(leader);
         node.membership?.kick();
         node.gcSchedule.leaderChanged(leader === config.name);
+        node.scrubSchedule.leaderChanged(leader === config.name);
         node.backup.leaderChanged(leader === config.name);
         node.leases?.leaderChanged();
         node.admission.termChanged();
@@ -435,6 +439,7 @@ class ControlProcess {
     this.liveness.registryChanged(change);
     this.counts.registryChanged(change);
     this.initialLevel?.registryChanged(change);
+    this.scrubSchedule.registryChanged(change);
     if (change.kind === 'collection') this.gcSchedule.changed();
     if (change.kind === 'users' || change.kind === 'reset') this.objectGateway.update();
     if (change.kind === 'node' || change.kind === 'nodeRemoved' || change.kind === 'reset') this.membershipChanged();
@@ -512,6 +517,7 @@ class ControlProcess {
   async stop(): Promise<void> {
     this.objectGateway.stop();
     this.gcSchedule.stop();
+    this.scrubSchedule.stop();
     if (this.child.channel !== null) {
       this.draining.beginStop();
       this.child.channel.notify('avoidIndex', {});

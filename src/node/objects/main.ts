@@ -34,7 +34,8 @@ const UPLOAD_BYTES = 128 << 20;
 
 /** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
-let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null } | null = null;
+let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
+  null;
 let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
@@ -43,9 +44,15 @@ const handlers: Handlers<GatewayMethods> = {
   reload,
   statistics() {
     if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
-    const { server, monitor, accessLog } = listening;
+    const { server, monitor, accessLog, data } = listening;
     const droppedLogLines = accessLog?.droppedLines ?? null;
-    return { connections: server.countConnections(), droppedLogLines, operations: monitor.statistics() };
+    const checksumMismatches = data.reader.mismatches;
+    return {
+      connections: server.countConnections(),
+      droppedLogLines,
+      checksumMismatches,
+      operations: monitor.statistics(),
+    };
   },
   releaseGenerations: () => releaseGenerations(),
   layOut: async (query) => (await disks.promise).layOut(query),
@@ -94,7 +101,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
   const server = await startObjectServer({ ...objects, handler, log, monitor });
-  listening = { server, monitor, accessLog };
+  listening = { server, monitor, accessLog, data };
   log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
   return { port: server.port };
 }

@@ -59,6 +59,7 @@ export interface GatewayStatistics {
   readonly connections: number;
   /** Null if the access log is off. */
   readonly droppedLogLines: number | null;
+  readonly checksumMismatches: number;
   readonly operations: readonly OperationStatistics[];
 }
 

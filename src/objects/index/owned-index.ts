@@ -4,6 +4,7 @@ import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
 import { accountUsage } from './account-usage.ts';
+import { scanContents } from './content-scan.ts';
 import { DiskMaps } from './disk-maps.ts';
 import type { IndexContext } from './index-owner.ts';
 import { IndexSpace } from './index-space.ts';
@@ -73,6 +74,7 @@ export class OwnedIndex {
     this.calls = {
       ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as IndexCaller),
       accountUsage: (request) => accountUsage(table, request),
+      scanContents: (request) => scanContents(table, clock.wallMs(), request),
       stamp: async () => service.stamp(),
       once: (request) => service.once(request),
       mapDisk: (request) => maps.map(request),

@@ -9,6 +9,7 @@ import type { ExportSnapshots } from './export-snapshots.ts';
 import { type GcOptions, gcHandlers } from './gc.ts';
 import { Imports } from './imports.ts';
 import { lockHandlers } from './locks.ts';
+import { scrubHandlers } from './scrub.ts';
 import { volumeHandlers } from './volumes.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions {
@@ -26,6 +27,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...gcHandlers(cluster, options),
     ...indexHandlers(cluster),
+    ...scrubHandlers(cluster, options.config),
     ...clusterHandlers(cluster, options),
     ...accountHandlers(cluster, options),
   };

@@ -17,6 +17,7 @@ import type { NodeLiveness } from '../leases/liveness.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
+import { scrubMetrics } from './scrub.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
 const RESPONSE_TIMEOUT_MS = 1000;
@@ -31,7 +32,7 @@ export interface MetricSources {
   readonly version: string;
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<Registry, 'collection' | 'nodes' | 'table' | 'volumes'>;
+  readonly registry: Pick<Registry, 'collection' | 'nodes' | 'scrub' | 'table' | 'volumes'>;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
@@ -93,6 +94,7 @@ export class NodeMetrics {
       ...gateway,
       ...ofAccounts(remote.accounts),
       ...this.gcMetrics(),
+      ...scrubMetrics(this.sources.registry.scrub()),
     ];
   }
 

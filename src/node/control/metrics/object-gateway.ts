@@ -40,6 +40,11 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
       byOperation((each) => each.sentBytes),
     ),
     counter(
+      'object_checksum_mismatches_total',
+      'Reads of object data that failed their checksum.',
+      statistics?.checksumMismatches ?? [],
+    ),
+    counter(
       'object_access_log_dropped_total',
       'Access log lines that were dropped.',
       statistics?.droppedLogLines ?? [],

@@ -200,9 +200,12 @@ it('reports the object gateway, and only that it is down while it does not respo
     receivedBytes: 5,
     sentBytes: 6,
   };
-  expect(await scrape(async () => ({ connections: 7, droppedLogLines: 8, operations: [put] }))).toMatchObject({
+  expect(
+    await scrape(async () => ({ connections: 7, droppedLogLines: 8, checksumMismatches: 9, operations: [put] })),
+  ).toMatchObject({
     gateway_up: 1,
     access_log_dropped_total: 8,
+    checksum_mismatches_total: 9,
     connections: 7,
     'requests_total{op="put_object",status="201"}': 2,
     'requests_total{op="put_object",status="aborted"}': 1,

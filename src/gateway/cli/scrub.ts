@@ -1,0 +1,143 @@
+/** `archipelago scrub …` and `archipelago volume hash`: verification of stored data. */
+import { type Command, Option } from 'commander';
+import type { ScrubView } from '../../api/admin.ts';
+import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
+import { sheet, table } from '../../terminal/output.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
+import { counted, progressOf, withProgress } from './progress.ts';
+import { checkedName } from './volume-names.ts';
+
+const POLL_MS = 200;
+/** The scrub outlasts an election and the restart of a node, and so does the wait for it. */
+const STATUS_RETRY = { timeoutMs: 30_000, intervalMs: 500 };
+
+type Completed = NonNullable<ScrubView['last']>;
+type Findings = Omit<Completed, 'finishedAt'>;
+
+export function addScrubCommands(program: Command, session: CliSession): void {
+  const scrub = addGroup(program, 'scrub', 'Verify the data of objects and hashed snapshots');
+  addLeaf<{ wait: boolean }>(scrub, session, {
+    usage: 'run',
+    summary: 'Read all objects and hashed snapshots, and name those that are damaged',
+    details:
+      'The leader reads at the rate of scrub.bytesPerSecond while clients are served. The command waits for the ' +
+      'result, and exits with status 1 on damage. The scrub continues if the command is interrupted, and another ' +
+      '`scrub run` then waits for it. Volumes have no checksums of their own, and are not verified.',
+    options: [new Option('--no-wait', 'only start the scrub; `scrub status` shows its result')],
+    examples: ['scrub run', 'scrub run --json', 'scrub run --no-wait'],
+    async run(call) {
+      const started = await call.api('startScrub');
+      const { run, joined } = started;
+      if (!call.options.wait) return { json: started, text: `Scrub ${run} ${joined ? 'is running' : 'has started'}.` };
+      if (joined && !call.asJson) process.stderr.write(`Waiting for scrub ${run}, which was started earlier.\n`);
+      const last = await waitForRun(call, run);
+      return { json: last, text: report(last), exitStatus: last.ok ? 0 : 1 };
+    },
+  });
+  addLeaf(scrub, session, {
+    usage: 'status',
+    summary: 'Show the running scrub, the last result, and the time of the next scrub',
+    examples: ['scrub status', 'scrub status --json'],
+    async run({ api }) {
+      const view = await api('scrubStatus');
+      return { json: view, text: statusReport(view) };
+    },
+  });
+  addLeaf(scrub, session, {
+    usage: 'cancel',
+    summary: 'Cancel the running scrub',
+    details: 'The next scrub starts from the beginning.',
+    examples: ['scrub cancel'],
+    async run({ api }) {
+      const view = await api('cancelScrub');
+      return { json: view, text: view.run === null ? 'No scrub is running.' : `Canceled scrub ${view.run}.` };
+    },
+  });
+}
+
+export function addHashCommand(volume: Command, session: CliSession): void {
+  addLeaf(volume, session, {
+    usage: 'hash <snapshot>',
+    summary: 'Print the Merkle hash of a snapshot',
+    details:
+      'It equals the X-Object-Hash of an object with the same content. The first call reads the snapshot and stores ' +
+      'the hash of each block, against which `scrub run` verifies it from then on. Later calls use the stored hashes.',
+    examples: ['volume hash monday', 'volume hash monday --json'],
+    async run(call) {
+      const name = checkedName(call.args[0]!);
+      const poll = () => call.api('hashProgress', { name });
+      const view = await withProgress('Hashing', call, call.api('hashSnapshot', { name }), poll);
+      if (!view.stored && !call.asJson)
+        process.stderr.write(
+          'warning: the block hashes were not stored, so a scrub cannot verify this snapshot. ' +
+            'That needs feature level 4, free space and, after a recovery, `gc adopt`.\n',
+        );
+      return { json: view, text: view.hash };
+    },
+  });
+}
+
+async function waitForRun({ api, clock, asJson }: CommandContext<object>, run: number): Promise<Completed> {
+  const progress = progressOf('Scrubbing', clock, asJson ? 'none' : 'bar');
+  const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout';
+  try {
+    for (; ; await pause(clock, POLL_MS)) {
+      const { running, last } = await retryUntil({ clock, ...STATUS_RETRY, retryOn }, () => api('scrubStatus'));
+      if (last !== null && last.run >= run) return last;
+      if (running?.run !== run) throw new ArchipelagoError('conflict', `scrub ${run} was canceled`);
+      if (running.error !== null) {
+        const hint = 'it continues by itself within five minutes, or at once with `archipelago scrub run`';
+        const cause = `${running.error.message}${running.error.hint === null ? '' : ` (${running.error.hint})`}`;
+        throw new ArchipelagoError('unavailable', `scrub ${run} is incomplete: ${cause}`, { hint });
+      }
+      progress.update(running.bytes, null);
+    }
+  } finally {
+    progress.stop();
+  }
+}
+
+function summary({ objects, snapshots, bytes, damagedCount }: Findings): string {
+  const verified = `${counted(objects, 'object')} and ${counted(snapshots, 'snapshot')} (${formatSize(bytes)})`;
+  return `${verified} verified, ${damagedCount === 0 ? 'no damage' : `${damagedCount} damaged`}`;
+}
+
+function damageTable({ damaged, damagedCount }: Findings): string[] {
+  if (damagedCount === 0) return [];
+  const rows = damaged.map(({ kind, name, version, problem }) => [
+    version === undefined ? kind : `version ${version}`,
+    name,
+    problem,
+  ]);
+  const more = damagedCount - damaged.length;
+  return [
+    table(['KIND', 'NAME', 'PROBLEM'], rows) + (more > 0 ? `\nand ${more} more, which the leader has logged` : ''),
+  ];
+}
+
+function report(findings: Findings): string {
+  const { ok, unhashedSnapshots } = findings;
+  const unhashed = `Not verified: ${counted(unhashedSnapshots, 'snapshot')} without hashes. \`archipelago volume hash\` stores them.`;
+  const lines = [
+    `${summary(findings)}.`,
+    ...(unhashedSnapshots === 0 ? [] : [unhashed]),
+    ...(ok ? [] : ['To repair an object, upload it again. Volumes and snapshots must be restored or cloned again.']),
+  ];
+  return [...damageTable(findings), lines.join('\n')].join('\n\n');
+}
+
+function statusReport({ running, last, canceledAt, nextAt }: ScrubView): string {
+  const idle = canceledAt === null ? 'nothing' : `nothing; a scrub was canceled at ${canceledAt}`;
+  const rows: [string, string][] = [
+    ['running', running === null ? idle : `scrub ${running.run} since ${running.startedAt}: ${summary(running)}`],
+    ...(running?.error ? [['stalled', running.error.message] as [string, string]] : []),
+    ['last', last === null ? 'none yet' : `scrub ${last.run}, ${last.finishedAt}: ${summary(last)}`],
+    ...(last?.unhashedSnapshots
+      ? [['not hashed', counted(last.unhashedSnapshots, 'snapshot')] as [string, string]]
+      : []),
+    ['next', nextAt ?? 'not scheduled'],
+  ];
+  const newest = running?.ok === false ? running : last;
+  return [sheet(rows), ...(newest === null ? [] : damageTable(newest))].join('\n\n');
+}

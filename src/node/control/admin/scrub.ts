@@ -1,0 +1,123 @@
+/** The handlers for the scrub, which the leader's schedule runs, and for the hashes of snapshots. */
+import type { Output, ScrubView } from '../../../api/admin.ts';
+import type { AdminHandlers } from '../../../api/handlers.ts';
+import { startJob } from '../../../api/job.ts';
+import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
+import { refuseDoubtful, SCRUB_LEVEL, type ScrubProgress, type VolumeRecord } from '../../../registry/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import type { SnapshotHash } from '../../scrub/methods.ts';
+import { runScrubProcess } from '../jobs/scrub-child.ts';
+import { nextScrubMs } from '../jobs/scrub-schedule.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+
+/** Each hash has a process of its own. Further requests wait. */
+const MAX_HASHES = 4;
+
+export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
+  const { registry } = cluster;
+  const hashes = new SnapshotHashes(cluster, config);
+  return {
+    async startScrub() {
+      await cluster.barrier();
+      if (registry.level < SCRUB_LEVEL)
+        throw new ArchipelagoError(
+          'conflict',
+          `a scrub needs feature level ${SCRUB_LEVEL}, and the cluster is at ${registry.level}`,
+          { hint: 'update all nodes, then run `archipelago cluster upgrade --finish`' },
+        );
+      const latest = registry.scrub().run;
+      const run = await cluster.propose({ type: 'beginScrub', startedAt: cluster.now(), isPeriodic: false });
+      return { run, joined: run === latest };
+    },
+    async scrubStatus() {
+      await cluster.barrier();
+      return scrubView(cluster, config);
+    },
+    async cancelScrub() {
+      await cluster.barrier();
+      const { run, running } = registry.scrub();
+      return { run: running && (await cluster.propose({ type: 'cancelScrub', run, canceledAt: cluster.now() })) };
+    },
+    hashSnapshot: ({ name }) => startJob('hash', (signal) => hashes.hash(name, signal)),
+    hashProgress: async ({ name }) => hashes.progress(await cluster.find(name)),
+  } satisfies Partial<AdminHandlers>;
+}
+
+function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
+  const { run, running, last, canceledAt } = registry.scrub();
+  const nextMs = nextScrubMs(registry, config.scrub);
+  const viewOf = (findings: ScrubProgress['findings']) => ({
+    ok: findings.damagedCount === 0,
+    ...findings,
+    damaged: [...findings.damaged],
+  });
+  return {
+    running: running && {
+      run,
+      startedAt: running.startedAt,
+      periodic: running.isPeriodic,
+      ...viewOf(running.progress.findings),
+      error: running.error,
+    },
+    last: last && { run: last.run, startedAt: last.startedAt, finishedAt: last.finishedAt, ...viewOf(last.findings) },
+    canceledAt,
+    nextAt: nextMs === null ? null : new Date(nextMs).toISOString(),
+  };
+}
+
+/** The hashes that this node computes. Requests for the same snapshot share one. */
+class SnapshotHashes {
+  private readonly cluster: ClusterAccess;
+  private readonly config: NodeConfig;
+  private readonly running = new Map<VolumeId, Promise<SnapshotHash>>();
+  private readonly offsets = new Map<VolumeId, number>();
+
+  constructor(cluster: ClusterAccess, config: NodeConfig) {
+    this.cluster = cluster;
+    this.config = config;
+  }
+
+  async hash(name: string, signal: AbortSignal): Promise<Output<'hashSnapshot'>> {
+    const record = await this.cluster.find(name);
+    const { id } = record;
+    if (record.kind !== 'snapshot')
+      throw new ArchipelagoError('invalid-argument', `'${record.name}' is not a snapshot, so its content may change`, {
+        hint: `create one with \`archipelago volume snapshot ${record.name} SNAPSHOT\`, and hash that`,
+      });
+    refuseDoubtful(record);
+    // The request that has started a hash reports its failure.
+    while (!this.running.has(id) && this.running.size >= MAX_HASHES)
+      await Promise.race(this.running.values()).catch(() => undefined);
+    if (!this.running.has(id)) this.running.set(id, this.compute(record, signal));
+    const { hash, isStored } = await this.running.get(id)!.catch(async (error: unknown) => {
+      // The blocks are missing if the snapshot was removed meanwhile. Otherwise they are damaged.
+      await this.cluster.find(`id:${id}`);
+      if (!(error instanceof ArchipelagoError) || error.code !== 'not-found') throw error;
+      const hint = `run \`archipelago volume check ${record.name}\``;
+      throw new ArchipelagoError('corrupt', `'${record.name}' cannot be read: ${error.message}`, {
+        cause: error,
+        hint,
+      });
+    });
+    return { name: record.name, hash, stored: isStored };
+  }
+
+  progress({ id, sizeBytes }: VolumeRecord): Output<'hashProgress'> {
+    return this.running.has(id) ? { done: this.offsets.get(id) ?? 0, total: sizeBytes } : null;
+  }
+
+  private async compute({ id, root, sizeBytes, blockSizeBytes }: VolumeRecord, signal: AbortSignal) {
+    const { registry, clock } = this.cluster;
+    // After a recovery, the object index may still be waiting for adoption.
+    const usesIndex = registry.level >= SCRUB_LEVEL && !registry.collection().suspended;
+    const parameters = { config: this.config, map: { root, sizeBytes, blockSizeBytes }, usesIndex };
+    const hashed = ({ offset }: { offset: number }) =>
+      void this.offsets.set(id, Math.max(offset, this.offsets.get(id) ?? 0));
+    try {
+      return await runScrubProcess('hash', parameters, { handlers: { hashed }, clock, signal });
+    } finally {
+      this.running.delete(id);
+      this.offsets.delete(id);
+    }
+  }
+}

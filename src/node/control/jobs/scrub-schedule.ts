@@ -1,0 +1,152 @@
+/**
+ * Runs the scrub that the registry records, and starts the periodic ones. Only the Raft leader does this. It records the
+ * progress of a run, from which the next leader continues.
+ */
+import { type Job, startJob } from '../../../api/job.ts';
+import type { VolumeId } from '../../../base/index.ts';
+import { ArchipelagoError, abbreviate, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
+import { type Registry, type RegistryChange, SCRUB_LEVEL, type ScrubProgress } from '../../../registry/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import type { GcScheduleOptions } from './gc-schedule.ts';
+import { runScrubProcess } from './scrub-child.ts';
+
+/** How often the progress is recorded. An operator who has requested the run is watching it. */
+const RECORD_MS = { requested: 2000, periodic: 60_000 };
+/** A failure is recorded after this many attempts. The node may have been starting. */
+const ATTEMPTS = 3;
+const ATTEMPT_PAUSE_MS = 1000;
+/** The time until a stalled run is tried again. */
+const RETRY_MS = 5 * 60_000;
+/** The wall clock may be set, so the due time is computed again at this interval. */
+const PLAN_MS = 60_000;
+const VOLUMES_AT_ONCE = 200;
+const MAX_MESSAGE_LENGTH = 500;
+
+export interface ScrubScheduleOptions extends Pick<GcScheduleOptions, 'propose'> {
+  readonly config: NodeConfig;
+  readonly registry: Registry;
+  /** Resolves when this node has applied everything that was committed before the call. */
+  readonly barrier: () => Promise<void>;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly runProcess?: typeof runScrubProcess;
+}
+
+/** Returns the wall-clock time of the next periodic run, or null. Without an object index nothing can be verified. */
+export function nextScrubMs(registry: Registry, { intervalMs }: NodeConfig['scrub']): number | null {
+  const { running, last, canceledAt } = registry.scrub();
+  const since = canceledAt ?? last?.finishedAt ?? registry.table()?.createdAt;
+  if (running !== null || since === undefined || intervalMs === 0 || registry.level < SCRUB_LEVEL) return null;
+  return Date.parse(since) + intervalMs;
+}
+
+export class ScrubSchedule {
+  private readonly options: ScrubScheduleOptions;
+  private isLeader = false;
+  /** `run` is null while the job proposes a periodic run. */
+  private active: { readonly run: number | null; readonly job: Job<unknown> } | null = null;
+  private timer: Timer | null = null;
+  private retryAtMs = 0;
+
+  constructor(options: ScrubScheduleOptions) {
+    this.options = options;
+  }
+
+  leaderChanged(isLeader: boolean): void {
+    this.isLeader = isLeader;
+    this.plan();
+  }
+
+  registryChanged(change: RegistryChange): void {
+    const isNewIndex = change.kind === 'volume' && change.volume.kind === 'table' && change.previous === null;
+    if (isNewIndex || change.kind === 'scrub' || change.kind === 'level' || change.kind === 'reset') this.plan();
+  }
+
+  stop(): void {
+    this.leaderChanged(false);
+  }
+
+  private plan(): void {
+    const { registry, config, clock, propose } = this.options;
+    const { run, running } = registry.scrub();
+    this.timer?.cancel();
+    if (this.active !== null) {
+      // The end of the job calls this method again.
+      if (!this.isLeader || running === null || this.active.run !== run) this.active.job.cancel();
+      return;
+    }
+    if (!this.isLeader) return;
+    const dueMs = nextScrubMs(registry, config.scrub) ?? Number.POSITIVE_INFINITY;
+    const stalledMs = running?.error ? this.retryAtMs - clock.nowMs() : 0;
+    const delayMs = running === null ? dueMs - clock.wallMs() : stalledMs;
+    if (delayMs > 0) this.timer = clock.setTimer(Math.min(delayMs, PLAN_MS), () => this.plan());
+    else if (running === null)
+      this.start(null, () => propose({ type: 'beginScrub', startedAt: this.now(), isPeriodic: true }));
+    else this.start(run, (signal) => this.continueRun(run, running, signal));
+  }
+
+  private start(run: number | null, work: (signal: AbortSignal) => Promise<unknown>): void {
+    const { clock, log } = this.options;
+    const job = startJob('scrub', (signal) =>
+      work(signal).catch(async (error: unknown) => {
+        if (!signal.aborted) log.warn({ run, error: String(error) }, 'the state of the scrub was not recorded');
+        await pause(clock, ATTEMPT_PAUSE_MS, signal);
+      }),
+    );
+    this.active = { run, job };
+    void job.result.then(() => {
+      this.active = null;
+      this.plan();
+    });
+  }
+
+  private async continueRun(
+    run: number,
+    recorded: { progress: ScrubProgress; isPeriodic: boolean },
+    signal: AbortSignal,
+  ): Promise<unknown> {
+    const { config, registry, barrier, propose, clock, log, runProcess = runScrubProcess } = this.options;
+    const everyMs = recorded.isPeriodic ? RECORD_MS.periodic : RECORD_MS.requested;
+    let { progress } = recorded;
+    let recordAtMs = clock.nowMs() + everyMs;
+    let recording: Promise<unknown> | null = null;
+    const scrubbed = (reported: ScrubProgress) => {
+      progress = reported;
+      if (recording !== null || clock.nowMs() < recordAtMs) return;
+      recordAtMs = clock.nowMs() + everyMs;
+      // It fails only if the run has ended, which also ends this job.
+      recording = Promise.allSettled([propose({ type: 'recordScrub', run, progress, error: null })]).then(() => {
+        recording = null;
+      });
+    };
+    const handlers = { scrubbed, volumes: ({ from }: { from: VolumeId }) => this.volumes(from) };
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      const outcome = await barrier()
+        .then(() => ({ config, from: progress, hasIndex: registry.table() !== null }))
+        .then((parameters) => runProcess('scrub', parameters, { handlers, clock, signal }))
+        .catch((error: unknown) => ArchipelagoError.from(error, 'scrubbing'));
+      await recording;
+      if (signal.aborted) break;
+      if (!(outcome instanceof ArchipelagoError))
+        return propose({ type: 'finishScrub', run, finishedAt: this.now(), findings: outcome });
+      if (attempt === ATTEMPTS) {
+        log.error({ run, error: outcome.message }, 'the scrub is stalled, and will be continued later');
+        this.retryAtMs = clock.nowMs() + RETRY_MS;
+        const error = { ...outcome.toBody(), message: abbreviate(outcome.message, MAX_MESSAGE_LENGTH) };
+        return propose({ type: 'recordScrub', run, progress, error });
+      }
+      await pause(clock, ATTEMPT_PAUSE_MS, signal);
+    }
+    return null;
+  }
+
+  private async volumes(from: VolumeId) {
+    await this.options.barrier();
+    const records = [...this.options.registry.volumes()].filter(({ id }) => id >= from);
+    return records.sort((a, b) => a.id - b.id).slice(0, VOLUMES_AT_ONCE);
+  }
+
+  private now(): string {
+    return new Date(this.options.clock.wallMs()).toISOString();
+  }
+}

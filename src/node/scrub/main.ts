@@ -1,0 +1,89 @@
+/**
+ * The scrub process runs one scrub, or hashes one snapshot. It reads the store directly and at a low priority, away from
+ * volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
+ */
+import { join } from 'node:path';
+import { checkFileStore } from '../../blocker/index.ts';
+import { PageCache } from '../../mapper/index.ts';
+import {
+  BLOCK_BYTES,
+  HashmapPages,
+  type HashmapPagesOptions,
+  MerkleHash,
+  objectCalls,
+  Scrub,
+} from '../../objects/index.ts';
+import { Channel, type Handlers } from '../../rpc/index.ts';
+import { systemClock as clock } from '../clock.ts';
+import type { NodeConfig } from '../config.ts';
+import { lowerCpuPriority } from '../cpu-priority.ts';
+import { dieOnBugs, openLog } from '../log.ts';
+import { IndexClient } from '../objects/index-client.ts';
+import { FILES_SOCKET } from '../objects/methods.ts';
+import { openStore } from '../open-store.ts';
+import { SCRUB_PARENT, type ScrubParentMethods, type ScrubProcessMethods } from './methods.ts';
+
+const NOTICE_MS = 250;
+
+/** Stands in for an object index that does not exist or must not be used. Any call would create it. */
+const NO_INDEX = {
+  hashmapPage: async () => null,
+  storeHashmapPage: async ({ hashes }) => hashes,
+  scanContents: async () => ({ contents: [], next: null }),
+} satisfies HashmapPagesOptions['index'] & Record<string, unknown>;
+
+const handlers: Handlers<ScrubProcessMethods> = {
+  async scrub({ config, from, hasIndex }) {
+    const { blockStore, call, ...parts } = await open(config);
+    const { store, clusterId, scrub } = config;
+    const scanContents = (request: { from: string; limit: number }) => call('scanContents', request);
+    const options = {
+      ...parts,
+      blockStore,
+      index: { ...objectCalls(call), scanContents, ...(!hasIndex && NO_INDEX) },
+      async expectStore() {
+        await (store.kind === 'file' ? checkFileStore(store.directory, clusterId) : blockStore.status());
+      },
+      bytesPerSecond: scrub.bytesPerSecond,
+      clock,
+    };
+    const report = throttled((progress: typeof from) => channel.notify('scrubbed', progress));
+    return new Scrub({ ...options, volumes: (id) => channel.request('volumes', { from: id }), report }, from).run();
+  },
+  async hash({ config, map, usesIndex }) {
+    const { call, ...parts } = await open(config);
+    const pages = new HashmapPages({ ...parts, index: usesIndex ? objectCalls(call) : NO_INDEX });
+    const merkle = new MerkleHash();
+    const report = throttled((offset: number) => channel.notify('hashed', { offset }));
+    let count = 0;
+    for await (const hash of pages.ofSnapshot(map, report)) {
+      merkle.add(hash);
+      report(count++ * BLOCK_BYTES);
+    }
+    return { hash: merkle.digest(), isStored: usesIndex && pages.unstoredPages === 0 };
+  },
+};
+const channel = new Channel<ScrubProcessMethods, ScrubParentMethods>(process, handlers, SCRUB_PARENT, clock);
+
+lowerCpuPriority();
+
+// A read that the store does not complete would delay a normal exit.
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+// These signals may reach the whole process group. The control process handles them.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
+
+async function open(config: NodeConfig) {
+  const log = openLog(config, 'scrub');
+  dieOnBugs(log);
+  const { call } = new IndexClient(join(config.dataDirectory, FILES_SOCKET), clock);
+  return { blockStore: await openStore(config, true, log), pageCache: new PageCache(), call, log };
+}
+
+function throttled<Value>(send: (value: Value) => void): (value: Value) => void {
+  let sentMs = Number.NEGATIVE_INFINITY;
+  return (value) => {
+    if (clock.nowMs() - sentMs < NOTICE_MS) return;
+    sentMs = clock.nowMs();
+    send(value);
+  };
+}

@@ -1,0 +1,55 @@
+/** Lists the content of all objects and of their older versions, for the scrub. */
+import type { Table } from '../../mapper/index.ts';
+import { next, type ObjectKey, prefixEnd } from '../core/keys.ts';
+import type { ObjectRecord } from '../core/records.ts';
+import { objectOf } from '../object-codec.ts';
+import { unexpired } from './expiry.ts';
+
+/** The key prefixes of objects and of older versions. An object that is replaced during a scan is thus not missed. */
+const KINDS = [Buffer.from('o'), Buffer.from('v')];
+
+export interface ScannedContent extends ObjectKey {
+  /** The record's position in the scan. */
+  readonly position: string;
+  /** Null for the current object. */
+  readonly version: string | null;
+  /** Without its headers. */
+  readonly record: ObjectRecord;
+}
+
+export interface ScanCalls {
+  /**
+   * Returns up to `limit` records from a position on; the first position is empty. `next` is null after the last
+   * record. Sent from feature level 4.
+   */
+  scanContents(request: {
+    readonly from: string;
+    readonly limit: number;
+  }): Promise<{ readonly contents: readonly ScannedContent[]; readonly next: string | null }>;
+}
+
+const positionOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
+
+export const positionAfter = (position: string): string => positionOf(next(Buffer.from(position, 'base64')));
+
+export async function scanContents(
+  table: Pick<Table, 'scan'>,
+  wallMs: number,
+  { from, limit }: Parameters<ScanCalls['scanContents']>[0],
+): ReturnType<ScanCalls['scanContents']> {
+  const start = Buffer.from(from, 'base64');
+  const [kind, following] = KINDS.filter((each) => start.compare(prefixEnd(each)) < 0);
+  if (kind === undefined) return { contents: [], next: null };
+  const page = await table.scan({ from: start.compare(kind) < 0 ? kind : start, to: prefixEnd(kind), limit });
+  const contents = page.entries.flatMap((entry): ScannedContent[] => {
+    const names = Buffer.from(entry.key.subarray(1)).toString().split('\0');
+    const [account = '', container = '', name = '', number] = names;
+    // The summary of an object's versions has no content.
+    const record = number === '' ? null : unexpired(objectOf(entry), wallMs);
+    if (record === null) return [];
+    const version = number ?? null;
+    return [{ account, container, name, position: positionOf(entry.key), version, record: { ...record, headers: {} } }];
+  });
+  const nextKey = page.next ?? following;
+  return { contents, next: nextKey === undefined ? null : positionOf(nextKey) };
+}
