@@ -177,6 +177,7 @@ describe('completion', () => {
         'node',
         'doctor',
         'gc',
+        'scrub',
         'account',
         'objects',
         'sync',
