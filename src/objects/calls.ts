@@ -54,6 +54,8 @@ export interface ListedObject {
   readonly name: string;
   readonly bytes: number;
   readonly etag: string;
+  /** Present for a static large object, where `bytes` is its total size and `etag` that of the manifest. */
+  readonly sloEtag?: string;
   readonly contentType: string;
   readonly modifiedAtMs: number;
 }
@@ -99,7 +101,7 @@ export interface NewContent extends PieceContent<NewPiece> {
   readonly merkle?: string;
 }
 
-export interface UploadCommit extends Commit, NewContent {
+export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo'> {
   readonly headers: Headers;
   readonly deleteAt: number | null;
   readonly etag: string;
@@ -141,7 +143,7 @@ interface ObjectVersion extends ObjectKey {
   readonly upload: string;
 }
 
-export interface ObjectChange extends ObjectVersion {
+export interface ObjectChange extends ObjectVersion, Pick<Commit, 'writer'> {
   /** These replace all of the object's headers, unless `isMerge` is set. */
   readonly headers: Headers;
   /** Sent from feature level 4. The object keeps its other headers, and its expiry time if `deleteAt` is null. */

@@ -22,6 +22,14 @@ export type { SnapshotMap } from './core/hashmaps.ts';
 export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
+export {
+  type ByteRange,
+  isManifest,
+  MANIFEST_HEADER,
+  MANIFEST_LIMITS,
+  parseSegmentPath,
+  rangeOf,
+} from './core/manifests.ts';
 export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
 export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, quotaStatus } from './core/quotas.ts';
 export type { AccountRecord, Headers, ObjectRecord, Quota } from './core/records.ts';
@@ -52,15 +60,29 @@ export {
 export { copyObject } from './operations/copy.ts';
 export type { Hashmap } from './operations/hashmap-blocks.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
+export { openLargeObjectAsWriter } from './operations/large/open.ts';
+export { entriesOf, SegmentError } from './operations/large/segments.ts';
 export {
+  deleteWithSegments,
+  InvalidSegments,
+  type ManifestUpload,
+  putStaticManifest,
+  type RequestedEntry,
+  type SegmentMismatch,
+  type SegmentProblem,
+} from './operations/large/static.ts';
+export {
+  checkManifestWriter,
   deleteObject,
   getObject,
   MAX_NAME_BYTES,
   MAX_OBJECT_BYTES,
   type ObjectContext,
   putObject,
+  targetOf,
   updateObject,
 } from './operations/objects.ts';
+export { getOwnContent, objectWith } from './operations/own-content.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';

@@ -1,9 +1,11 @@
 /** The stored form of objects and tombstones. Version 1 is the format of 0.3.0, which feature level 3 still writes. */
+
 import { EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
 import type { ListedObject } from './calls.ts';
+import { isManifest } from './core/manifests.ts';
 import { hasPieces, runsOf } from './core/pieces.ts';
-import type { KeptSnapshot, ObjectRecord, Tombstone } from './core/records.ts';
+import type { KeptSnapshot, ObjectRecord, StaticTotals, Tombstone } from './core/records.ts';
 import { CONTENT_MESSAGES, contentOf, type StoredContent, storedContent } from './piece-codec.ts';
 import { encodeBytes, recordCodec } from './record-codec.ts';
 
@@ -11,6 +13,7 @@ const OPTIONS = {
   newestVersion: 2,
   messages: {
     ...CONTENT_MESSAGES,
+    StaticTotals: { fields: { size: { id: 1, type: 'double' }, etag: { id: 2, type: 'string' } } },
     Snapshot: { fields: { id: { id: 1, type: 'double' }, root: { id: 2, type: 'Root' } } },
     Root: {
       fields: {
@@ -31,6 +34,7 @@ const LISTED_FIELDS = {
   modifiedAtMs: { id: 6, type: 'double' },
   snapshot: { id: 9, type: 'Snapshot' },
   etag: { id: 11, type: 'string' },
+  slo: { id: 20, type: 'StaticTotals' },
 };
 const OBJECT_FIELDS = {
   ...LISTED_FIELDS,
@@ -70,6 +74,7 @@ interface StoredObject
   readonly snapshot?: StoredSnapshot;
   readonly content?: StoredContent;
   readonly merkle?: Uint8Array;
+  readonly slo?: StaticTotals;
 }
 
 interface StoredTombstone extends StoredTag, Pick<Tombstone, 'epoch' | 'atMs' | 'modifiedAtMs'> {
@@ -105,6 +110,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(content && contentOf(content, entry.blocks)),
     ...(merkle?.length && { merkle: encodeBytes(merkle) }),
     ...(writer && { writer }),
+    ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
   };
 }
 
@@ -125,7 +131,9 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
   const version2 = {
     ...otherTag,
     ...(hasPieces(record) && { content: storedContent(record) }),
-    ...(merkle !== undefined && { merkle: Buffer.from(merkle, 'hex') }),
+    ...(record.slo !== undefined && { slo: record.slo }),
+    // Clients would take the hash of a manifest for that of the large object.
+    ...(merkle !== undefined && !isManifest(record) && { merkle: Buffer.from(merkle, 'hex') }),
     ...(writer !== undefined && { writer }),
   };
   const value = objects.encode({ ...version1, ...version2 }, versionWith(version2));
@@ -135,7 +143,8 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
 export function listedObject(name: string, records: Buffer, start: number, end: number): ListedObject {
   const stored = listedObjects.decode(records, start, end);
   const { size, contentType, modifiedAtMs, snapshot } = stored;
-  return { name, bytes: size, etag: etagOf(stored, snapshot?.id), contentType, modifiedAtMs };
+  const listed = { name, bytes: size, etag: etagOf(stored, snapshot?.id), contentType, modifiedAtMs };
+  return stored.slo ? { ...listed, bytes: stored.slo.size, sloEtag: stored.slo.etag } : listed;
 }
 
 export function tombstoneOf(entry: TableEntry | null): Tombstone | null {

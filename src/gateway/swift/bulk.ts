@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { decodeName, type HttpResponse, split, text } from '../object-http/exchange.ts';
-import { element } from '../object-http/xml.ts';
+import { element, type Fields } from '../object-http/xml.ts';
 import { FORMS, formOf, type ListForm, NOT_ACCEPTABLE } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
 
@@ -37,7 +37,7 @@ export async function handleBulkDelete(request: SwiftRequest, context: core.Requ
     batch = [];
   }
   await remove(batch, context, outcome);
-  return { status: 200, headers: { 'content-type': FORMS[form] }, body: formatted(outcome, form) };
+  return bulkResponse(outcome, form);
 }
 
 async function remove(lines: readonly string[], context: core.RequestContext, outcome: Outcome): Promise<void> {
@@ -87,7 +87,7 @@ function trimmed(line: string): string {
 }
 
 /** Uses the field names that Swift clients expect. */
-function formatted({ removed, missing, errors }: Outcome, form: ListForm): string {
+export function bulkResponse({ removed, missing, errors }: Outcome, form: ListForm): HttpResponse {
   const status = errors.length > 0 ? '400 Bad Request' : '200 OK';
   const fields = {
     'Number Deleted': removed,
@@ -95,6 +95,15 @@ function formatted({ removed, missing, errors }: Outcome, form: ListForm): strin
     'Response Body': '',
     'Response Status': status,
   };
+  return reportResponse('delete', fields, errors, form);
+}
+
+/** Reports on a request for several objects. `root` names the XML document. */
+export function reportResponse(root: string, fields: Fields, errors: Outcome['errors'], form: ListForm): HttpResponse {
+  return { status: 200, headers: { 'content-type': FORMS[form] }, body: formatted(root, fields, errors, form) };
+}
+
+function formatted(root: string, fields: Fields, errors: Outcome['errors'], form: ListForm): string {
   if (form === 'json') return JSON.stringify({ ...fields, Errors: errors });
   if (form === 'plain') {
     const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
@@ -104,6 +113,6 @@ function formatted({ removed, missing, errors }: Outcome, form: ListForm): strin
     ([name, value]) => [name.toLowerCase().replaceAll(' ', '_'), value] as const,
   );
   const failures = errors.map(([name, reason]) => element('object', { name, status: reason }));
-  const opening = element('delete', Object.fromEntries(inner)).replace('</delete>', '');
-  return `${opening}<errors>${failures.join('')}</errors></delete>`;
+  const opening = element(root, Object.fromEntries(inner)).replace(`</${root}>`, '');
+  return `${opening}<errors>${failures.join('')}</errors></${root}>`;
 }

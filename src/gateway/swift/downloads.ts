@@ -1,18 +1,16 @@
 /** Responses to GET and HEAD of an object: preconditions, and the whole content or one or more ranges. */
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import parseRanges from 'range-parser';
-import { evaluateConditions, type StoredObject } from '../../objects/index.ts';
+import { type ByteRange, evaluateConditions, type StoredObject } from '../../objects/index.ts';
 import { conditionsOf, firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { timestamp } from './responses.ts';
 
 /** More ranges are refused: each costs a part header, however small it is. */
 const MAX_RANGES = 50;
 
-const NO_SEGMENTS = Buffer.from('[]');
-
-export function downloadResponse(stored: StoredObject, request: HttpRequest['headers'], query: URLSearchParams) {
-  const object = !stored.hasMd5 && query.get('multipart-manifest') === 'get' ? manifestOf(stored) : stored;
-  const { bytes, contentType, etag, hasMd5, modifiedAtMs, metadata } = object;
+/** `parts` replaces the ranges of the request. */
+export function downloadResponse(object: StoredObject, request: HttpRequest['headers'], parts?: readonly ByteRange[]) {
+  const { bytes, contentType, etag, hasMd5, modifiedAtMs, metadata, large } = object;
   const headers = {
     ...(metadata && { ...metadata.headers, 'x-timestamp': timestamp(modifiedAtMs) }),
     ...(metadata?.deleteAt && { 'x-delete-at': String(metadata.deleteAt) }),
@@ -21,13 +19,13 @@ export function downloadResponse(stored: StoredObject, request: HttpRequest['hea
     // Swift clients compare an MD5 without quotes, and expect quotes around any other ETag.
     etag: hasMd5 ? etag : `"${etag}"`,
     'last-modified': new Date(modifiedAtMs).toUTCString(),
-    ...(!stored.hasMd5 && { 'x-static-large-object': 'True' }),
+    // Clients compare any other object with its ETag.
+    ...(!hasMd5 && large?.kind !== 'dynamic' && { 'x-static-large-object': 'True' }),
+    ...(large?.kind === 'static' && { 'x-manifest-etag': large.manifest.etag }),
   };
   const verdict = evaluateConditions(conditionsOf(request), object);
   if (verdict !== 'met') return { status: verdict === 'unmet' ? 412 : 304, headers };
-  const ranges = isUnchanged(object, firstHeader(request, 'if-range'))
-    ? rangesOf(bytes, firstHeader(request, 'range'))
-    : null;
+  const ranges = parts ?? requestedRanges(object, request);
   if (ranges === null)
     return { status: 200, headers: { ...headers, 'content-length': bytes }, body: object.read(0, bytes) };
   const [first, ...others] = ranges;
@@ -41,44 +39,25 @@ export function downloadResponse(stored: StoredObject, request: HttpRequest['hea
   };
 }
 
-/**
- * An object without an MD5 is presented as a static large object, so clients fetch its manifest to find the segments
- * that they must delete with it. It has none. The manifest must carry `X-Static-Large-Object` too, or `swift download
- * --skip-identical` saves it as the object's content.
- */
-function manifestOf({ name, modifiedAtMs, metadata }: StoredObject): StoredObject {
-  const { 'content-encoding': _, ...headers } = metadata?.headers ?? {};
-  return {
-    name,
-    modifiedAtMs,
-    bytes: NO_SEGMENTS.byteLength,
-    contentType: 'application/json; charset=utf-8',
-    etag: createHash('md5').update(NO_SEGMENTS).digest('hex'),
-    hasMd5: true,
-    ...(metadata && { metadata: { ...metadata, headers } }),
-    async *read(start, end) {
-      yield NO_SEGMENTS.subarray(start, end);
-    },
-  };
+function requestedRanges(object: StoredObject, request: HttpRequest['headers']): ByteRange[] | null {
+  if (!isUnchanged(object, firstHeader(request, 'if-range'))) return null;
+  const ranges = rangesOf(object.bytes, firstHeader(request, 'range'));
+  // Swift sends the whole of a dynamic large object in place of several ranges.
+  return object.large?.kind === 'dynamic' && ranges !== null && ranges.length > 1 ? null : ranges;
 }
 
 /**
  * Evaluates `If-Range` (RFC 9110, section 13.1.5): only the strong ETag or the exact `Last-Modified` date matches.
- * Clients return an ETag with or without quotes, as they received it.
+ * Clients return an ETag with or without quotes, as they received it. The segments of a dynamic large object change
+ * without its date.
  */
-function isUnchanged({ etag, modifiedAtMs }: StoredObject, validator: string | undefined): boolean {
+function isUnchanged({ etag, modifiedAtMs, large }: StoredObject, validator: string | undefined): boolean {
   return (
     validator === undefined ||
     validator === etag ||
     validator === `"${etag}"` ||
-    validator === new Date(modifiedAtMs).toUTCString()
+    (large?.kind !== 'dynamic' && validator === new Date(modifiedAtMs).toUTCString())
   );
-}
-
-interface ByteRange {
-  readonly start: number;
-  /** Exclusive. */
-  readonly end: number;
 }
 
 /** Returns null for the whole object, and an empty list if no range is satisfiable. */

@@ -27,7 +27,7 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
   await core.requireUpgrade(context.core);
   if ((request.query.get('format') ?? 'json') !== 'json') return text(406, 'A hashmap needs format=json.');
   const { range: _range, ...conditions } = request.headers;
-  const plain = downloadResponse(object, conditions, new URLSearchParams());
+  const plain = downloadResponse(object, conditions);
   if (plain.status !== 200) return plain;
   const headers = Object.entries(plain.headers).filter(([name]) => !CONTENT_HEADERS.includes(name));
   const hashes = context.core.data.hashmaps.of(context.resource, object);

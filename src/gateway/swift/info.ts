@@ -3,6 +3,7 @@
 import {
   BLOCK_BYTES,
   HEADER_LIMITS,
+  MANIFEST_LIMITS,
   MAX_CONTAINER_BYTES,
   MAX_HASHES,
   MAX_NAME_BYTES,
@@ -15,7 +16,7 @@ import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
 
-export function infoOf(version: string): object {
+export function infoOf(version: string, isUpgraded: boolean): object {
   return {
     swift: {
       version,
@@ -38,6 +39,17 @@ export function infoOf(version: string): object {
     bulk_delete: { max_deletes_per_request: MAX_REMOVED, max_failed_deletes: MAX_REMOVED },
     tempurl: { methods: SIGNED_METHODS, allowed_digests: DIGESTS },
     pithos: { block_size: BLOCK_BYTES, block_hash: BLOCK_HASH, max_hashes: MAX_HASHES },
+    // Clients use what is listed, so a feature that still gives 501 must be absent.
+    ...(isUpgraded && {
+      dlo: { max_segments: MANIFEST_LIMITS.totalSegments },
+      slo: {
+        max_manifest_segments: MANIFEST_LIMITS.segments,
+        max_manifest_size: MANIFEST_LIMITS.bytes,
+        max_manifest_depth: MANIFEST_LIMITS.depth,
+        min_segment_size: 1,
+        allow_async_delete: false,
+      },
+    }),
     tempauth: { account_acls: false },
   };
 }

@@ -106,8 +106,9 @@ export function formatObjects(
     'object',
     entries,
     form,
-    ({ name, etag, bytes, contentType, modifiedAtMs }) => {
-      return { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
+    ({ name, etag, sloEtag, bytes, contentType, modifiedAtMs }) => {
+      const row = { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
+      return sloEtag === undefined || form !== 'json' ? row : { ...row, slo_etag: `"${sloEtag}"` };
     },
   );
 }

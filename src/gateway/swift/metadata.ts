@@ -1,6 +1,6 @@
 /** Parses the request headers that are stored with an account, a container or an object. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { type Headers, headersProblem, normalizeAcl } from '../../objects/index.ts';
+import { type Headers, headersProblem, MANIFEST_HEADER, normalizeAcl } from '../../objects/index.ts';
 import { firstHeader, type HttpRequest } from '../object-http/exchange.ts';
 
 /** The limit for one header. The HTTP parser limits their total. */
@@ -13,6 +13,7 @@ const OBJECT_HEADERS = [
   'content-language',
   'expires',
   'x-robots-tag',
+  MANIFEST_HEADER,
 ];
 const ACL_HEADERS = ['x-container-read', 'x-container-write'];
 

@@ -1,10 +1,12 @@
 /** Requests for an object. */
+
 import { extname } from 'node:path/posix';
 import mime from 'mime';
 import * as core from '../../objects/index.ts';
 import { conditionsOf, decodeName, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
-import { downloadResponse, rangesOf } from './downloads.ts';
+import { rangesOf } from './downloads.ts';
 import { hashList, hashmapResponse, putHashmap } from './hashmaps.ts';
+import { deleteLargeObject, download, invalidSegmentsResponse, uploadManifest } from './large-objects.ts';
 import { parseExpiry, parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
@@ -16,8 +18,8 @@ const SMALL_UPLOAD_BYTES = 64 << 10;
 export async function handleObject(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const { method, headers, query } = request;
   if (isReading(method) && query.has('hashmap')) return hashmapResponse(request, context);
-  if (isReading(method)) return downloadResponse(await core.getObject(context), headers, query);
-  if (isCopy(method, headers)) return copy(request, context);
+  if (isReading(method)) return download(request, context);
+  if (isCopy(method, headers)) return copy(request, context).catch((error) => invalidSegmentsResponse(request, error));
   if (method === 'PUT') return upload(request, context);
   if (method === 'POST') {
     await core.updateObject(context, () => ({
@@ -31,7 +33,11 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
   const deleteAt = firstHeader(headers, 'x-if-delete-at');
   if (deleteAt !== undefined && !/^\d+$/.test(deleteAt))
     return text(400, 'X-If-Delete-At must be a number of seconds.');
-  await core.deleteObject(context, { ...conditionsOf(headers), ...(deleteAt && { deleteAt: Number(deleteAt) }) });
+  const conditions = { ...conditionsOf(headers), ...(deleteAt && { deleteAt: Number(deleteAt) }) };
+  // Clients send the parameter for every object without an MD5, which need not have segments.
+  if (query.get('multipart-manifest') === 'delete' && context.found.object?.slo !== undefined)
+    return deleteLargeObject(request, context, conditions);
+  await core.deleteObject(context, conditions);
   return empty(204);
 }
 
@@ -41,8 +47,9 @@ export function isCopy(method: string, headers: SwiftRequest['headers']): boolea
 
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */
 export function isSmallUpload({ method, headers, query }: SwiftRequest): boolean {
-  if (query.has('hashmap')) return false;
-  if (method !== 'PUT' || ['expect', 'etag', 'x-copy-from'].some((name) => headers[name] !== undefined)) return false;
+  if (query.has('hashmap') || query.has('multipart-manifest')) return false;
+  if (method !== 'PUT' || ['expect', 'etag', 'if-match', 'x-copy-from'].some((name) => headers[name] !== undefined))
+    return false;
   return Number(firstHeader(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
 }
 
@@ -62,19 +69,20 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
     const result = await putHashmap(request, context, { ...change, contentType });
     return 'missing' in result ? hashList(409, result.missing) : created(result, { 'x-object-hash': result.merkle });
   }
-  const committed = await core.putObject(context, {
-    ...change,
-    contentType,
-    conditions: conditionsOf(headers),
-    body,
-    length: encoding === undefined ? Number(length) : null,
-    md5: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
-  });
-  return created(committed);
+  const declared = encoding === undefined ? Number(length) : null;
+  const fields = { ...change, contentType, conditions: conditionsOf(headers), length: declared };
+  const etag = firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase();
+  if (query.get('multipart-manifest') === 'put') {
+    const respond = (committed: core.Committed) => created(committed, { etag: `"${committed.etag}"` });
+    return uploadManifest(request, context, { ...fields, etag }, respond);
+  }
+  if (headers['x-static-large-object'] !== undefined)
+    return text(400, 'X-Static-Large-Object is reserved. Upload a manifest with ?multipart-manifest=put.');
+  return created(await core.putObject(context, { ...fields, body, md5: etag }));
 }
 
 /** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end. */
-async function copy({ method, headers }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+async function copy({ method, headers, query }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   if (Number(firstHeader(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy request must not have a body.');
   const header = method === 'COPY' ? 'destination' : 'x-copy-from';
   const [path, prefixed] = [
@@ -85,7 +93,8 @@ async function copy({ method, headers }: SwiftRequest, context: core.ObjectConte
   if (path === null || !account) return text(412, `The header ${header} must have the form CONTAINER/OBJECT.`);
   const other = { account, ...path };
   const [from, to] = method === 'COPY' ? [context.resource, other] : [other, context.resource];
-  const { source, ...committed } = await core.copyObject(context, { from, to }, ({ bytes }, wallMs) => {
+  const asManifest = query.get('multipart-manifest') === 'get';
+  const { source, ...committed } = await core.copyObject(context, { from, to, asManifest }, ({ bytes }, wallMs) => {
     // `If-None-Match: *` applies to the target, and all other conditions to the source.
     const { noneMatch, ...others } = conditionsOf(headers);
     const isCreateOnly = noneMatch?.includes('*') === true;

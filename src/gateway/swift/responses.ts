@@ -1,6 +1,12 @@
 /** Swift's statuses and texts for the results and errors of the object core. */
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
-import { MAX_CONTAINER_BYTES, MAX_NAME_BYTES, ObjectError, type ObjectErrorReason } from '../../objects/index.ts';
+import {
+  MAX_CONTAINER_BYTES,
+  MAX_NAME_BYTES,
+  ObjectError,
+  type ObjectErrorReason,
+  SegmentError,
+} from '../../objects/index.ts';
 import { type HttpResponse, text } from '../object-http/exchange.ts';
 import { ACCOUNT_PREFIX } from './parsing.ts';
 
@@ -13,6 +19,12 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'too-many-headers': [400, 'The metadata would exceed the limits listed at /info.'],
   'block-count': [400, 'A hashmap must have one hash for each 4 MiB of "bytes".'],
   'block-length': [400, 'The last block of the hashmap is longer than "bytes" allows.'],
+  'bad-manifest': [
+    400,
+    'X-Object-Manifest must have the form CONTAINER/PREFIX, and a static large object cannot have it.',
+  ],
+  'manifest-by-url': [400, 'A temporary URL cannot write X-Object-Manifest, a static manifest or its segments.'],
+  'too-many-segments': [400, 'One request deletes at most 10000 segments. Delete the nested manifests first.'],
   unauthenticated: [401, 'Authenticate at /auth/v1.0 and send the token in X-Auth-Token.'],
   'bad-signature': [401, 'The temporary URL has expired or its signature does not match.'],
   revoked: [401, 'Access was revoked during the request.'],
@@ -34,6 +46,8 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   closed: [503, 'The upload expired before it was committed. Send it again.'],
 };
 
+const BAD_SEGMENT =
+  'A segment of this large object is missing, has changed, must not be read, or exceeds the limits listed at /info.';
 const DAMAGED: Failure = [500, 'Stored data is missing or damaged. The log of the node has the cause.'];
 const INTERNAL: Failure = [500, 'The request failed on the server. The log of the node has the cause.'];
 /** An absent object is an `ObjectError`. `not-found` is about a page or block that should exist, and is never 404. */
@@ -52,6 +66,8 @@ export function errorResponse(thrown: unknown): HttpResponse {
     if (status === 401) return unauthorized(`${ACCOUNT_PREFIX}${thrown.account}`, message);
     return status === 405 ? notAllowed(['GET', 'HEAD'], message) : text(status, message);
   }
+  // The message of the error names the segment, which the client may have no right to know.
+  if (thrown instanceof SegmentError) return { ...text(409, BAD_SEGMENT), error: thrown };
   const error = ArchipelagoError.from(thrown, 'handling the request');
   // Swift clients match some of these messages exactly.
   if (error.code === 'invalid-argument') return { ...text(400, ''), body: error.message };

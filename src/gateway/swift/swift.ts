@@ -61,7 +61,7 @@ export class Swift implements http.ProtocolHandler {
     const [path = '', query = ''] = split(request.url, '?');
     const endpoint = endpointOf(path);
     if (endpoint === 'healthcheck') return text(200, 'OK');
-    if (endpoint === 'info') return http.json(infoOf(this.version));
+    if (endpoint === 'info') return http.json(infoOf(this.version, await this.core.data.isUpgraded()));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');

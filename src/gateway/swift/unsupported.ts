@@ -10,7 +10,6 @@ import { isReading, isTrue, type SwiftRequest } from './parsing.ts';
 
 const WRITING = ['PUT', 'POST', 'COPY'];
 
-const SEGMENTS = 'large objects made of segments (one upload may have 5 TiB)';
 const VERSIONS = 'object versioning';
 const PARTIAL = 'partial updates (upload the whole object)';
 const SHARING = 'sharing single objects (use a container ACL or a temporary URL)';
@@ -22,7 +21,6 @@ const HEADERS = new Map([
   ['x-history-location', VERSIONS],
   ['x-move-from', 'moving objects (copy, then delete)'],
   ['x-object-bytes', PARTIAL],
-  ['x-object-manifest', SEGMENTS],
   ['x-object-sharing', SHARING],
   ['x-source-account', 'this way to name the source account (use X-Copy-From-Account)'],
   ['x-source-object', PARTIAL],
@@ -51,7 +49,9 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
     return ['?hashmap', 'hashmaps in this request (use GET, or PUT without a source)'];
   if (query.has('update') && !isReading(method) && method !== 'POST')
     return ['?update', 'merging metadata in this request (use POST)'];
-  if (query.get('multipart-manifest') === 'put') return ['?multipart-manifest=put', SEGMENTS];
+  if (query.get('multipart-manifest') === 'put' && (query.has('hashmap') || isCopy(method, headers)))
+    return ['?multipart-manifest=put', 'manifests in a copy or a hashmap (copy with ?multipart-manifest=get)'];
+  if (query.has('part-number') && isCopy(method, headers)) return ['?part-number', 'copying a part (use Range)'];
   // In Swift, `null` is the version of an object in a container without versioning.
   if ((query.get('version-id') || 'null') !== 'null') return ['?version-id', VERSIONS];
   // Web pages add `?version` to the URLs of public objects to bypass caches. A Pithos client sends a token.

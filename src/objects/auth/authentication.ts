@@ -140,7 +140,17 @@ export class Authentication {
     const hasThatKey =
       keySign === null ? issuedAtMs >= changedAtMs : keySign === fingerprintKey(found.tokenSecret, keyHash);
     if (!hasThatKey) return null;
-    const keyId = createHash('sha256').update(`${changedAtMs} ${keyHash}`).digest('base64url').slice(0, KEY_ID_LENGTH);
-    return { account, user, keyId, isOperator: found.user.role === 'operator', isMember: found.user.role === 'member' };
+    return identityFor(found.user);
   }
+
+  /** Returns the current rights of a user who is not the client, or null if the user was removed. */
+  async identityOf(account: string, user: string): Promise<Identity | null> {
+    const found = await this.users.user(account, user);
+    return found && identityFor(found.user);
+  }
+}
+
+function identityFor({ account, name, role, keyHash, changedAtMs }: UserRecord): Identity {
+  const keyId = createHash('sha256').update(`${changedAtMs} ${keyHash}`).digest('base64url').slice(0, KEY_ID_LENGTH);
+  return { account, user: name, keyId, isOperator: role === 'operator', isMember: role === 'member' };
 }

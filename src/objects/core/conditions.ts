@@ -18,9 +18,10 @@ export interface Conditions {
  */
 export function evaluateConditions(
   { match, noneMatch, modifiedSinceMs, unmodifiedSinceMs, deleteAt }: Conditions,
-  object: (Pick<ObjectRecord, 'etag' | 'modifiedAtMs'> & Partial<Pick<ObjectRecord, 'deleteAt'>>) | null,
+  object: (Pick<ObjectRecord, 'etag' | 'modifiedAtMs'> & Partial<Pick<ObjectRecord, 'deleteAt' | 'slo'>>) | null,
 ): 'met' | 'unmet' | 'known' {
-  const isNamed = (tags: readonly string[]) => object !== null && (tags.includes('*') || tags.includes(object.etag));
+  const isNamed = (tags: readonly string[]) =>
+    object !== null && tags.some((tag) => tag === '*' || tag === object.etag || tag === object.slo?.etag);
   // HTTP dates have a resolution of one second.
   const modifiedAtMs = object === null ? null : Math.floor(object.modifiedAtMs / 1000) * 1000;
   if (match !== undefined && !isNamed(match)) return 'unmet';

@@ -56,6 +56,12 @@ export interface KeptSnapshot {
   readonly root: PageRef | null;
 }
 
+/** The size and the ETag of the content that a static manifest describes. */
+export interface StaticTotals {
+  readonly size: number;
+  readonly etag: string;
+}
+
 export interface ObjectRecord extends ObjectBlocks {
   /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
@@ -65,8 +71,13 @@ export interface ObjectRecord extends ObjectBlocks {
   readonly etag: string;
   /** The Merkle hash in hex. Present if all pieces have a SHA-256, and all but the last are full. */
   readonly merkle?: string;
-  /** `ACCOUNT:USER` of the request that created the object. Absent for a temporary URL, and below feature level 4. */
+  /**
+   * `ACCOUNT:USER` of the request that created the object, or that last set its dynamic manifest. Absent for a
+   * temporary URL, and below feature level 4.
+   */
   readonly writer?: string;
+  /** Present if the object's own content is a static manifest. Counts and quotas use only the own size. */
+  readonly slo?: StaticTotals;
   readonly contentType: string;
   readonly headers: Headers;
   readonly modifiedAtMs: number;

@@ -1,4 +1,5 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
+
 import { randomBytes } from 'node:crypto';
 import type { Clock, Generation } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
@@ -8,6 +9,7 @@ import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './bl
 import { BodyBlocks } from './body-blocks.ts';
 import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
 import { Hashmaps } from './hashmaps.ts';
+import { ManifestMemory } from './manifest-memory.ts';
 import { UploadMemory } from './memory.ts';
 import { DraftRefused, PieceDraft } from './piece-draft.ts';
 import { PieceWriter, type PieceWriterOptions } from './piece-writer.ts';
@@ -53,6 +55,7 @@ export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOpti
 
 export class ObjectData {
   readonly reader: ContentReader;
+  readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
   readonly isUpgraded: () => Promise<boolean>;
   private readonly writer: PieceWriter;

@@ -2,6 +2,7 @@
  * The rules for accounts, containers and objects. The owner of the object index applies them in serial atomic steps.
  * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
+
 import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
 import { type Table, type TableEntry, toText } from '../../mapper/index.ts';
 import type { Commit, NewContent, ObjectCalls, PackedList, Refusal } from '../calls.ts';
@@ -26,6 +27,7 @@ import {
   tombstoneKey,
 } from '../core/keys.ts';
 import { Listing, type ListQuery } from '../core/listing.ts';
+import { changesSegments, isManifest } from '../core/manifests.ts';
 import { lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
@@ -157,13 +159,13 @@ export class ObjectService implements ObjectCalls {
   }
 
   commit(request: Request<'commit'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
-    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle } = request;
+    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle, slo } = request;
     const keys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
     return this.commitObject(request, attempt, keys, (step) => {
       const content = this.acceptContent(step, request);
       if ('refused' in content) return content;
       step.grow(content.size);
-      const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt };
+      const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
       return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
     });
   }
@@ -190,8 +192,12 @@ export class ObjectService implements ObjectCalls {
       const source = this.unlessExpired(objectOf(step.get(objectKey(from))));
       if (source === null) return refusal('no-object');
       if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
-      // Each object must have its own snapshot, and each account its own lists.
-      if (source.snapshot !== null || (source.list !== undefined && from.account !== request.account))
+      // Each object must have its own snapshot, and each account its own lists. A manifest needs its segments.
+      if (
+        source.snapshot !== null ||
+        isManifest(source) ||
+        (source.list !== undefined && from.account !== request.account)
+      )
         throw new ArchipelagoError('conflict', 'the source object was replaced by one that cannot be shared', {
           hint: 'copy it again',
         });
@@ -246,7 +252,7 @@ export class ObjectService implements ObjectCalls {
       if (done !== null) return committed(done);
       if (!step.isOpen(generation)) return refusal('closed');
       if (state.container === null) return refusal('no-container');
-      if (inPlace !== undefined && object?.etag !== inPlace.etag) return refusal('unmet');
+      if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
       if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
       const metadata = inPlace && mergeMetadata(inPlace, object!);
       if (metadata && headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
@@ -259,7 +265,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeObject(
-    { upload, headers, contentType, deleteAt, conditions, isMerge, ...key }: Request<'changeObject'>,
+    { upload, headers, contentType, deleteAt, conditions, isMerge, writer, ...key }: Request<'changeObject'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     return this.onObject<Refused | Committed>(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
@@ -272,7 +278,10 @@ export class ObjectService implements ObjectCalls {
       if (headersProblem(changed.headers) !== null) return refusal('too-many-headers');
       if (hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType }))
         step.grow();
-      const after = { ...object, ...changed, modifiedAtMs: this.clock.wallMs() };
+      // Otherwise a user could point a manifest at segments that only its previous writer may read.
+      const { writer: previous, ...kept } = object;
+      const current = changesSegments(object.headers, changed.headers) ? writer : previous;
+      const after = { ...kept, ...changed, ...(current && { writer: current }), modifiedAtMs: this.clock.wallMs() };
       replaceObject(this, step, state, after);
       return committed(after);
     });

@@ -1,13 +1,28 @@
 /** Server-side copies. The principal must be allowed to read the source and to write the target. */
+
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Committed, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import { type ObjectKey, objectKey } from '../core/keys.ts';
+import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { holderOf } from '../core/pieces.ts';
+import type { ObjectRecord } from '../core/records.ts';
 import { isVirtual, openOther } from './context.ts';
-import { checkTarget, getObject, type ObjectContext, targetOf, writerOf } from './objects.ts';
+import { canShareSegments, shareSegments } from './large/share-segments.ts';
+import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
+import {
+  checkTarget,
+  getObject,
+  MAX_OBJECT_BYTES,
+  type ObjectContext,
+  prepareWrite,
+  putObject,
+  targetOf,
+  writerOf,
+} from './objects.ts';
+import { getOwnContent } from './own-content.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
@@ -18,18 +33,21 @@ export interface CopyOptions extends MetadataChange {
   /** The conditions on the target. */
   readonly conditions: Conditions;
   readonly fromConditions: Conditions;
-  /** The bytes to copy; `end` is exclusive. Null if the client's range cannot be satisfied. */
-  readonly range: { readonly start: number; readonly end: number } | null;
+  /** The bytes to copy. Null if the client's range cannot be satisfied. */
+  readonly range: ByteRange | null;
 }
 
-/** One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. */
+/**
+ * One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. The copy
+ * of a large object is an ordinary object with its content, or with `asManifest` a manifest with the same segments.
+ */
 export async function copyObject(
   context: ObjectContext,
-  { from, to }: { from: ObjectKey; to: ObjectKey },
+  { from, to, asManifest = false }: { from: ObjectKey; to: ObjectKey; asManifest?: boolean },
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const source = await getObject(await openOther(context, 'read', from));
+    const source = await (asManifest ? getOwnContent : getObject)(await openOther(context, 'read', from));
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
     const copied = await copy(target, from, source, describe(source, target.wallMs));
@@ -49,11 +67,14 @@ async function copy(
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { index, data } = core;
+  await prepareWrite(target, options);
   checkTarget(target, options);
   if (range === null) throw new ObjectError('bad-range');
   const { start, end } = range;
   const { bytes, etag, modifiedAtMs, contentType, metadata, record } = source;
   const isWhole = end - start === bytes;
+  const own = source.large?.manifest.record ?? record;
+  if (own !== undefined && isManifest(own)) return copyLarge(target, from, source, { ...options, range, record: own });
   // Each account has its own piece lists.
   const foreign = isWhole && record?.list !== undefined && from.account !== to.account ? record : null;
   if (isWhole && record?.snapshot === null && foreign === null) {
@@ -68,7 +89,7 @@ async function copy(
   }
   // The owner does not read the source in the step that commits, so the source may change before that.
   const { conditions, fromConditions, ...change } = options;
-  const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
+  const isInPlace = isSameKey(from, to);
   if (
     evaluateConditions(fromConditions, source) !== 'met' ||
     (isInPlace && evaluateConditions(conditions, source) !== 'met')
@@ -104,4 +125,52 @@ async function copy(
   if (refusal === 'stale-source') return null;
   // The snapshot of a replaced object is dropped with its tombstone.
   return (isInPlace && refusal === 'unmet') || (metadata !== undefined && refusal === 'no-object') ? null : copied;
+}
+
+const isSameKey = (a: ObjectKey, b: ObjectKey): boolean =>
+  a.account === b.account && a.container === b.container && a.name === b.name;
+
+/** `source` is a large object or its manifest, and `record` that of the manifest. Returns null as `copy` does. */
+async function copyLarge(
+  target: ObjectContext,
+  from: ObjectKey,
+  source: StoredObject,
+  { record, range, fromConditions, ...options }: CopyOptions & { range: ByteRange; record: ObjectRecord },
+): Promise<Refused | Committed | null> {
+  const { core, resource: to } = target;
+  const { large } = source;
+  const isInPlace = isSameKey(from, to);
+  const isWhole = range.end - range.start === source.bytes;
+  const isMet = (conditions: Conditions) => evaluateConditions(conditions, source) === 'met';
+  if (!isMet(fromConditions) || (isInPlace && !isMet(options.conditions))) return { refused: 'unmet' };
+  if (large === undefined && !isWhole) throw new ObjectError('bad-range');
+  // The manifest header is neither inherited with the content, nor dropped with the other metadata.
+  const manifest = large === undefined ? (record.headers[MANIFEST_HEADER] ?? '') : '';
+  const metadata = mergeMetadata({ ...options, headers: { [MANIFEST_HEADER]: manifest, ...options.headers } }, record);
+  // A copy onto its own source must not undo a concurrent change.
+  const unchanged = { match: [record.etag], unmodifiedSinceMs: exactTime(record.modifiedAtMs) };
+  const fields = { ...metadata, conditions: isInPlace ? unchanged : options.conditions };
+  try {
+    if (large === undefined && record.slo !== undefined) {
+      const entries = await requestedEntriesOf(target, source);
+      return await putStaticManifest(target, { ...fields, entries, etag: undefined });
+    }
+    if (large === undefined || !isWhole || !(await canShareSegments(source.bytes, large))) {
+      const body = source.read(range.start, range.end);
+      return await putObject(target, { ...fields, body, length: range.end - range.start, md5: undefined });
+    }
+    if (source.bytes > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
+    checkTarget(target, fields);
+    await checkQuota(target, source.bytes);
+    const commit = { ...to, ...fields, ...writerOf(target) };
+    return unlessRefused(
+      await shareSegments<Committed>(core, to.account, source, (content) =>
+        core.index.commit({ ...commit, ...content }),
+      ),
+    );
+  } catch (error) {
+    const reason = error instanceof ObjectError ? error.reason : null;
+    if (reason === 'stale-source' || (isInPlace && reason === 'unmet')) return null;
+    throw error;
+  }
 }

@@ -8,7 +8,7 @@ import { MerkleHash } from '../core/hashes.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import { type ObjectCore, openOther, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
-import { checkTarget, type ObjectContext, writerOf } from './objects.ts';
+import { checkTarget, type ObjectContext, prepareWrite, writerOf } from './objects.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
@@ -30,9 +30,10 @@ export type HashmapResult = (Committed & { readonly merkle: string }) | { readon
 
 export async function putHashmap(
   opened: ObjectContext,
-  { readHashmap, etag: expected, progress, ...fields }: HashmapUpload,
+  { readHashmap, etag: expected, progress, ...upload }: HashmapUpload,
 ): Promise<HashmapResult> {
   const { core, resource } = opened;
+  const fields = { ...upload, conditions: await prepareWrite(opened, upload) };
   checkTarget(opened, fields);
   requireUser(opened);
   await requireUpgrade(core);

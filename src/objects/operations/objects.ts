@@ -1,13 +1,16 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
+
 import type { Commit, Committed } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { ObjectKey } from '../core/keys.ts';
+import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
-import { isMd5 } from '../object-codec.ts';
-import { enforce, isVirtual, NOT_LOOKED_UP, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
+import { enforce, NOT_LOOKED_UP, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
+import { conditionsOnRecord, openLargeObject } from './large/open.ts';
+import { existingRecord, getOwnContent } from './own-content.ts';
 import { checkQuota, withinQuota } from './quotas.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
@@ -18,22 +21,11 @@ export type ObjectContext = RequestContext<ObjectKey>;
 
 /** Returns the object's attributes. No data is read before `read` is called, so this also serves as stat. */
 export async function getObject(context: ObjectContext): Promise<StoredObject> {
-  enforce(context, 'read');
-  const { core, principal, resource } = context;
-  const { account, container, name } = resource;
-  if (isVirtual(core, resource)) {
-    const object = await core.virtual.object(account, container, name, principal.identity!);
-    if (object === null) throw new ObjectError('no-object');
-    return object;
-  }
-  const record = existingRecord(context);
-  const { size: bytes, etag, contentType, modifiedAtMs, snapshot } = record;
-  const content = { hasMd5: isMd5(etag), record, ...(snapshot !== null && { snapshotId: snapshot.id }) };
-  const read = (start: number, end: number) => core.data.read(record, start, end);
-  return { name, bytes, etag, contentType, modifiedAtMs, ...content, metadata: record, read };
+  const own = await getOwnContent(context);
+  return own.record !== undefined && isManifest(own.record) ? openLargeObject(context, own.record) : own;
 }
 
-export interface Upload extends Metadata {
+export interface Upload extends Metadata, Pick<ObjectRecord, 'slo'> {
   readonly body: AsyncIterable<Uint8Array> | undefined;
   /** Null if the client has not declared it. */
   readonly length: number | null;
@@ -42,9 +34,10 @@ export interface Upload extends Metadata {
   readonly conditions: Conditions;
 }
 
-export async function putObject(context: ObjectContext, { body, length, md5, ...fields }: Upload): Promise<Committed> {
+export async function putObject(context: ObjectContext, { body, length, md5, ...upload }: Upload): Promise<Committed> {
   const { core, resource } = context;
   if ((length ?? 0) > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
+  const fields = { ...upload, conditions: await prepareWrite(context, upload) };
   checkTarget(context, fields);
   const maxBytes = await checkQuota(context, length ?? 0);
   const authorized = whileAuthorized(context, body);
@@ -67,16 +60,19 @@ export async function updateObject(
   describe: () => Omit<MetadataChange, 'isFresh'> & { readonly conditions: Conditions; readonly isMerge?: true },
 ): Promise<Committed> {
   enforce(context, 'write');
-  const { upload } = existingRecord(context);
-  const change = describe();
+  const { upload, slo } = existingRecord(context);
+  const described = describe();
+  const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) });
+  const change = { ...described, conditions, ...(described.headers[MANIFEST_HEADER] && writerOf(context)) };
   if (change.isMerge) await requireUpgrade(context.core);
   if (headersProblem(change.headers) !== null) throw new ObjectError('too-many-headers');
   return unlessRefused(await context.core.index.changeObject({ ...context.resource, upload, ...change }));
 }
 
-export async function deleteObject(context: ObjectContext, conditions: Conditions): Promise<void> {
+export async function deleteObject(context: ObjectContext, requested: Conditions): Promise<void> {
   enforce(context, 'write');
   const { upload } = existingRecord(context);
+  const conditions = await conditionsOnRecord(context, requested);
   unlessRefused(await context.core.index.remove({ ...context.resource, upload, conditions }));
 }
 
@@ -102,7 +98,24 @@ export function writerOf({ principal: { identity, temporaryUrl } }: RequestConte
   return identity === null || temporaryUrl !== null ? {} : { writer: `${identity.account}:${identity.user}` };
 }
 
-function existingRecord({ found }: ObjectContext): ObjectRecord {
-  if (found.object === null) throw new ObjectError(found.container === null ? 'no-container' : 'no-object');
-  return found.object;
+/** A manifest would extend a temporary URL to other objects. */
+export async function checkManifestWriter({ core, principal }: RequestContext): Promise<void> {
+  if (principal.temporaryUrl !== null) throw new ObjectError('manifest-by-url');
+  await requireUpgrade(core);
+}
+
+/**
+ * Must precede a write with these headers and conditions. Checks a dynamic manifest among the headers, and returns the
+ * conditions for the index owner.
+ */
+export async function prepareWrite(
+  context: ObjectContext,
+  { headers, conditions, slo }: Pick<Upload, 'headers' | 'conditions' | 'slo'>,
+): Promise<Conditions> {
+  const manifest = headers[MANIFEST_HEADER];
+  if (manifest) {
+    await checkManifestWriter(context);
+    if (slo !== undefined || parseDynamicManifest(manifest) === null) throw new ObjectError('bad-manifest');
+  }
+  return conditionsOnRecord(context, conditions);
 }

@@ -1,0 +1,97 @@
+/** Parses the body of `PUT ?multipart-manifest=put`. The messages are Swift's, because clients match some of them. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { type ByteRange, parseSegmentPath, type RequestedEntry } from '../../objects/index.ts';
+
+const TOO_SMALL = 'too small; each segment must be at least 1 byte.';
+/** A response names no more invalid entries than this. */
+const MAX_PROBLEMS = 100;
+
+/** Fails with `invalid-argument`, and names the invalid entries. `self` is the path of the manifest. */
+export function parseManifest(body: Buffer, self: { container: string; name: string }): RequestedEntry[] {
+  const list = parseJson(body);
+  if (!Array.isArray(list)) throw invalid(['Manifest must be a list.']);
+  if (list.length === 0) throw invalid(['Manifest must have at least one segment.']);
+  const entries: RequestedEntry[] = [];
+  const problems: string[] = [];
+  for (const [index, value] of list.entries()) {
+    const entry = parseEntry(value, index === list.length - 1);
+    if (typeof entry === 'string') problems.push(`Index ${index}: ${entry}`);
+    else if ('name' in entry && entry.container === self.container && entry.name === self.name)
+      problems.push(`Index ${index}: manifest must not include itself as a segment`);
+    else entries.push(entry);
+    if (problems.length === MAX_PROBLEMS) break;
+  }
+  if (problems.length > 0) throw invalid(problems);
+  if (entries.every((entry) => 'data' in entry))
+    throw invalid(['Inline data segments require at least one object-backed segment.']);
+  return entries;
+}
+
+function parseJson(body: Buffer): unknown {
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
+  } catch {
+    // The parser's message would quote the input.
+    throw invalid(['Manifest must be valid JSON.']);
+  }
+}
+
+/** Returns the entry, or its problem. */
+function parseEntry(value: unknown, isLast: boolean): RequestedEntry | string {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return 'not a JSON object';
+  if (!('data' in value || 'path' in value)) return 'expected keys to include one of "data" or "path"';
+  const allowed = 'data' in value ? ['data'] : ['path', 'etag', 'size_bytes', 'range'];
+  const others = Object.keys(value).filter((key) => !allowed.includes(key));
+  if (others.length > 0)
+    return `extraneous keys ${others
+      .sort()
+      .map((key) => JSON.stringify(key))
+      .join(', ')}`;
+  return 'data' in value ? parseData(value.data) : parseSegment(value, isLast);
+}
+
+function parseData(data: unknown): RequestedEntry | string {
+  const bytes = Buffer.from(typeof data === 'string' ? data : '', 'base64');
+  const encoded = bytes.toString('base64');
+  // The decoder skips what is not base64. Additional padding is allowed.
+  if (typeof data !== 'string' || !data.startsWith(encoded) || /[^=]/.test(data.slice(encoded.length)))
+    return 'data must be valid base64';
+  return bytes.byteLength === 0 ? TOO_SMALL : { data: encoded };
+}
+
+function parseSegment(fields: Record<string, unknown>, isLast: boolean): RequestedEntry | string {
+  const { path, etag = null, size_bytes: size = null, range: rangeText = null } = fields;
+  if (typeof path !== 'string') return '"path" must be a string';
+  if (etag !== null && typeof etag !== 'string') return '"etag" must be a string or null (if provided)';
+  const key = path.isWellFormed() && !path.includes('\0') ? parseSegmentPath(path) : null;
+  if (key === null) return 'path does not refer to an object. Path must be of the form /container/object.';
+  if (size !== null && !/^-?\d{1,15}$/.test(typeof size === 'object' ? '' : String(size))) return 'invalid size_bytes';
+  const bytes = size === null ? null : Number(size);
+  if (bytes !== null && bytes < 1 && !isLast) return TOO_SMALL;
+  const range = rangeText === null || rangeText === '' ? null : parseRange(rangeText);
+  if (typeof range === 'string') return range;
+  if (bytes !== null && range?.(bytes) === null) return 'unsatisfiable range';
+  return {
+    ...key,
+    ...(etag !== null && { etag: etag.replace(/^"(.*)"$/s, '$1') }),
+    ...(bytes !== null && { bytes }),
+    ...(range !== null && { range }),
+  };
+}
+
+/** A range is `FIRST-LAST`, `FIRST-` or `-COUNT`, as in HTTP. */
+function parseRange(text: unknown): ((bytes: number) => ByteRange | null) | string {
+  if (typeof text !== 'string') return 'invalid range';
+  if (text.includes(',')) return 'multiple ranges (only one allowed)';
+  const [, first = '', last = ''] = /^(\d*)-(\d*)$/.exec(text.replaceAll(' ', '')) ?? [];
+  if (first + last === '' || (last !== '' && Number(last) < Number(first))) return 'invalid range';
+  return (bytes) => {
+    const start = first === '' ? Math.max(0, bytes - Number(last)) : Number(first);
+    const end = first === '' || last === '' ? bytes : Math.min(bytes, Number(last) + 1);
+    return start < end ? { start, end } : null;
+  };
+}
+
+function invalid(problems: readonly string[]): ArchipelagoError {
+  return new ArchipelagoError('invalid-argument', problems.map((problem) => `${problem}\n`).join(''));
+}

@@ -1,0 +1,86 @@
+/**
+ * The segments of a dynamic large object: all objects under a prefix, in the order of their names. A first listing
+ * yields the size and the ETag. Only a digest of each page is kept, and a read fails if it finds the page changed.
+ */
+import { createHash } from 'node:crypto';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { LISTED_AT_ONCE, type ListedObject } from '../../calls.ts';
+import type { ObjectKey } from '../../core/keys.ts';
+import { listRows } from '../../core/listing.ts';
+import { type ByteRange, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
+import { objectsIn } from '../../packed-list.ts';
+import { isVirtual, openOther, type RequestContext } from '../context.ts';
+import { ObjectError, type Segment } from '../types.ts';
+import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
+
+interface Page {
+  /** The last name of the previous page. */
+  readonly marker: string;
+  readonly count: number;
+  readonly bytes: number;
+  readonly digest: string;
+}
+
+type ListPage = (marker: string, limit: number) => Promise<ListedObject[]>;
+
+export async function openDynamic(reader: RequestContext<ObjectKey>, header: string) {
+  const target = parseDynamicManifest(header);
+  if (target === null) throw new ArchipelagoError('corrupt', `the stored manifest header ${header} is invalid`);
+  const { container, prefix } = target;
+  const list = await authorizeListing(reader, container, prefix);
+  const { pages, ...totals } = await survey(reader.resource, list);
+  async function* segments(wanted: ByteRange): AsyncGenerator<Segment> {
+    const walk = new SegmentWalk(reader);
+    let pageOffset = 0;
+    for (const page of pages) {
+      let offset = pageOffset;
+      pageOffset += page.bytes;
+      if (overlap(wanted, offset, page.bytes) === null) continue;
+      const rows = await list(page.marker, page.count);
+      if (digestOf(rows) !== page.digest)
+        throw new SegmentError(reader.resource, 'has segments that changed while it was read');
+      for (const { name, bytes, etag, sloEtag } of rows) {
+        const part = overlap(wanted, offset, bytes);
+        offset += bytes;
+        const expected = { container, name, bytes, etag: sloEtag ?? etag, isStatic: sloEtag !== undefined };
+        if (part !== null) yield* walk.inSegment(expected, part, 0);
+      }
+    }
+  }
+  return { ...totals, segments };
+}
+
+async function authorizeListing(reader: RequestContext, container: string, prefix: string): Promise<ListPage> {
+  const { core, principal, resource } = reader;
+  const { account } = resource;
+  // A temporary URL cannot list a container, but may use the segments wherever its key could have signed for them.
+  const name = principal.temporaryUrl === null ? null : prefix;
+  const opened = await openOther(reader, 'read', { account, container, name });
+  const rows =
+    isVirtual(core, opened.resource) && (await core.virtual.objects(account, container, principal.identity!));
+  if (!rows && opened.found.container === null) throw new ObjectError('no-container');
+  return async (marker, limit) => {
+    const query = { prefix, marker, limit, delimiter: '', endMarker: '', reverse: false };
+    const page = rows ? listRows(rows, query) : objectsIn(await core.index.objects({ account, container, query }));
+    // A listing without a delimiter has no subdirectories.
+    return page as ListedObject[];
+  };
+}
+
+async function survey(manifest: ObjectKey, list: ListPage) {
+  const pages: Page[] = [];
+  const hash = createHash('md5');
+  let [size, count] = [0, 0];
+  for (let marker = ''; ; ) {
+    const rows = await list(marker, LISTED_AT_ONCE);
+    const bytes = rows.reduce((sum, row) => sum + row.bytes, 0);
+    [size, count] = [size + bytes, count + rows.length];
+    if (count > MANIFEST_LIMITS.totalSegments) throw tooManySegments(manifest);
+    for (const { etag } of rows) hash.update(etag);
+    pages.push({ marker, count: rows.length, bytes, digest: digestOf(rows) });
+    if (rows.length < LISTED_AT_ONCE) return { pages, size, etag: hash.digest('hex') };
+    marker = rows.at(-1)!.name;
+  }
+}
+
+const digestOf = (rows: readonly ListedObject[]): string => md5Of(rows.map((row) => `${row.etag} ${row.bytes}`).join());

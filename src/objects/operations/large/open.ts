@@ -1,0 +1,77 @@
+/** Turns a manifest into the object that its segments form. A manifest grants no access to them. */
+import { type Conditions, exactTime } from '../../core/conditions.ts';
+import type { ObjectKey } from '../../core/keys.ts';
+import { type ByteRange, isManifest, MANIFEST_HEADER } from '../../core/manifests.ts';
+import type { ObjectRecord } from '../../core/records.ts';
+import { NOT_LOOKED_UP, type ObjectCore, type RequestContext } from '../context.ts';
+import { ownContentOf } from '../own-content.ts';
+import { ObjectError, type StoredObject } from '../types.ts';
+import { openDynamic } from './dynamic.ts';
+import { SegmentError, SegmentWalk } from './segments.ts';
+
+/** `record` must be a manifest. Its segments are read with the rights of the principal of `reader`. */
+export async function openLargeObject(reader: RequestContext<ObjectKey>, record: ObjectRecord): Promise<StoredObject> {
+  const { name } = reader.resource;
+  const { slo, headers, contentType, modifiedAtMs } = record;
+  const manifest = ownContentOf(reader.core, name, record);
+  const { size, etag, segments } =
+    slo === undefined
+      ? await openDynamic(reader, headers[MANIFEST_HEADER]!)
+      : { ...slo, segments: (wanted: ByteRange) => new SegmentWalk(reader).inManifest(manifest, wanted) };
+  return {
+    name,
+    bytes: size,
+    etag,
+    contentType,
+    modifiedAtMs,
+    hasMd5: false,
+    metadata: record,
+    large: {
+      kind: slo === undefined ? 'dynamic' : 'static',
+      manifest,
+      segments: (wanted = { start: 0, end: size }) => segments(wanted),
+    },
+    async *read(start, end) {
+      for await (const segment of segments({ start, end })) yield* segment.object.read(segment.start, segment.end);
+    },
+  };
+}
+
+/**
+ * Like `openLargeObject`, for clones and public links, which have no reader with rights of its own. Segments are read
+ * with the current rights of the user who wrote the manifest. The caller must have authorized the use of the manifest.
+ */
+export async function openLargeObjectAsWriter(core: ObjectCore, key: ObjectKey, record: ObjectRecord) {
+  const [account = '', user = ''] = record.writer?.split(':') ?? [];
+  const identity = record.writer === undefined ? null : await core.authentication.identityOf(account, user);
+  if (identity === null) throw new SegmentError(key, 'is a manifest whose writer no longer exists');
+  const reader: RequestContext<ObjectKey> = {
+    core,
+    credentials: { token: undefined, isSignedWith: null, referer: undefined },
+    principal: { identity, temporaryUrl: null, referer: undefined },
+    action: 'read',
+    resource: key,
+    found: NOT_LOOKED_UP,
+    wallMs: core.clock.wallMs(),
+    openedMs: core.clock.nowMs(),
+  };
+  return openLargeObject(reader, record).catch((error: unknown) => {
+    if (!(error instanceof ObjectError)) throw error;
+    throw new SegmentError(key, 'has its segments in a container that is missing, or that its writer must not list');
+  });
+}
+
+/**
+ * The index owner cannot compute the ETag of a dynamic large object. Returns the conditions of a write in terms of the
+ * manifest: if `match` has the ETag of the segments, the manifest must still be the one that the request has found.
+ */
+export async function conditionsOnRecord(context: RequestContext<ObjectKey>, conditions: Conditions) {
+  const { match, unmodifiedSinceMs = Number.POSITIVE_INFINITY } = conditions;
+  const record = context.found.object;
+  if (match === undefined || record === null || !isManifest(record) || record.slo !== undefined) return conditions;
+  if (match.includes('*') || match.includes(record.etag)) return conditions;
+  const { etag } = await openLargeObject(context, record);
+  if (!match.includes(etag)) return conditions;
+  const since = Math.min(unmodifiedSinceMs, exactTime(record.modifiedAtMs));
+  return { ...conditions, match: [record.etag], unmodifiedSinceMs: since };
+}

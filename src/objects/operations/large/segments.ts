@@ -1,0 +1,114 @@
+/** Finds the segments of a byte range in a static manifest. Each is authorized and compared with its entry first. */
+import { ArchipelagoError } from '../../../base/index.ts';
+import type { ObjectKey } from '../../core/keys.ts';
+import {
+  type ByteRange,
+  decodeManifest,
+  MANIFEST_LIMITS,
+  type ManifestEntry,
+  parseSegmentPath,
+  rangeOf,
+} from '../../core/manifests.ts';
+import { openOther, type RequestContext } from '../context.ts';
+import { getOwnContent, objectWith } from '../own-content.ts';
+import { ObjectError, type Segment, type StoredObject } from '../types.ts';
+
+/** The content of a large object cannot be read as its manifest describes it. */
+export class SegmentError extends ArchipelagoError {
+  constructor({ container, name }: Omit<ObjectKey, 'account'>, problem: string) {
+    super('conflict', `${container}/${name} ${problem}`, { hint: 'upload the large object again' });
+  }
+}
+
+/** A segment as a manifest or a listing describes it. */
+export interface ExpectedSegment extends Omit<ObjectKey, 'account'> {
+  readonly bytes: number;
+  readonly etag: string;
+  readonly isStatic: boolean;
+}
+
+/** Returns the part of `wanted` that lies within `length` bytes from `offset`, relative to them. Null if none does. */
+export function overlap(wanted: ByteRange, offset: number, length: number): ByteRange | null {
+  const [start, end] = [Math.max(0, wanted.start - offset), Math.min(length, wanted.end - offset)];
+  return start < end ? { start, end } : null;
+}
+
+/** The caller must have reserved the memory. */
+async function readEntries(manifest: StoredObject): Promise<ManifestEntry[]> {
+  const content = Buffer.alloc(manifest.bytes);
+  let filled = 0;
+  for await (const chunk of manifest.read(0, manifest.bytes)) {
+    content.set(chunk, filled);
+    filled += chunk.byteLength;
+  }
+  return decodeManifest(content, manifest.etag);
+}
+
+/** Yields the entries of a static manifest, which stays in memory until the iteration ends. */
+export async function* entriesOf({ core, resource }: RequestContext, manifest: StoredObject) {
+  const release = core.data.manifests.reserve(resource.account, manifest.bytes);
+  try {
+    yield* await readEntries(manifest);
+  } finally {
+    release();
+  }
+}
+
+/** One pass over the segments of the large object that `reader` has opened, with the rights of its principal. */
+export class SegmentWalk {
+  private readonly reader: RequestContext<ObjectKey>;
+  private visited = 0;
+
+  constructor(reader: RequestContext<ObjectKey>) {
+    this.reader = reader;
+  }
+
+  async *inManifest(manifest: StoredObject, wanted: ByteRange, depth = 1): AsyncGenerator<Segment> {
+    if (depth > MANIFEST_LIMITS.depth)
+      throw new SegmentError(this.reader.resource, `has more than ${MANIFEST_LIMITS.depth} levels of manifests`);
+    let offset = 0;
+    for await (const entry of entriesOf(this.reader, manifest)) {
+      if (offset >= wanted.end) return;
+      const used = rangeOf(entry);
+      const part = overlap(wanted, offset, used.end - used.start);
+      offset += used.end - used.start;
+      if (part === null) continue;
+      const range = { start: used.start + part.start, end: used.start + part.end };
+      if ('data' in entry) {
+        this.count();
+        const { contentType, modifiedAtMs } = manifest;
+        const object = objectWith(Buffer.from(entry.data, 'base64'), { name: '', contentType, modifiedAtMs });
+        yield { key: null, object, ...range };
+      } else {
+        const { name, bytes, hash: etag, sub_slo: isStatic = false } = entry;
+        yield* this.inSegment({ ...parseSegmentPath(name)!, bytes, etag, isStatic }, range, depth);
+      }
+    }
+  }
+
+  /** `depth` is the number of static manifests above the segment. */
+  async *inSegment(expected: ExpectedSegment, range: ByteRange, depth: number): AsyncGenerator<Segment> {
+    this.count();
+    const key = { account: this.reader.resource.account, container: expected.container, name: expected.name };
+    const object = await openOther(this.reader, 'read', key)
+      .then(getOwnContent)
+      .catch((error: unknown) => {
+        if (!(error instanceof ObjectError)) throw error;
+        const isMissing = error.reason === 'no-object' || error.reason === 'no-container';
+        throw new SegmentError(key, `is a segment that ${isMissing ? 'is missing' : 'must not be read'}`);
+      });
+    const slo = object.record?.slo;
+    const { size, etag } = slo ?? { size: object.bytes, etag: object.etag };
+    if (size !== expected.bytes || etag !== expected.etag || (slo !== undefined) !== expected.isStatic)
+      throw new SegmentError(key, 'is a segment that has changed');
+    if (slo === undefined) yield { key, object, ...range };
+    else yield* this.inManifest(object, range, depth + 1);
+  }
+
+  private count(): void {
+    if (++this.visited > MANIFEST_LIMITS.totalSegments) throw tooManySegments(this.reader.resource);
+  }
+}
+
+export const tooManySegments = (key: ObjectKey): SegmentError =>
+  new SegmentError(key, `has more than ${MANIFEST_LIMITS.totalSegments} segments`);

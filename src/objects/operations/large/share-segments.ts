@@ -1,0 +1,49 @@
+/** Copies the content of a large object without writing data: the copy shares the pieces of the segments. */
+import { createHash } from 'node:crypto';
+import type { NewContent, Refused } from '../../calls.ts';
+import { objectKey } from '../../core/keys.ts';
+import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
+import type { CommitIds } from '../../data/object-data.ts';
+import type { ObjectCore } from '../context.ts';
+import type { LargeObject, Segment, StoredObject } from '../types.ts';
+import { SegmentError } from './segments.ts';
+
+/** Smaller segments are written again, or the copy would be read in as many small pieces for its whole life. */
+const MIN_AVERAGE_BYTES = 1 << 20;
+/**
+ * Up to this size the content is read for its MD5, which clients expect as the ETag of a copy. Swift refuses to copy
+ * more, and a client would time out while it is read.
+ */
+const MAX_MD5_BYTES = 5 * 2 ** 30;
+
+const isShareable = ({ object, start, end }: Segment): boolean =>
+  object.record !== undefined && hasPieces(object.record) && end - start === object.bytes;
+
+export async function canShareSegments(bytes: number, large: LargeObject): Promise<boolean> {
+  let count = 0;
+  for await (const segment of large.segments())
+    if (!isShareable(segment) || count++ * MIN_AVERAGE_BYTES > bytes) return false;
+  return true;
+}
+
+export function shareSegments<Result extends object>(
+  { data }: ObjectCore,
+  account: string,
+  source: StoredObject,
+  commit: (content: NewContent & CommitIds & { readonly etag: string }) => Promise<Result | Refused>,
+): Promise<Result | Refused> {
+  const md5 = source.bytes <= MAX_MD5_BYTES ? createHash('md5') : null;
+  let count = 0;
+  async function* pieces(): AsyncGenerator<NewPiece> {
+    for await (const segment of source.large!.segments()) {
+      const { key, object } = segment;
+      if (!isShareable(segment)) throw new SegmentError(key!, 'is a segment that has changed');
+      if (md5 !== null) for await (const chunk of object.read(0, object.bytes)) md5.update(chunk);
+      yield* data.reader.pieces(object.record!, holderOf(objectKey(key!)));
+      count++;
+    }
+  }
+  return data.assemble(account, pieces(), (content) =>
+    commit({ ...content, etag: md5?.digest('hex') ?? `${source.etag}-${count}` }),
+  );
+}
