@@ -9,13 +9,13 @@ import { Violation } from '../checkers/checker.ts';
 import type { Cluster } from './cluster.ts';
 import { CONTAINER } from './file-client.ts';
 import { ACCOUNT, type FileRequest, type FileService, type ObjectResponse, requestObject } from './file-service.ts';
+import { deleteUpload, hashesOf, newContent, type Request, UPLOADS, type Upload } from './uploads.ts';
 import { eventually } from './wait.ts';
 
 const TIMEOUT_MS = 45_000;
 /** The limit on objects, volumes and snapshots together. */
 const MOST = 8;
-const SMALL_BYTES = 20_000;
-/** Three blocks. */
+/** The most by which a clone exceeds its source. */
 const LARGE_BYTES = 9 << 20;
 const MOST_WRITTEN_BYTES = 200_000;
 /** Writes without a flush. */
@@ -36,6 +36,8 @@ interface Thing {
   readonly content: Buffer;
   /** For a volume, its contents since the last flush, oldest first. */
   readonly older: readonly Buffer[];
+  /** For an object that is not a plain one in the usual container. */
+  readonly upload?: Upload;
 }
 
 export class DiskClient {
@@ -73,9 +75,9 @@ export class DiskClient {
   private async upload(): Promise<void> {
     const { prng } = this.options;
     const name = this.newName();
-    const content = Buffer.alloc(1 + prng.below(prng.chance(0.5) ? LARGE_BYTES : SMALL_BYTES), `${name} `);
-    await this.ask('PUT', `${CONTAINER}/${name}`, { body: content }, [201]);
-    this.add('file', name, content);
+    const content = newContent(prng, name);
+    const methods = Object.values(UPLOADS);
+    this.add('file', name, content, await methods[prng.below(methods.length)]!(this.request, name, content));
   }
 
   private async copy(from: Thing): Promise<void> {
@@ -84,7 +86,8 @@ export class DiskClient {
     this.add('file', name, from.content);
   }
 
-  private async clone({ kind, name: from, content }: Thing): Promise<void> {
+  private async clone(source: Thing): Promise<void> {
+    const { kind, name: from, content } = source;
     const { prng } = this.options;
     const name = this.newName();
     const size =
@@ -95,7 +98,7 @@ export class DiskClient {
       await this.admin('POST', '/v1/files/clone?ifMissing=true', {
         name,
         size,
-        file: `/${ACCOUNT}/${CONTAINER}/${from}`,
+        file: `/${ACCOUNT}/${pathOf(source)}`,
       });
     this.add('disk', name, Buffer.concat([content], size));
   }
@@ -174,7 +177,15 @@ export class DiskClient {
     // A snapshot is also readable as an object.
     if (thing.kind === 'snapshot')
       this.expectSame(thing, (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body, node);
+    if (thing.kind !== 'disk' && this.options.prng.chance(0.3)) await this.readHashmap(thing, node);
     this.counts.reads++;
+  }
+
+  private async readHashmap(thing: Thing, node: number): Promise<void> {
+    const { body } = await this.ask('GET', `${pathOf(thing)}?hashmap&format=json`, {}, [200], () => node);
+    const { hashes } = JSON.parse(body.toString()) as { hashes: string[] };
+    if (hashes.join() !== hashesOf(thing.content).join())
+      throw new Violation('files-are-whole', `the hashmap of ${thing.name} at node ${node + 1} is wrong`);
   }
 
   private contentOf(thing: Thing, node: number): Promise<Buffer> {
@@ -196,15 +207,14 @@ export class DiskClient {
   }
 
   private async remove(thing: Thing): Promise<void> {
-    // An earlier attempt may have been applied without a response.
-    if (thing.kind === 'file') await this.ask('DELETE', pathOf(thing), {}, [204, 404]);
+    if (thing.kind === 'file') await deleteUpload(this.request, thing.upload ?? { path: pathOf(thing), segments: [] });
     else await this.admin('DELETE', `/v1/volumes/${thing.name}?ifExists=true`);
     this.things = this.things.filter((each) => each !== thing);
     this.counts.removals++;
   }
 
-  private add(kind: Thing['kind'], name: string, content: Buffer): void {
-    this.things = [...this.things, { kind, name, content, older: [] }];
+  private add(kind: Thing['kind'], name: string, content: Buffer, upload?: Upload): void {
+    this.things = [...this.things, { kind, name, content, older: [], ...(upload && { upload }) }];
     this.counts[`${kind}s`]++;
   }
 
@@ -213,6 +223,8 @@ export class DiskClient {
   }
 
   private readonly anyNode = (): number => this.options.prng.below(this.options.cluster.names.length);
+
+  private readonly request: Request = (...request) => this.ask(...request);
 
   /** Sends a request to an object gateway. */
   private ask(
@@ -279,6 +291,6 @@ export class DiskClient {
  */
 const PASSING: readonly ArchipelagoError['code'][] = ['unavailable', 'timeout', 'stale-epoch', 'conflict', 'in-use'];
 
-function pathOf({ kind, name }: Thing): string {
-  return `${kind === 'snapshot' ? SNAPSHOTS : CONTAINER}/${name}`;
+function pathOf({ kind, name, upload }: Thing): string {
+  return upload?.path ?? `${kind === 'snapshot' ? SNAPSHOTS : CONTAINER}/${name}`;
 }

@@ -1,38 +1,28 @@
 /** Checks that all space is freed after everything has been removed. */
-import { join } from 'node:path';
-import { BLOCKS } from '../../src/blocker/file/layout.ts';
+import { silentLog } from '../../src/base/index.ts';
+import { loadConfig } from '../../src/node/config.ts';
+import { nodePaths } from '../../src/node/local/layout.ts';
+import { openStore } from '../../src/node/open-store.ts';
 import type { Cluster } from './cluster.ts';
-import { type FileService, requestObject } from './file-service.ts';
-import { filesBelow } from './store-files.ts';
+import { ACCOUNT } from './file-service.ts';
 import { eventually } from './wait.ts';
 
-const TIMEOUT_MS = 45_000;
 /** A new owner of the object index waits a minute for uploads that may be in progress. */
 const COLLECTED_MS = 5 * 60_000;
 
-/** Removes all objects of a container and all volumes and snapshots, and waits until none of their blocks is left. */
-export async function emptyStore(cluster: Cluster, service: FileService, container: string): Promise<void> {
-  const blocks = join(cluster.directory, 'store', BLOCKS);
+/** Removes the account and all volumes and snapshots, and waits until none of their blocks is left. */
+export async function emptyStore(cluster: Cluster): Promise<void> {
+  const store = await openStore(loadConfig(nodePaths(cluster.directory, cluster.names[0]!).config), true, silentLog);
   const isEmpty = async () => {
     // Repeat the removal each time, because an old request may still be applied late.
-    await removeFiles(service, container);
+    await cluster.cli(['account', 'rm', ACCOUNT, '--purge']);
     await removeVolumes(cluster);
     // The request is refused while GC would have to wait.
     await cluster.cli(['gc', 'run', '--now']);
-    return filesBelow(blocks).length === 0;
+    for await (const blocks of store.list('object', () => true)) if (blocks.length > 0) return false;
+    return true;
   };
-  await eventually('no block is left in the store', isEmpty, COLLECTED_MS);
-}
-
-async function removeFiles(service: FileService, container: string): Promise<void> {
-  const list = await requestObject(service, 0, container, { method: 'GET', timeoutMs: TIMEOUT_MS });
-  if (typeof list === 'string') return;
-  const names = list.body.toString().split('\n').filter(Boolean);
-  for (const name of names)
-    await requestObject(service, 0, `${container}/${encodeURIComponent(name)}`, {
-      method: 'DELETE',
-      timeoutMs: TIMEOUT_MS,
-    });
+  await eventually('no block is left in the store', isEmpty, COLLECTED_MS).finally(() => store.close());
 }
 
 async function removeVolumes(cluster: Cluster): Promise<void> {

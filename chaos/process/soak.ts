@@ -23,6 +23,8 @@ export interface SoakOptions {
   readonly note: (line: string) => void;
   /** Registers a cleanup step. */
   readonly atEnd: AtEnd;
+  /** Options of `up`, for a soak that can use another store. */
+  readonly upArguments?: readonly string[];
   /** Ends the soak early, with the results so far. */
   readonly signal: AbortSignal;
 }

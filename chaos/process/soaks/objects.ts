@@ -1,8 +1,8 @@
 /**
  * Clients at three nodes upload, copy, replace, delete, read and list objects, clone volumes from them, copy snapshots
- * to objects, and write to volumes. Meanwhile GC runs continuously, and owners, object gateways and whole nodes are
- * killed and paused. Every object and volume must match its client's model at all nodes, and all space must be freed
- * after everything is removed.
+ * to objects, and write to volumes. They also use hashmaps, segments and versions. Meanwhile GC runs continuously, and
+ * owners, object gateways and whole nodes are killed and paused. Every object and volume must match its client's model
+ * at all nodes, and all space must be freed after everything is removed.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -11,8 +11,9 @@ import { DiskClient } from '../disk-client.ts';
 import { emptyStore } from '../empty-store.ts';
 import { CONTAINER, FileClient } from '../file-client.ts';
 import { FileFaults } from '../file-faults.ts';
-import { type FileService, serveObjects } from '../file-service.ts';
+import { requestObject, serveObjects } from '../file-service.ts';
 import { countFor, type Soak, type SoakOptions, type SoakResult } from '../soak.ts';
+import { VERSIONED } from '../uploads.ts';
 import { eventually, sleepUntilAborted } from '../wait.ts';
 
 const CLIENTS = 10;
@@ -32,7 +33,8 @@ export const soak: Soak = {
   name: 'objects',
   summary: 'objects and their clones under owner and gateway kills: no lost or torn data, and no leaked space',
   minutes: 10,
-  run: async (options) => new ObjectSoak(await startCluster(options.atEnd), options).run(),
+  run: async (options) =>
+    new ObjectSoak(await startCluster(options.atEnd, ...(options.upArguments ?? [])), options).run(),
 };
 
 class ObjectSoak {
@@ -41,7 +43,6 @@ class ObjectSoak {
   private readonly prng: Prng;
   private readonly ended = new AbortController();
   private readonly faults: FileFaults;
-  private service!: FileService;
   private clients: readonly FileClient[] = [];
   private diskClients: readonly DiskClient[] = [];
   private collections = 0;
@@ -76,8 +77,9 @@ class ObjectSoak {
   private async signIn(): Promise<void> {
     const { cluster } = this;
     const service = await serveObjects(cluster, CONTAINER);
+    const versioning = { method: 'PUT', headers: { 'x-versions-enabled': 'true' }, timeoutMs: COLLECTION_TIMEOUT_MS };
+    await requestObject(service, 0, VERSIONED, versioning);
     const common = () => ({ prng: this.prng.fork(), signal: this.ended.signal });
-    this.service = service;
     this.clients = Array.from(
       { length: CLIENTS },
       (_, place) => new FileClient({ ...service, ...common(), name: `c${place + 1}` }),
@@ -161,7 +163,14 @@ class ObjectSoak {
     await Promise.all(this.clients.map((client) => client.settle(0)));
     await this.cluster.json('gc', 'run');
     await this.audit();
-    if (this.options.minutes >= LONG_MINUTES) await emptyStore(this.cluster, this.service, CONTAINER);
+    for (const command of [
+      ['objects', 'check'],
+      ['scrub', 'run'],
+    ]) {
+      const { status, stdout, stderr } = await this.cluster.cli(command);
+      if (status !== 0) throw new Violation('index-is-consistent', `${command.join(' ')}: ${stdout}${stderr}`);
+    }
+    if (this.options.minutes >= LONG_MINUTES) await emptyStore(this.cluster);
   }
 
   private async audit(): Promise<void> {

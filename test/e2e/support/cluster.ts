@@ -59,7 +59,7 @@ export function shareCluster({ prepare, ...options }: StartOptions = {}): () => 
   };
 }
 
-async function upArguments({ nodes, ...options }: StartOptions): Promise<string[]> {
+export async function upArguments({ nodes, ...options }: StartOptions): Promise<string[]> {
   const store = options.store ?? process.env['ARCHIPELAGO_TEST_STORE'];
   const ceph = store === 'rados' ? await cephArguments() : [];
   return [...(nodes ? ['--nodes', String(nodes)] : []), ...(store ? ['--store', store] : []), ...ceph];
