@@ -4,7 +4,7 @@
  * blocks of a disk, and a small one in the format of version 0.3.0.
  */
 import { posix } from 'node:path';
-import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, type Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { ALLOW_BACKING_HINT } from '../../images/backing-chain.ts';
 import { copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
@@ -16,29 +16,19 @@ import {
   type DiskLayout,
   type DiskMap,
   type DiskQuery,
-  hasPieces,
   type IndexCaller,
   mapRanges,
-  type ObjectData,
-  type ObjectRange,
+  type ObjectCore,
   type ObjectRecord,
 } from '../../objects/index.ts';
+import { type DiskContent, openDiskContent } from './disk-content.ts';
 import type { LayoutRequest, ObjectDisk } from './methods.ts';
 import { unpackLimits } from './unpack-limits.ts';
 
 export interface DiskLayoutsOptions {
   readonly blockStore: BlockStore;
-  readonly data: ObjectData;
+  readonly core: ObjectCore;
   readonly files: IndexCaller;
-  readonly clock: Clock;
-}
-
-/** The bytes that an object serves. */
-interface DiskContent {
-  readonly size: number;
-  /** The ranges whose blocks the disk may share. Null if it must be copied. */
-  readonly ranges: readonly ObjectRange[] | null;
-  read(start: number, end: number): AsyncIterable<Uint8Array>;
 }
 
 /** One version of the disk in an object. */
@@ -59,14 +49,16 @@ export class DiskLayouts {
 
   /** Returns null if the layout is now stored, or the object has changed. The caller then starts again. */
   async layOut({ maxBytes, ...query }: LayoutRequest): Promise<ObjectDisk | null> {
-    const { data, files } = this.options;
+    const { core, files } = this.options;
     const key = { account: query.account, container: query.container, name: query.name };
     const { object } = await files('look', key);
     if (object === null) return null;
-    const { size, upload } = object;
-    const ranges = hasPieces(object) ? [{ key, upload, start: 0, end: size }] : null;
-    const content = { size, ranges, read: (start: number, end: number) => data.read(object, start, end) };
-    return this.runOnce({ query, object, content }, maxBytes);
+    const content = await openDiskContent(core, key, object);
+    const { size, segmentsTag } = content;
+    if (segmentsTag === undefined) return this.runOnce({ query, object, content }, maxBytes);
+    const tagged = { ...query, segmentsTag };
+    const map = (await files('mapDisk', tagged)) ?? (await this.runOnce({ query: tagged, object, content }, maxBytes));
+    return map && { ...map, segmentsBytes: size };
   }
 
   private runOnce(version: DiskVersion, maxBytes: number | null): Promise<DiskMap | null> {
@@ -81,7 +73,7 @@ export class DiskLayouts {
   }
 
   private async run({ query, object, content }: DiskVersion, maxBytes: number | null): Promise<DiskMap | null> {
-    const { data, files } = this.options;
+    const { core, files } = this.options;
     const { account, container, name, reading } = query;
     const what = `/${account}/${container}/${name}`;
     if (content.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
@@ -95,14 +87,19 @@ export class DiskLayouts {
       if (reading === 'auto' && !('copyTo' in disk)) await refuseWebPage(what, disk);
       if (disk === file && content.ranges !== null) {
         const map = await mapRanges(files, content.ranges);
-        if (map !== 'uneven') return map === 'stale' ? null : map;
+        if (map === 'stale') return null;
+        if (map !== 'uneven') {
+          // This frees a copy that was made of other segments.
+          await files('layOut', { ...query, upload, disk: null });
+          return map;
+        }
       } else if (disk === file && query.segmentsTag === undefined && isDisk(object)) {
         await files('layOut', { ...query, upload, disk: null });
         return null;
       }
-      const source = 'copyTo' in disk ? await disk.read(this.options.clock) : disk;
+      const source = 'copyTo' in disk ? await disk.read(core.clock) : disk;
       try {
-        await data.withGeneration((generation) =>
+        await core.data.withGeneration((generation) =>
           this.write(source, limit, generation, (layout) => files('layOut', { ...query, upload, disk: layout })),
         );
       } finally {

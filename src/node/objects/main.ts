@@ -94,9 +94,10 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     uploadBytes: UPLOAD_BYTES,
   });
   releaseGenerations = () => data.retireSharedGeneration().then(() => generations.report());
-  disks.resolve(new DiskLayouts({ blockStore, data, files, clock: systemClock }));
   const authentication = new Authentication(users, systemClock);
-  const handler = new Swift({ authentication, index, data, virtual, clock: systemClock }, VERSION);
+  const core = { authentication, index, data, virtual, clock: systemClock };
+  disks.resolve(new DiskLayouts({ blockStore, core, files }));
+  const handler = new Swift(core, VERSION);
   const objects = config.objects!;
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);

@@ -64,8 +64,8 @@ export interface GatewayStatistics {
 }
 
 export interface ObjectDisk extends DiskMap {
-  /** Present if the object is a manifest. `isForeign`: a segment belongs to another account. */
-  readonly segments?: { readonly bytes: number; readonly isForeign: boolean };
+  /** Only for a manifest: the total size of its segments. */
+  readonly segmentsBytes?: number;
 }
 
 export interface LayoutRequest extends DiskQuery {

@@ -3,6 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { DiskLayout, DiskQuery, LayOut, Refused, SnapshotDisk } from '../calls.ts';
 import { diskEntry, diskOf } from '../codec.ts';
 import { diskKey, type ObjectKey } from '../core/keys.ts';
+import { isManifest } from '../core/manifests.ts';
 import { hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import type { ObjectService } from './object-service.ts';
@@ -16,6 +17,8 @@ export async function findDisk(
   const { object } = await service.look(place);
   if (object === null)
     throw new ArchipelagoError('not-found', `there is no object /${place.account}/${place.container}/${place.name}`);
+  // A change of metadata can turn an object into a manifest, and back, under the same upload id.
+  if (isManifest(object) !== (segmentsTag !== undefined)) return null;
   const { size, blockBytes, snapshot, upload } = object;
   if (snapshot !== null) return { size, blockBytes, root: snapshot.root };
   const disk = diskOf(await service.options.table.get(diskKey(place, upload, reading)));

@@ -96,10 +96,11 @@ export class Gateway {
       clock,
       uploadBytes: 128 << 20,
     });
-    this.disks = new DiskLayouts({ blockStore, data, files: this.ask, clock });
     const authentication = new Authentication(USERS, clock);
     const virtual = new SnapshotObjects({ blockStore, pageCache, call: ask });
-    this.swift = new Swift({ authentication, index: objectCalls(this.ask), data, virtual, clock }, VERSION);
+    const core = { authentication, index: objectCalls(this.ask), data, virtual, clock };
+    this.disks = new DiskLayouts({ blockStore, core, files: this.ask });
+    this.swift = new Swift(core, VERSION);
   }
 
   /** `path` is below the account. A status from 500 on is thrown as the error that caused it. */

@@ -97,7 +97,7 @@ async function cloneObject(
   if (account === null)
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(key.name));
-  if (format === 'auto' && named !== 'raw' && object?.size === disk.size)
+  if (format === 'auto' && named !== 'raw' && (disk.segmentsBytes ?? object?.size) === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: it was cloned as a raw disk`);
   return assignAccount(cluster, record, account);
 }

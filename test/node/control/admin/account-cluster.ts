@@ -102,7 +102,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     mapPieces: pieceMaps.add.bind(pieceMaps),
   });
   const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as IndexCaller;
-  const layouts = new DiskLayouts({ blockStore, data: core.data, files, clock });
+  const layouts = new DiskLayouts({ blockStore, core, files });
   const access = fakeClusterAccess({
     clock,
     registry,
