@@ -58,6 +58,8 @@ export interface ListedObject {
   readonly sloEtag?: string;
   readonly contentType: string;
   readonly modifiedAtMs: number;
+  /** See `ObjectRecord.merkle`. */
+  readonly merkle?: string;
 }
 
 /** A listing on the wire; see `packed-list.ts`. */
@@ -78,6 +80,8 @@ export interface Commit extends ObjectKey {
   readonly conditions: Conditions;
   /** Sent from feature level 4. It replaces `conditions`, and the metadata of the request. */
   readonly inPlace?: InPlaceCopy;
+  /** Sent from feature level 4. The source of a move, which the same step removes. It must be unchanged. */
+  readonly moved?: ObjectKey & Pick<ObjectRecord, 'upload' | 'modifiedAtMs'>;
   /** Sent from feature level 4. See `ObjectRecord.writer`. */
   readonly writer?: string;
 }
@@ -102,6 +106,8 @@ export interface NewContent extends PieceContent<NewPiece> {
 }
 
 export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo'> {
+  /** The account's posted bytes that this object takes. They are released after the commit, but must not count twice. */
+  readonly takenPostedBytes?: number;
   readonly headers: Headers;
   readonly deleteAt: number | null;
   readonly etag: string;
@@ -183,6 +189,8 @@ export interface PieceCalls {
     readonly account: string;
     readonly list: string;
     readonly generation: Generation;
+    /** The account's tenancy when the request was authorized. The page is refused if that has ended. */
+    readonly tenancy?: number | undefined;
     readonly offset: number;
     readonly pieces: readonly NewPiece[];
   }): Promise<Refused | null>;

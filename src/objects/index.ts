@@ -58,6 +58,7 @@ export {
   whileAuthorized,
 } from './operations/context.ts';
 export { copyObject } from './operations/copy.ts';
+export { deleteFolder } from './operations/folders.ts';
 export type { Hashmap } from './operations/hashmap-blocks.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
 export { openLargeObjectAsWriter } from './operations/large/open.ts';
@@ -73,6 +74,7 @@ export {
 } from './operations/large/static.ts';
 export {
   checkManifestWriter,
+  DEDUPLICATION_POLICY,
   deleteObject,
   getObject,
   MAX_NAME_BYTES,

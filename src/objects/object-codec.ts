@@ -34,6 +34,7 @@ const LISTED_FIELDS = {
   modifiedAtMs: { id: 6, type: 'double' },
   snapshot: { id: 9, type: 'Snapshot' },
   etag: { id: 11, type: 'string' },
+  merkle: { id: 12, type: 'bytes' },
   slo: { id: 20, type: 'StaticTotals' },
 };
 const OBJECT_FIELDS = {
@@ -43,8 +44,8 @@ const OBJECT_FIELDS = {
   deleteAt: { id: 7, type: 'double' },
   headers: { id: 8, keyType: 'string', type: 'string' },
   content: { id: 10, type: 'Content' },
-  merkle: { id: 12, type: 'bytes' },
   writer: { id: 13, type: 'string' },
+  firstUpload: { id: 25, type: 'string' },
 };
 const TOMBSTONE_FIELDS = {
   epoch: { id: 1, type: 'double' },
@@ -74,6 +75,7 @@ interface StoredObject
   readonly snapshot?: StoredSnapshot;
   readonly content?: StoredContent;
   readonly merkle?: Uint8Array;
+  readonly firstUpload?: string;
   readonly slo?: StaticTotals;
 }
 
@@ -110,6 +112,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(content && contentOf(content, entry.blocks)),
     ...(merkle?.length && { merkle: encodeBytes(merkle) }),
     ...(writer && { writer }),
+    ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
   };
 }
@@ -135,6 +138,7 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     // Clients would take the hash of a manifest for that of the large object.
     ...(merkle !== undefined && !isManifest(record) && { merkle: Buffer.from(merkle, 'hex') }),
     ...(writer !== undefined && { writer }),
+    ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
   };
   const value = objects.encode({ ...version1, ...version2 }, versionWith(version2));
   return { key, value, blocks: record.pieces === undefined ? record.blocks : runsOf(record.pieces) };
@@ -144,7 +148,9 @@ export function listedObject(name: string, records: Buffer, start: number, end: 
   const stored = listedObjects.decode(records, start, end);
   const { size, contentType, modifiedAtMs, snapshot } = stored;
   const listed = { name, bytes: size, etag: etagOf(stored, snapshot?.id), contentType, modifiedAtMs };
-  return stored.slo ? { ...listed, bytes: stored.slo.size, sloEtag: stored.slo.etag } : listed;
+  if (stored.slo) return { ...listed, bytes: stored.slo.size, sloEtag: stored.slo.etag };
+  // An empty object may be the manifest of a dynamic large object.
+  return size > 0 && stored.merkle?.length ? Object.assign(listed, { merkle: encodeBytes(stored.merkle) }) : listed;
 }
 
 export function tombstoneOf(entry: TableEntry | null): Tombstone | null {

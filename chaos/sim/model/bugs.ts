@@ -5,6 +5,9 @@ import { AccountRemoval } from '../../../src/node/control/admin/account-removal.
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
 import { findBackups, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
+import { HashIndex } from '../../../src/objects/index/hash-index.ts';
+import { PostedBlocks } from '../../../src/objects/index/posted-blocks.ts';
+import { Step } from '../../../src/objects/index/step.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';
@@ -191,6 +194,35 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
   },
 ];
 
+const HASHMAP_BUGS: readonly ModelBug[] = [
+  {
+    name: 'hashmap-trusts-its-lookup',
+    mistake: 'the commit of a hashmap takes a block from an earlier lookup, without reading the entry that held it',
+    seed: 4,
+    caughtBy: 'nothing-removed',
+    plant() {
+      // The assertion of the step would stop the mistake before it loses data.
+      const restores = [
+        replace(HashIndex.prototype, HashIndex.prototype.isHeld, () => true),
+        replace(Step.prototype, Step.prototype['mayReferTo'], () => true),
+      ];
+      return () => {
+        for (const restore of restores) restore();
+      };
+    },
+  },
+  {
+    name: 'gc-drops-posted-blocks',
+    mistake: '`gc run --now` drops the posted blocks that an upload still waits for',
+    seed: 2,
+    caughtBy: 'available',
+    plant: () =>
+      replace(PostedBlocks.prototype, PostedBlocks.prototype['drop'], (original, entries) =>
+        original(entries, () => true),
+      ),
+  },
+];
+
 const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'repair-hides-lost-range',
@@ -225,4 +257,10 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   },
 ];
 
-export const BUGS: readonly ModelBug[] = [...GC_BUGS, ...RECOVERY_BUGS, ...RECEIPT_BUGS, ...REPAIR_BUGS];
+export const BUGS: readonly ModelBug[] = [
+  ...GC_BUGS,
+  ...RECOVERY_BUGS,
+  ...RECEIPT_BUGS,
+  ...HASHMAP_BUGS,
+  ...REPAIR_BUGS,
+];

@@ -1,10 +1,11 @@
-/** Bulk delete: one request removes many objects and containers, which its body lists one per line. */
+/** Requests that remove many objects: Swift's bulk delete, whose body lists them, and Pithos' deletion of a folder. */
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { decodeName, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { element, type Fields } from '../object-http/xml.ts';
 import { FORMS, formOf, type ListForm, NOT_ACCEPTABLE } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
+import { empty } from './responses.ts';
 
 export const MAX_REMOVED = 10_000;
 /** Names of 256 and 1024 bytes, percent-encoded, and two slashes. */
@@ -16,6 +17,18 @@ interface Outcome {
   removed: number;
   missing: number;
   readonly errors: [line: string, status: string][];
+}
+
+export const isFolderDelete = ({ method, query }: SwiftRequest): boolean =>
+  method === 'DELETE' && Boolean(query.get('delimiter'));
+
+export async function handleFolderDelete(request: SwiftRequest, context: core.ContainerContext): Promise<HttpResponse> {
+  const { headers, query, keepAlive = () => undefined } = request;
+  const isNarrowed = Object.keys(headers).some((name) => /^(x-)?if-/.test(name));
+  if (isNarrowed || [...query.keys()].some((name) => name !== 'delimiter' && name !== 'format'))
+    return text(400, 'A DELETE with ?delimiter takes no conditions and no other parameters.');
+  await core.deleteFolder(context, query.get('delimiter')!, keepAlive);
+  return empty(204);
 }
 
 export async function handleBulkDelete(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {

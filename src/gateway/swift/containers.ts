@@ -1,4 +1,5 @@
 /** Requests for an account or a container. */
+import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { BLOCK_HASH } from './hashmaps.ts';
@@ -50,10 +51,22 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
     return text(400, `The only storage policy is '${POLICY}'.`);
   const { isNew } = await core.putContainer(
     context,
-    withContainerQuota(parseMetadata('container', headers), headers),
+    {
+      ...withContainerQuota(parseMetadata('container', headers), headers),
+      ...(await parseDeduplication(request, context)),
+    },
     method === 'PUT',
   );
   return empty(method === 'POST' ? postStatus(request) : isNew ? 201 : 202);
+}
+
+async function parseDeduplication({ headers }: SwiftRequest, context: core.RequestContext): Promise<core.Headers> {
+  const policy = firstHeader(headers, core.DEDUPLICATION_POLICY)?.toLowerCase();
+  if (policy === undefined) return {};
+  if (!['', 'auto', 'none'].includes(policy))
+    throw new ArchipelagoError('invalid-argument', 'X-Container-Policy-Deduplication must be auto or none.');
+  await core.requireUpgrade(context.core);
+  return { [core.DEDUPLICATION_POLICY]: policy === 'none' ? policy : '' };
 }
 
 /** Pithos clients send `?update`, and accept only Pithos' status. */

@@ -5,6 +5,7 @@ import { conditionsOf, firstHeader, type HttpResponse, text } from '../object-ht
 import { downloadResponse } from './downloads.ts';
 import { FORMS, formOf } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
+import { pithosHeaders } from './pithos-headers.ts';
 
 export const BLOCK_HASH = 'sha256';
 /** `MAX_HASHES` hashes with some white space. */
@@ -29,7 +30,9 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
   const { range: _range, ...conditions } = request.headers;
   const plain = downloadResponse(object, conditions);
   if (plain.status !== 200) return plain;
-  const headers = Object.entries(plain.headers).filter(([name]) => !CONTENT_HEADERS.includes(name));
+  const headers = Object.entries({ ...plain.headers, ...pithosHeaders(context, object) }).filter(
+    ([name]) => !CONTENT_HEADERS.includes(name),
+  );
   const hashes = context.core.data.hashmaps.of(context.resource, object);
   const body = withBlanks(hashmapText(object.bytes, hashes), context.core.clock);
   return { status: 200, headers: { ...Object.fromEntries(headers), 'content-type': FORMS.json }, body };

@@ -7,6 +7,7 @@ import { downloadResponse } from './downloads.ts';
 import { formOf } from './listing.ts';
 import { parseManifest } from './manifest-input.ts';
 import { isTrue, type SwiftRequest } from './parsing.ts';
+import { pithosHeaders } from './pithos-headers.ts';
 import { errorResponse } from './responses.ts';
 
 const { MANIFEST_LIMITS } = core;
@@ -27,7 +28,8 @@ export async function download(request: SwiftRequest, context: core.ObjectContex
   if (query.get('multipart-manifest') === 'get') return downloadManifest(request, context);
   const object = await core.getObject(context);
   const isPart = object.large?.kind === 'static' && query.has('part-number');
-  return isPart ? downloadPart(request, context, object) : downloadResponse(object, headers);
+  const response = isPart ? await downloadPart(request, context, object) : downloadResponse(object, headers);
+  return { ...response, headers: { ...response.headers, ...pithosHeaders(context, object) } };
 }
 
 /**

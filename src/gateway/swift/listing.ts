@@ -106,9 +106,11 @@ export function formatObjects(
     'object',
     entries,
     form,
-    ({ name, etag, sloEtag, bytes, contentType, modifiedAtMs }) => {
+    ({ name, etag, sloEtag, merkle, bytes, contentType, modifiedAtMs }) => {
       const row = { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
-      return sloEtag === undefined || form !== 'json' ? row : { ...row, slo_etag: `"${sloEtag}"` };
+      if (form !== 'json') return row;
+      if (sloEtag !== undefined) return { ...row, slo_etag: `"${sloEtag}"` };
+      return merkle === undefined ? row : Object.assign(row, { x_object_hash: merkle });
     },
   );
 }

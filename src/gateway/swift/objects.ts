@@ -11,7 +11,7 @@ import { parseExpiry, parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
 
-export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY'];
+export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY', 'MOVE'];
 /** A body of this size is in flight before the server could refuse it. */
 const SMALL_UPLOAD_BYTES = 64 << 10;
 
@@ -42,14 +42,20 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
 }
 
 export function isCopy(method: string, headers: SwiftRequest['headers']): boolean {
-  return method === 'COPY' || (method === 'PUT' && headers['x-copy-from'] !== undefined);
+  return otherEndHeader(method, headers) !== undefined;
+}
+
+/** Returns the header that names the other end of a copy or a move. */
+function otherEndHeader(method: string, headers: SwiftRequest['headers']): string | undefined {
+  if (method === 'COPY' || method === 'MOVE') return 'destination';
+  if (method !== 'PUT') return undefined;
+  return headers['x-move-from'] ? 'x-move-from' : headers['x-copy-from'] === undefined ? undefined : 'x-copy-from';
 }
 
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */
 export function isSmallUpload({ method, headers, query }: SwiftRequest): boolean {
-  if (query.has('hashmap') || query.has('multipart-manifest')) return false;
-  if (method !== 'PUT' || ['expect', 'etag', 'if-match', 'x-copy-from'].some((name) => headers[name] !== undefined))
-    return false;
+  if (query.has('hashmap') || query.has('multipart-manifest') || isCopy(method, headers)) return false;
+  if (method !== 'PUT' || ['expect', 'etag', 'if-match'].some((name) => headers[name] !== undefined)) return false;
   return Number(firstHeader(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
 }
 
@@ -81,32 +87,41 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
   return created(await core.putObject(context, { ...fields, body, md5: etag }));
 }
 
-/** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end. */
+/** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end, as for a move. */
 async function copy({ method, headers, query }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   if (Number(firstHeader(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy request must not have a body.');
-  const header = method === 'COPY' ? 'destination' : 'x-copy-from';
+  const header = otherEndHeader(method, headers)!;
+  const isMove = method === 'MOVE' || header === 'x-move-from';
+  const excluded = isMove ? ['x-copy-from', 'x-source-version', 'range'].find((name) => headers[name]) : undefined;
+  if (excluded !== undefined) return text(400, `A move must not have the header ${excluded}.`);
+  const sourceAccount = firstHeader(headers, 'x-source-account') || undefined;
+  if (sourceAccount !== undefined && method !== 'PUT') return text(400, 'X-Source-Account needs a PUT.');
   const [path, prefixed] = [
     parseObjectPath(firstHeader(headers, header) ?? ''),
-    firstHeader(headers, `${header}-account`),
+    firstHeader(headers, `${header}-account`) ?? sourceAccount,
   ];
   const account = prefixed === undefined ? context.resource.account : decodeName(prefixed)?.replace(ACCOUNT_PREFIX, '');
   if (path === null || !account) return text(412, `The header ${header} must have the form CONTAINER/OBJECT.`);
   const other = { account, ...path };
-  const [from, to] = method === 'COPY' ? [context.resource, other] : [other, context.resource];
+  const [from, to] = method === 'PUT' ? [other, context.resource] : [context.resource, other];
   const asManifest = query.get('multipart-manifest') === 'get';
-  const { source, ...committed } = await core.copyObject(context, { from, to, asManifest }, ({ bytes }, wallMs) => {
-    // `If-None-Match: *` applies to the target, and all other conditions to the source.
-    const { noneMatch, ...others } = conditionsOf(headers);
-    const isCreateOnly = noneMatch?.includes('*') === true;
-    const ranges = rangesOf(bytes, firstHeader(headers, 'range')) ?? [{ start: 0, end: bytes }];
-    return {
-      conditions: isCreateOnly ? { noneMatch: ['*'] } : {},
-      fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
-      ...changeOf(headers, wallMs),
-      isFresh: isTrue(firstHeader(headers, 'x-fresh-metadata')),
-      range: ranges.length === 1 ? ranges[0]! : null,
-    };
-  });
+  const { source, ...committed } = await core.copyObject(
+    context,
+    { from, to, asManifest, isMove },
+    ({ bytes }, wallMs) => {
+      // `If-None-Match: *` applies to the target, and all other conditions to the source.
+      const { noneMatch, ...others } = conditionsOf(headers);
+      const isCreateOnly = noneMatch?.includes('*') === true;
+      const ranges = rangesOf(bytes, firstHeader(headers, 'range')) ?? [{ start: 0, end: bytes }];
+      return {
+        conditions: isCreateOnly ? { noneMatch: ['*'] } : {},
+        fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
+        ...changeOf(headers, wallMs),
+        isFresh: isTrue(firstHeader(headers, 'x-fresh-metadata')),
+        range: ranges.length === 1 ? ranges[0]! : null,
+      };
+    },
+  );
   return created(committed, {
     'x-copied-from': encodeURI(`${from.container}/${from.name}`),
     'x-copied-from-account': encodeURI(`${ACCOUNT_PREFIX}${from.account}`),

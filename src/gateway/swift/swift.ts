@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
-import { handleBulkDelete } from './bulk.ts';
+import { handleAstakos, isAstakosPath } from './astakos.ts';
+import { handleBulkDelete, handleFolderDelete, isFolderDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
 import { handleBlockUpload, isBlockUpload } from './hashmaps.ts';
 import { infoOf } from './info.ts';
@@ -62,6 +63,7 @@ export class Swift implements http.ProtocolHandler {
     const endpoint = endpointOf(path);
     if (endpoint === 'healthcheck') return text(200, 'OK');
     if (endpoint === 'info') return http.json(infoOf(this.version, await this.core.data.isUpgraded()));
+    if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
@@ -108,12 +110,17 @@ export class Swift implements http.ProtocolHandler {
     };
   }
 
+  private async identify(token: string | undefined, client: Client): Promise<core.Identity | null> {
+    const identity = await this.core.authentication.identify(token);
+    client.user = identity && `${identity.account}:${identity.user}`;
+    return identity;
+  }
+
   private async handleStorage(request: SwiftRequest, prefixed: core.Resource, client: Client): Promise<HttpResponse> {
     const { method, headers } = request;
     const token = firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
     const hasPrefix = prefixed.account.startsWith(ACCOUNT_PREFIX);
-    const identity = await this.core.authentication.identify(token);
-    client.user = identity && `${identity.account}:${identity.user}`;
+    const identity = await this.identify(token, client);
     if (identity === null && (token !== undefined || !hasPrefix))
       return unauthorized(prefixed.account, 'X-Auth-Token is missing, invalid or expired. Authenticate at /auth/v1.0.');
     if (!hasPrefix) throw new core.ObjectError('forbidden');
@@ -139,7 +146,7 @@ export class Swift implements http.ProtocolHandler {
 }
 
 function endpointOf(path: string): 'healthcheck' | 'info' | 'authenticate' | null {
-  if (/^\/auth\/v1(\.0)?\/?$/.test(path)) return 'authenticate';
+  if (/^\/auth\/v1(\.0)?\/?$/.test(path) || isAstakosPath(path)) return 'authenticate';
   return path === '/healthcheck' ? 'healthcheck' : path === '/info' ? 'info' : null;
 }
 
@@ -150,6 +157,8 @@ function isBulkDelete(method: string, query: URLSearchParams): boolean {
 function dispatch(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
   const { account, container, name } = context.resource;
   if (isBulkDelete(request.method, request.query)) return handleBulkDelete(request, context);
+  if (container !== null && isFolderDelete(request))
+    return handleFolderDelete(request, { ...context, resource: { account, container, name } });
   if (container === null) return handleAccount(request, context);
   if (name === null) return handleContainer(request, { ...context, resource: { account, container, name } });
   return handleObject(request, { ...context, resource: { account, container, name } });

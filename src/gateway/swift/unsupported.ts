@@ -3,14 +3,16 @@
  * each is an ordinary request with another effect: a hashmap would replace the object that it describes. They are
  * therefore refused, never ignored.
  */
-import type { Resource } from '../../objects/index.ts';
+import { DEDUPLICATION_POLICY, type Resource } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { isCopy } from './objects.ts';
 import { isReading, isTrue, type SwiftRequest } from './parsing.ts';
 
-const WRITING = ['PUT', 'POST', 'COPY'];
+const WRITING = ['PUT', 'POST', 'COPY', 'MOVE'];
 
 const VERSIONS = 'object versioning';
+const MAX_SKEW_MS = 15 * 60_000;
+
 const PARTIAL = 'partial updates (upload the whole object)';
 const SHARING = 'sharing single objects (use a container ACL or a temporary URL)';
 
@@ -19,10 +21,8 @@ const HEADERS = new Map([
   ['content-range', PARTIAL],
   ['x-container-sync-to', 'container synchronization'],
   ['x-history-location', VERSIONS],
-  ['x-move-from', 'moving objects (copy, then delete)'],
   ['x-object-bytes', PARTIAL],
   ['x-object-sharing', SHARING],
-  ['x-source-account', 'this way to name the source account (use X-Copy-From-Account)'],
   ['x-source-object', PARTIAL],
   ['x-source-version', VERSIONS],
   ['x-symlink-target', 'symbolic links'],
@@ -42,8 +42,11 @@ export function refuseUnsupported(request: SwiftRequest, resource: Resource): Ht
 function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): Unsupported | null {
   if (query.size === 0) return null;
   if (query.has('extract-archive')) return ['?extract-archive', 'unpacking archives'];
-  if (query.has('until')) return ['?until', VERSIONS];
-  if (query.get('delimiter') && !isReading(method)) return ['?delimiter', 'recursive copies and deletions'];
+  // kamaki deletes a container with `until` set to the present. Only an empty one can be deleted, so nothing is lost.
+  if (query.has('until') && !(method === 'DELETE' && name === null && isPresent(query.get('until'))))
+    return ['?until', VERSIONS];
+  if (query.get('delimiter') && !isReading(method) && method !== 'DELETE')
+    return ['?delimiter', 'recursive copies and moves'];
   if (name === null) return null;
   if (query.has('hashmap') && !isReading(method) && (method !== 'PUT' || isCopy(method, headers)))
     return ['?hashmap', 'hashmaps in this request (use GET, or PUT without a source)'];
@@ -60,6 +63,8 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
   return null;
 }
 
+const isPresent = (seconds: string | null): boolean => Math.abs(Number(seconds) * 1000 - Date.now()) <= MAX_SKEW_MS;
+
 function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
   if (!WRITING.includes(method)) return null;
   for (const name in headers) {
@@ -72,6 +77,7 @@ function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
 function featureOf(header: string): string | undefined {
   if (/^x-account-quota-(bytes|count)-policy-/.test(header)) return 'quotas for a storage policy (there is only one)';
   if (header === 'x-container-policy-quota') return undefined;
+  if (header === DEDUPLICATION_POLICY) return undefined;
   if (header.startsWith('x-container-policy-')) return 'container policies';
   return header.startsWith('x-account-group-') ? 'groups of users' : HEADERS.get(header);
 }

@@ -67,6 +67,8 @@ export interface ObjectRecord extends ObjectBlocks {
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */
   readonly upload: string;
+  /** The object's identity, which outlasts overwrites and moves from feature level 4. Absent if it is `upload`. */
+  readonly firstUpload?: string;
   /** The MD5 in hex, the tag of the snapshot, or another unique tag of content whose MD5 is unknown. */
   readonly etag: string;
   /** The Merkle hash in hex. Present if all pieces have a SHA-256, and all but the last are full. */

@@ -33,6 +33,8 @@ export interface WrittenObject extends NewContent, CommitIds {
 export interface UploadTarget {
   /** The account that gets the object. */
   readonly account: string;
+  /** That account's tenancy when the request was authorized, if it was looked up. */
+  readonly tenancy?: number | undefined;
   /** The account whose share of the upload memory the request uses. */
   readonly tenant: string;
   /** False saves the time for SHA-256, and the object shares no block. */
@@ -142,10 +144,10 @@ export class ObjectData {
 
   private async storePieces(
     storeAll: (store: StoreBlock) => Promise<number>,
-    { account, isDeduplicated }: UploadTarget,
+    { account, tenancy, isDeduplicated }: UploadTarget,
     { upload, generation }: CommitIds,
   ): Promise<NewContent> {
-    const draft = new PieceDraft(this.options.index, { account, list: upload, generation });
+    const draft = new PieceDraft(this.options.index, { account, tenancy, list: upload, generation });
     await storeAll(async (block, bytes, release) => {
       const piece = await this.writer.write(block, bytes, isDeduplicated).finally(release);
       await draft.add(await this.writer.deduplicate(piece, account, draft));
@@ -174,9 +176,10 @@ export class ObjectData {
     account: string,
     pieces: AsyncIterable<NewPiece> | Iterable<NewPiece>,
     commit: (assembled: NewContent & CommitIds) => Promise<Result | Refused>,
+    { tenancy }: Pick<UploadTarget, 'tenancy'> = {},
   ): Promise<Result | Refused> {
     return this.withIds(0, async ({ upload, generation }) => {
-      const draft = new PieceDraft(this.options.index, { account, list: upload, generation });
+      const draft = new PieceDraft(this.options.index, { account, tenancy, list: upload, generation });
       for await (const piece of pieces) await draft.add(piece);
       return commit({ upload, generation, ...(await draft.finish()) });
     });

@@ -16,6 +16,7 @@ export class DraftRefused extends Error {
 
 export interface DraftIds {
   readonly account: string;
+  readonly tenancy?: number | undefined;
   readonly list: string;
   readonly generation: Generation;
 }

@@ -28,7 +28,7 @@ import {
 } from '../core/keys.ts';
 import { Listing, type ListQuery } from '../core/listing.ts';
 import { changesSegments, isManifest } from '../core/manifests.ts';
-import { lengthOf } from '../core/pieces.ts';
+import { hasPieces, lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
@@ -164,7 +164,9 @@ export class ObjectService implements ObjectCalls {
     return this.commitObject(request, attempt, keys, (step) => {
       const content = this.acceptContent(step, request);
       if ('refused' in content) return content;
-      step.grow(content.size);
+      // The blocks of a hashmap were admitted when they were posted.
+      step.grow(request.takenPostedBytes === undefined ? content.size : 0);
+      step.takenPostedBytes = request.takenPostedBytes ?? 0;
       const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
       return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
     });
@@ -204,7 +206,7 @@ export class ObjectService implements ObjectCalls {
       const metadata = mergeMetadata(request, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       step.grow();
-      const { writer: _, ...content } = source;
+      const { writer: _writer, firstUpload: _firstUpload, ...content } = source;
       return { ...content, ...metadata };
     });
   }
@@ -238,13 +240,13 @@ export class ObjectService implements ObjectCalls {
 
   /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
   private commitObject(
-    { account, container, name, upload, generation, conditions, inPlace, writer }: Commit,
+    { account, container, name, upload, generation, conditions, inPlace, moved, writer }: Commit,
     attempt: Attempt | null,
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
   ): Promise<Refused | Committed> {
     const key = { account, container, name };
-    const allKeys = [...keys, ...tombstoneKeys(key, upload, attempt)];
+    const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
     return this.onObject<Refused | Committed>(key, attempt, allKeys, (step, state) => {
       const { before, object } = state;
       // A retry without an id: only this request can have stored its upload.
@@ -256,10 +258,24 @@ export class ObjectService implements ObjectCalls {
       if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
       const metadata = inPlace && mergeMetadata(inPlace, object!);
       if (metadata && headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
+      const source = moved && readObject(step, moved, this.clock).object;
+      if (moved && (source?.upload !== moved.upload || source.modifiedAtMs !== moved.modifiedAtMs))
+        return refusal('stale-source');
       const record = recordOf(step);
       if ('refused' in record) return record;
-      const after = { ...record, ...metadata, upload, modifiedAtMs: this.clock.wallMs(), ...(writer && { writer }) };
+      // Only requests of feature level 4 have an id or pieces.
+      const predecessor = source ?? (attempt !== null || hasPieces(record) ? object : null);
+      const identity = predecessor && { firstUpload: predecessor.firstUpload ?? predecessor.upload };
+      const after = {
+        ...record,
+        ...metadata,
+        ...identity,
+        upload,
+        modifiedAtMs: this.clock.wallMs(),
+        ...(writer && { writer }),
+      };
       replaceObject(this, step, state, after);
+      if (moved) replaceObject(this, step, readObject(step, moved, this.clock), null);
       return committed(after);
     });
   }

@@ -6,8 +6,8 @@
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
 import type { Table } from '../../mapper/index.ts';
 import type { PiecePage, Refused, Request } from '../calls.ts';
-import { bareEntry } from '../codec.ts';
-import { listKey, pageKey, parsePageKey, parseUnheldKey, UNHELD_LISTS, unheldKey } from '../core/keys.ts';
+import { accountOf, bareEntry } from '../codec.ts';
+import { accountKey, listKey, pageKey, parsePageKey, parseUnheldKey, UNHELD_LISTS, unheldKey } from '../core/keys.ts';
 import { holderOf, lengthOf, PAGE_PIECES, type PieceContent } from '../core/pieces.ts';
 import { type ListRecord, listEntry, listOf, pageEntry, pageOf } from '../piece-codec.ts';
 import { type HashIndex, hashKeys, newPieceKeys } from './hash-index.ts';
@@ -28,24 +28,31 @@ export class PieceLists {
     this.hashes = hashes;
   }
 
-  append({ account, list, generation, offset, pieces }: Request<'appendPieces'>): Promise<Refused | null> {
+  append(request: Request<'appendPieces'>): Promise<Refused | null> {
+    const { account, list, generation, tenancy, offset, pieces } = request;
     assert(pieces.length > 0 && pieces.length <= PAGE_PIECES, 'a page of pieces is within its limit');
     const key = listKey(list);
-    return this.steps.run<Refused | null>(null, [key, ...newPieceKeys(account, pieces)], (step) => {
-      const before = listOf(step.get(key)) ?? { account, size: 0, holders: 0, generation };
-      // An earlier attempt was applied.
-      if (offset < before.size) return null;
-      if (!isDraft(step, before, generation) || offset > before.size) return { refused: 'closed' };
-      const resolved = this.hashes.resolve(step, pieces, generation);
-      if ('refused' in resolved) return resolved;
-      const size = offset + lengthOf(resolved);
-      step.grow();
-      step.put(listEntry(key, { ...before, size }));
-      step.put(pageEntry(pageKey(list, size), resolved));
-      if (offset === 0) step.put(bareEntry(unheldKey(list)));
-      this.hashes.count(step, account, resolved, 1);
-      return null;
-    });
+    return this.steps.run<Refused | null>(
+      null,
+      [key, accountKey(account), ...newPieceKeys(account, pieces)],
+      (step) => {
+        if (tenancy !== undefined && tenancy !== (accountOf(step.get(accountKey(account)))?.tenancy ?? 0))
+          return { refused: 'closed' };
+        const before = listOf(step.get(key)) ?? { account, size: 0, holders: 0, generation };
+        // An earlier attempt was applied.
+        if (offset < before.size) return null;
+        if (!isDraft(step, before, generation) || offset > before.size) return { refused: 'closed' };
+        const resolved = this.hashes.resolve(step, pieces, generation);
+        if ('refused' in resolved) return resolved;
+        const size = offset + lengthOf(resolved);
+        step.grow();
+        step.put(listEntry(key, { ...before, size }));
+        step.put(pageEntry(pageKey(list, size), resolved));
+        if (offset === 0) step.put(bareEntry(unheldKey(list)));
+        this.hashes.count(step, account, resolved, 1);
+        return null;
+      },
+    );
   }
 
   async page({ list, offset }: Request<'pieces'>): Promise<PiecePage> {

@@ -14,6 +14,7 @@ import { BLOCK_BYTES, type HeldBlock, holderOf, keyOfHolder, type NewPiece, PAGE
 import { hashOf } from '../piece-codec.ts';
 import { countedBytes, type PostedRecord, postedEntry, postedOf } from '../posted-codec.ts';
 import { type HashIndex, newPieceKeys } from './hash-index.ts';
+import { enforceAccountQuota } from './quotas.ts';
 import { readAccount } from './replace-object.ts';
 import { entryPages } from './scans.ts';
 import type { Step, Steps } from './step.ts';
@@ -115,6 +116,7 @@ export class PostedBlocks {
         isCounted: true,
         expiresAtMs: this.clock.wallMs() + POSTED_MS,
       }));
+      enforceAccountQuota(step, account, readAccount(step, account, this.clock));
       return null;
     });
   }

@@ -16,7 +16,11 @@ export function enforceContainerQuota(step: Step, account: string, name: string,
 
 function enforce(step: Step, key: Uint8Array, decode: typeof accountOf | typeof containerOf, quota: Quota): void {
   if ((quota.bytes ?? quota.objects) === undefined || !step.isUpgraded) return;
-  step.refuseAtEnd('over-quota', () =>
-    exceedsQuota(quota, usageOf(decode(step.original(key))), usageOf(decode(step.get(key)))),
-  );
+  step.refuseAtEnd('over-quota', () => {
+    const record = decode(step.get(key));
+    const { bytes, objects } = usageOf(record);
+    // A concurrent commit may have taken the same posted blocks.
+    const takenBytes = Math.min(step.takenPostedBytes, (record as AccountRecord | null)?.postedBytes ?? 0);
+    return exceedsQuota(quota, usageOf(decode(step.original(key))), { bytes: bytes - takenBytes, objects });
+  });
 }

@@ -34,6 +34,8 @@ class KeysNeeded extends Error {
 export class Step {
   /** Whether this run has ended with changes. They may still fail to become durable. */
   hasChanged = false;
+  /** See `UploadCommit.takenPostedBytes`. */
+  takenPostedBytes = 0;
   readonly isOpen: StepOptions['isOpen'];
   readonly isUpgraded: boolean;
   private readonly admit: StepOptions['admit'];

@@ -121,8 +121,13 @@ export function enforce(request: Request, action: Action): Verdict {
  * that have merely expired since the start of the request still count.
  */
 export async function* whileAuthorized(context: RequestContext, body: AsyncIterable<Uint8Array> | undefined) {
-  const { core, credentials, resource } = context;
   yield* body ?? [];
+  await confirmAuthorized(context);
+}
+
+/** Authorizes a request again after long work. See `whileAuthorized`. */
+export async function confirmAuthorized(context: RequestContext): Promise<void> {
+  const { core, credentials, resource } = context;
   if (core.clock.nowMs() - context.openedMs <= REVOCATION_MS) return;
   const wallMs = context.wallMs - REVOCATION_MS;
   const [identity, found] = await Promise.all([

@@ -1,7 +1,7 @@
-/** Server-side copies. The principal must be allowed to read the source and to write the target. */
+/** Server-side copies and moves. The principal must be allowed to read the source and to write the target. */
 
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Committed, Refused } from '../calls.ts';
+import type { Commit, Committed, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
@@ -9,7 +9,7 @@ import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
-import { isVirtual, openOther } from './context.ts';
+import { enforce, isVirtual, openOther, requireUpgrade } from './context.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
 import {
@@ -40,17 +40,23 @@ export interface CopyOptions extends MetadataChange {
 /**
  * One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. The copy
  * of a large object is an ordinary object with its content, or with `asManifest` a manifest with the same segments.
+ * A move also needs the right to write the source, which it removes in the step that commits the target.
  */
 export async function copyObject(
   context: ObjectContext,
-  { from, to, asManifest = false }: { from: ObjectKey; to: ObjectKey; asManifest?: boolean },
+  { from, to, asManifest, isMove }: { from: ObjectKey; to: ObjectKey; asManifest?: boolean; isMove?: boolean },
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const source = await (asManifest ? getOwnContent : getObject)(await openOther(context, 'read', from));
+    const opened = await openOther(context, 'read', from);
+    if (isMove) await checkMove(opened, to);
+    const source = await (asManifest || isMove ? getOwnContent : getObject)(opened);
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
-    const copied = await copy(target, from, source, describe(source, target.wallMs));
+    const options = describe(source, target.wallMs);
+    const { record } = source;
+    const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
+    const copied = await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
     if (copied !== null) return { ...unlessRefused(copied), source };
   }
   throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', {
@@ -58,12 +64,30 @@ export async function copyObject(
   });
 }
 
+async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
+  // A temporary URL for a PUT must not delete other objects.
+  if (source.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
+  enforce(source, 'write');
+  await requireUpgrade(source.core);
+  const { found, resource } = source;
+  // A manifest names segments in its own account.
+  if (found.object && isManifest(found.object) && resource.account !== to.account)
+    throw new ObjectError('manifest-account');
+}
+
+function withRemoval(options: CopyOptions, from: ObjectKey, { upload, modifiedAtMs, headers }: ObjectRecord) {
+  // A manifest stays one, also without its other metadata.
+  const manifest = headers[MANIFEST_HEADER];
+  const kept = manifest !== undefined && { headers: { [MANIFEST_HEADER]: manifest, ...options.headers } };
+  return { ...options, ...kept, moved: { ...from, upload, modifiedAtMs } };
+}
+
 /** Returns null, without changing anything, if the source changed after it was read. The copy must then start again. */
 async function copy(
   target: ObjectContext,
   from: ObjectKey,
   source: StoredObject,
-  { range, ...options }: CopyOptions,
+  { range, moved, ...options }: CopyOptions & Pick<Commit, 'moved'>,
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { index, data } = core;
@@ -73,15 +97,18 @@ async function copy(
   const { start, end } = range;
   const { bytes, etag, modifiedAtMs, contentType, metadata, record } = source;
   const isWhole = end - start === bytes;
+  const common = { ...writerOf(target), ...(moved && { moved }) };
   const own = source.large?.manifest.record ?? record;
-  if (own !== undefined && isManifest(own)) return copyLarge(target, from, source, { ...options, range, record: own });
+  if (own !== undefined && isManifest(own) && moved === undefined)
+    return copyLarge(target, from, source, { ...options, range, record: own });
   // Each account has its own piece lists.
   const foreign = isWhole && record?.list !== undefined && from.account !== to.account ? record : null;
   if (isWhole && record?.snapshot === null && foreign === null) {
     // The index owner reads the source and writes the target in one step. `conflict` means that the source has become
     // one that needs the code below.
     return data
-      .copy<Committed>((names) => index.copy({ from, ...options, ...to, ...names, ...writerOf(target) }))
+      .copy<Committed>((names) => index.copy({ from, ...options, ...to, ...names, ...common }))
+      .then((copied) => ('refused' in copied && copied.refused === 'stale-source' ? null : copied))
       .catch((error: unknown) => {
         if (error instanceof ArchipelagoError && error.code === 'conflict') return null;
         throw error;
@@ -102,9 +129,9 @@ async function copy(
     conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
   };
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
-  const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard, ...writerOf(target) };
+  const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard, ...common };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
-  await checkQuota(target, end - start);
+  if (moved?.account !== to.account) await checkQuota(target, end - start);
   const snapshotId = isWhole ? source.snapshotId : undefined;
   let copied: Refused | Committed;
   if (snapshotId !== undefined)

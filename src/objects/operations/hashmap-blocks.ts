@@ -55,8 +55,8 @@ export function requireUser({ principal: { identity, temporaryUrl }, resource }:
 export const uploaderOf = ({ account, user, keyId }: Identity): Uploader => ({ account, user: `${user}:${keyId}` });
 
 export class HashmapBlocks {
-  /** The bytes of the posted blocks that count towards the quota until the object takes them. */
-  postedBytes = 0;
+  /** See `UploadCommit.takenPostedBytes`. */
+  takenPostedBytes = 0;
   private readonly context: ObjectContext;
   private readonly hashmap: Hashmap;
   private readonly progress: () => void;
@@ -81,13 +81,14 @@ export class HashmapBlocks {
 
   /** Reads no data. Returns whether each hash has a block. */
   async find(): Promise<boolean> {
-    const { core, principal } = this.context;
+    const { core, principal, resource } = this.context;
+    const { uploader } = this.page;
     const usesIndex = principal.identity?.isMember === false;
     for (const hashes of this.pages([...this.sources.keys()])) {
-      const found = await core.index.findHashes({ uploader: this.page.uploader, usesIndex, hashes });
+      const found = await core.index.findHashes({ uploader, usesIndex, hashes });
       for (const [place, { posted, indexed, countedBytes, hasEntry }] of found.entries()) {
         Object.assign(this.sources.get(hashes[place]!)!, { posted, readable: indexed === null ? [] : [indexed] });
-        this.postedBytes += countedBytes;
+        if (uploader.account === resource.account) this.takenPostedBytes += countedBytes;
         if (hasEntry) this.entries.push(hashes[place]!);
       }
     }

@@ -6,9 +6,10 @@ import type { Conditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
 import { MerkleHash } from '../core/hashes.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
-import { type ObjectCore, openOther, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
+import { confirmAuthorized, type ObjectCore, openOther, requireUpgrade } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
-import { checkTarget, type ObjectContext, prepareWrite, writerOf } from './objects.ts';
+import { checkTarget, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
+import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
@@ -46,7 +47,9 @@ export async function putHashmap(
     await confirmAuthorized(opened);
     const context = attempt === 0 ? opened : await openOther(opened, 'write', resource);
     const blocks = new HashmapBlocks(context, hashmap, progress);
-    const result = (await blocks.find()) ? await assemble(opened, blocks, { ...fields, etag }) : null;
+    const isComplete = await blocks.find();
+    await checkQuota(context, hashmap.bytes - blocks.takenPostedBytes);
+    const result = isComplete ? await assemble(opened, blocks, { ...fields, etag }) : null;
     if (result === null) {
       const missing = await blocks.reserve();
       if (missing.length > 0) return { missing };
@@ -70,19 +73,20 @@ async function assemble(
 ): Promise<Committed | Refused | null> {
   const { core, resource } = context;
   try {
-    return await core.data.assemble<Committed>(resource.account, blocks.pieces(), async (content) => {
-      await confirmAuthorized(context);
-      return core.index.commit({ ...resource, ...content, ...fields, ...writerOf(context) });
-    });
+    return await core.data.assemble<Committed>(
+      resource.account,
+      blocks.pieces(),
+      async (content) => {
+        await confirmAuthorized(context);
+        const { takenPostedBytes } = blocks;
+        return core.index.commit({ ...resource, ...content, ...fields, takenPostedBytes, ...writerOf(context) });
+      },
+      targetOf(context),
+    );
   } catch (error) {
     if (error instanceof DamagedBlocks) return null;
     throw error;
   }
-}
-
-/** Verifying a large hashmap takes as long as receiving a large body. */
-async function confirmAuthorized(context: RequestContext): Promise<void> {
-  for await (const _ of whileAuthorized(context, undefined));
 }
 
 function checked({ bytes, hashes }: Hashmap): Hashmap {

@@ -16,6 +16,8 @@ import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
 export const MAX_NAME_BYTES = 1024;
+/** The container header whose value `none` switches the hashing of uploads off. */
+export const DEDUPLICATION_POLICY = 'x-container-policy-deduplication';
 
 export type ObjectContext = RequestContext<ObjectKey>;
 
@@ -89,8 +91,10 @@ export function checkTarget(context: ObjectContext, { headers, conditions }: Pic
 }
 
 /** A request uses the upload memory of the client's account, or else of the target's. */
-export function targetOf({ principal, resource: { account } }: RequestContext): UploadTarget {
-  return { account, tenant: principal.identity?.account ?? account, isDeduplicated: true };
+export function targetOf({ principal, resource: { account }, found }: RequestContext): UploadTarget {
+  const isDeduplicated = found.container?.headers[DEDUPLICATION_POLICY] !== 'none';
+  const tenancy = found === NOT_LOOKED_UP ? undefined : (found.account?.tenancy ?? 0);
+  return { account, tenancy, tenant: principal.identity?.account ?? account, isDeduplicated };
 }
 
 /** Returns the field of a commit that names the client. */

@@ -14,7 +14,7 @@ export type ObjectErrorReason =
   | ('manifest-by-url' | 'bad-manifest' | 'too-many-segments')
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'revoked' | 'read-only' | 'needs-upgrade')
   | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range')
-  | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy');
+  | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy' | 'manifest-account');
 
 /** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */
 export class ObjectError extends Error {

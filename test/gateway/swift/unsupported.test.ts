@@ -19,7 +19,6 @@ beforeAll(async () => {
 describe('an unsupported request', () => {
   it.each<[string, Request]>([
     ['?hashmap', { method: 'POST', path: `${OBJECT}?hashmap=True&format=json`, body: HASHMAP }],
-    ['?multipart-manifest=put', { method: 'PUT', path: `${OBJECT}?multipart-manifest=put`, body: '[]' }],
     ['?extract-archive', { method: 'PUT', path: `${OBJECT}?extract-archive=tar`, body: 'archive' }],
     ['?update', { method: 'PUT', path: `${OBJECT}?update`, body: 'new' }],
     ['?version', { method: 'GET', path: `${OBJECT}?version=list` }],
@@ -27,10 +26,7 @@ describe('an unsupported request', () => {
     ['?version-id', { method: 'DELETE', path: `${OBJECT}?version-id=1700000000.00000` }],
     ['?until', { method: 'DELETE', path: `${OBJECT}?until=1700000000` }],
     ['?until', { method: 'DELETE', path: 'demo/empty?until=1700000000' }],
-    ['?delimiter', { method: 'DELETE', path: 'demo/empty?delimiter=/' }],
     ['?delimiter', { method: 'COPY', path: `${OBJECT}?delimiter=/`, headers: { destination: '/box/listed-name' } }],
-    ['x-move-from', { method: 'PUT', path: OBJECT, headers: { 'x-move-from': '/box/listed-name' }, body: '' }],
-    ['x-object-manifest', { method: 'PUT', path: OBJECT, headers: { 'x-object-manifest': 'box/segment' }, body: '' }],
     ['x-symlink-target', { method: 'PUT', path: OBJECT, headers: { 'x-symlink-target': 'box/listed-name' }, body: '' }],
     ['content-range', { method: 'PUT', path: OBJECT, headers: { 'content-range': 'bytes 5-8/9' }, body: 'rest' }],
     [
@@ -39,7 +35,6 @@ describe('an unsupported request', () => {
     ],
     ['x-source-object', { method: 'POST', path: OBJECT, headers: { 'x-source-object': '/box/listed-name' } }],
     ['x-object-bytes', { method: 'POST', path: OBJECT, headers: { 'x-object-bytes': '0' } }],
-    ['x-source-account', { method: 'PUT', path: OBJECT, headers: { ...COPY, 'x-source-account': 'other' }, body: '' }],
     ['x-source-version', { method: 'PUT', path: OBJECT, headers: { ...COPY, 'x-source-version': '3' }, body: '' }],
     ['x-object-sharing', { method: 'POST', path: OBJECT, headers: { 'x-object-sharing': 'read=other' } }],
     ['x-object-public', { method: 'POST', path: OBJECT, headers: { 'x-object-public': 'true' } }],

@@ -4,6 +4,7 @@
  */
 import type { Operation } from '../run.ts';
 import { DISASTERS } from './disasters.ts';
+import { HASHMAP_OPERATIONS } from './hashmaps.ts';
 import { INDEX_REPAIRS } from './index-repair.ts';
 import { LOG_DAMAGE } from './log-damage.ts';
 import { MAINTENANCE } from './maintenance.ts';
@@ -17,6 +18,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...VOLUME_OPERATIONS,
   ...OBJECT_OPERATIONS,
   ...OBJECT_RACES,
+  ...HASHMAP_OPERATIONS,
   ...USER_OPERATIONS,
   ...MAINTENANCE,
   ...STORE_FAULTS,
