@@ -2,10 +2,11 @@
  * The cost of PUT and list with ten million names in the object index, compared with one million.
  *
  * Each size has its own one-node cluster, whose index is filled offline. New names arrive in random order, which is the
- * worst case for checkpoints, and the PUTs begin with cold caches. The CPU time of a PUT is that of all processes, plus
- * its share of the next checkpoint. The memory is the peak resident size of the index process: first through that
- * checkpoint, then through the takeover of a nearly full journal, and a GC cycle that runs together with `objects
- * check` and PUTs. The filled records have no blocks in the store, so GC marks their ids but does not list them.
+ * worst case for checkpoints. The CPU time of a PUT is that of all processes, plus its share of one whole checkpoint.
+ * Requests alternate between the clusters, and the results are those of the median pair. The memory is the peak
+ * resident size of the index process: first through that checkpoint, then through the takeover of a nearly full
+ * journal, and a GC cycle that runs together with `objects check` and PUTs. The filled records have no blocks in the
+ * store, so GC marks their ids but does not list them.
  *
  * `--names N` (10,000,000) sets the larger size; the smaller one is a tenth. It needs 5 GiB of disk space.
  */
@@ -24,7 +25,7 @@ import { FILES_SOCKET } from '../src/node/objects/methods.ts';
 import { INDEX_PID_FILE } from '../src/node/start-checks.ts';
 import type { BenchResult } from './main.ts';
 import { cpuSeconds } from './support/cpu.ts';
-import { type Bar, figure, note } from './support/figures.ts';
+import { type Bar, figure, middlePair, note, type Pair } from './support/figures.ts';
 import { ObjectClient } from './support/objects/client.ts';
 import { fillIndex, nameAt } from './support/objects/fill.ts';
 import { copier } from './support/objects/growth.ts';
@@ -34,8 +35,10 @@ import { BenchCluster, inDirectory, sleep } from './support/processes.ts';
 const TEMPLATE = { account: ACCOUNT, container: 'small', name: 'source' };
 const CONTAINER = 'photos';
 const PARALLEL = 16;
-const PUTS = 6000;
-const LISTS = 2000;
+const TURNS = 5;
+/** The requests of one turn. */
+const PUTS = 1500;
+const LISTS = 300;
 const LISTED = 500;
 /** The names that are added between two looks at the journal. */
 const BATCH = 1000;
@@ -45,17 +48,27 @@ const MEMORY: Bar = { of: 'ours', limit: 600 };
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const { names } = parseArgs({ args: [...args], options: { names: { type: 'string', default: '10000000' } } }).values;
   const count = Number(names);
-  const small = await withIndex(count / 10, measureRequests);
-  return withIndex(count, async (node) => {
-    const large = await measureRequests(node);
-    return [
-      figure('PUT 4 KiB with its checkpoint: CPU', large.putMs, small.putMs, 'ms', SLOWER),
-      figure('  of that the checkpoint', large.checkpointMs, small.checkpointMs, 'ms', null),
-      figure(`list ${LISTED} names: CPU`, large.listMs, small.listMs, 'ms', SLOWER),
-      figure('peak memory through a checkpoint', large.peakMib, small.peakMib, 'MiB', MEMORY),
-      ...(await measureMaintenance(node)),
-    ];
-  });
+  return withIndex(count / 10, (small) =>
+    withIndex(count, async (large) => [...(await compareRequests(large, small)), ...(await measureMaintenance(large))]),
+  );
+}
+
+async function compareRequests(large: FilledNode, small: FilledNode): Promise<BenchResult[]> {
+  const [ours, peer] = [await measureFirstJournal(large), await measureFirstJournal(small)];
+  const [puts, lists]: [Pair[], Pair[]] = [[], []];
+  const listMs = (node: FilledNode) => node.cpuMsEach(LISTS, () => node.list());
+  for (let turn = 0; turn < TURNS; turn++) {
+    puts.push({ ours: (await large.putMs()) + ours.checkpointMs, peer: (await small.putMs()) + peer.checkpointMs });
+    lists.push({ ours: await listMs(large), peer: await listMs(small) });
+  }
+  const [put, list] = [middlePair(puts), middlePair(lists)];
+  return [
+    figure('PUT 4 KiB with its share of a checkpoint: CPU', put.ours, put.peer, 'ms', SLOWER),
+    figure('  that share', ours.checkpointMs, peer.checkpointMs, 'ms', null),
+    figure('  the first PUTs after a start, without that share', ours.coldMs, peer.coldMs, 'ms', null),
+    figure(`list ${LISTED} names: CPU`, list.ours, list.peer, 'ms', SLOWER),
+    figure('peak memory through a checkpoint', large.peakMib(), small.peakMib(), 'MiB', MEMORY),
+  ];
 }
 
 function withIndex<Result>(count: number, measure: (node: FilledNode) => Promise<Result>): Promise<Result> {
@@ -72,14 +85,14 @@ function withIndex<Result>(count: number, measure: (node: FilledNode) => Promise
   });
 }
 
-async function measureRequests(node: FilledNode) {
+/** Measures PUTs with cold caches, and the checkpoint of a full journal. */
+async function measureFirstJournal(node: FilledNode): Promise<{ coldMs: number; checkpointMs: number }> {
   // The warm-up goes to another container, so that it compiles the code but caches no leaf of the names.
-  await repeat(PUTS / 3, () => node.put(TEMPLATE.container));
-  await repeat(LISTS / 4, () => node.list(TEMPLATE.container));
+  await repeat(PUTS, () => node.put(TEMPLATE.container));
+  await repeat(LISTS, () => node.list(TEMPLATE.container));
   const journalBefore = node.journalBytes();
-  const requestMs = (await node.cpuMs(() => repeat(PUTS, () => node.put()))) / PUTS;
+  const coldMs = await node.putMs();
   const putsPerCheckpoint = (SIZES.checkpointAfterBytes * PUTS) / (node.journalBytes() - journalBefore);
-  const listMs = (await node.cpuMs(() => repeat(LISTS, () => node.list()))) / LISTS;
   const header = node.header();
   await node.growJournal(1);
   const startedMs = performance.now();
@@ -88,8 +101,7 @@ async function measureRequests(node: FilledNode) {
   });
   const tookSeconds = (performance.now() - startedMs) / 1000;
   note(`a checkpoint follows ${putsPerCheckpoint.toFixed(0)} PUTs, and took ${tookSeconds.toFixed(1)} s`);
-  const checkpointMs = wholeMs / putsPerCheckpoint;
-  return { putMs: requestMs + checkpointMs, checkpointMs, listMs, peakMib: node.peakMib() };
+  return { coldMs, checkpointMs: wholeMs / putsPerCheckpoint };
 }
 
 async function measureMaintenance(node: FilledNode): Promise<BenchResult[]> {
@@ -101,7 +113,7 @@ async function measureMaintenance(node: FilledNode): Promise<BenchResult[]> {
     seconds(() => cluster.cli(0, 'gc', 'run')),
     // The command fails unless the index is sound.
     seconds(() => cluster.cli(0, 'objects', 'check')),
-    repeat(PUTS / 3, () => node.put()),
+    repeat(PUTS, () => node.put()),
   ]);
   return [
     ...results,
@@ -167,6 +179,14 @@ class FilledNode {
 
   peakMib(): number {
     return Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${this.indexPid()}/status`, 'latin1'))?.[1]) / 1024;
+  }
+
+  putMs(): Promise<number> {
+    return this.cpuMsEach(PUTS, () => this.put());
+  }
+
+  async cpuMsEach(count: number, request: () => Promise<unknown>): Promise<number> {
+    return (await this.cpuMs(() => repeat(count, request))) / count;
   }
 
   async cpuMs(work: () => Promise<unknown>): Promise<number> {

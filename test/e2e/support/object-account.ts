@@ -1,4 +1,5 @@
 /** An account with the container `box`, at the first node of a cluster. */
+import { randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
 import type { Cluster } from './cluster.ts';
 import { isGatewayUp } from './object-clients.ts';
@@ -39,7 +40,9 @@ export async function objectAccount(cluster: Cluster) {
     /** Uploads `box/PREFIX-0` and so on until one gets 507. Returns how many were stored. */
     async fill(prefix: string, body?: Uint8Array<ArrayBuffer>, headers?: Record<string, string>): Promise<number> {
       for (let count = 0; ; count++) {
-        const result = await status('PUT', `box/${prefix}-${count}`, body, headers);
+        // Only the first upload has the body itself: the others must not be deduplicated.
+        const content = body && count > 0 ? randomBytes(body.byteLength) : body;
+        const result = await status('PUT', `box/${prefix}-${count}`, content, headers);
         if (result === 507) return count;
         expect(result).toBe(201);
       }
