@@ -3,6 +3,8 @@ import type { Generation } from '../../../src/base/index.ts';
 import type { GcCycle, GcOptions } from '../../../src/mapper/gc/collector.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
 import type { IndexCalls } from '../../../src/objects/calls.ts';
+import { bareEntry } from '../../../src/objects/codec.ts';
+import { hashmapKey } from '../../../src/objects/core/hashmaps.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 import type { IndexClock } from '../../../src/objects/index/index-clock.ts';
 import type { IndexOwner } from '../../../src/objects/index/index-owner.ts';
@@ -198,6 +200,21 @@ export const BUGS: readonly Bug[] = [
       snapshots.keep = async (id) => {
         const kept = await keep(id);
         await snapshots.drop([kept.id]);
+        return kept;
+      };
+    }),
+  },
+  {
+    name: 'files-hashmap-has-snapshot-blocks',
+    mistake: 'the stored hashmap of a snapshot refers to its blocks, which thus pass into the object index',
+    seed: 3,
+    caughtBy: 'assertion: a step refers only to blocks that GC must keep',
+    hooks: whenOpen(({ service: { options, steps } }) => {
+      const { keep } = options.snapshots;
+      options.snapshots.keep = async (id) => {
+        const kept = await keep(id);
+        const blocks = [{ generation: kept.root!.generation, first: 0, count: kept.root!.blocks }];
+        await steps.run(null, [], (step) => step.put({ ...bareEntry(hashmapKey(kept, 0)), blocks }));
         return kept;
       };
     }),

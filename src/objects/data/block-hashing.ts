@@ -6,18 +6,13 @@ import { SUB_BLOCKS } from '../../mapper/index.ts';
 import { diffPage } from '../../volume/index.ts';
 import { withoutTrailingZeros } from '../core/hashes.ts';
 import { HASHMAP_PAGE_BYTES, type SnapshotMap } from '../core/hashmaps.ts';
+import type { ByteRange } from '../core/manifests.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 
 const ZEROS = Buffer.alloc(64 << 10);
 
 /** Yields the bytes from `start` to `end`, exclusive. */
 export type RangeReader = (start: number, end: number) => AsyncIterable<Uint8Array>;
-
-/** The bytes from `start` to `end`, exclusive. */
-export interface ByteRange {
-  readonly start: number;
-  readonly end: number;
-}
 
 /** Computes `blockHash` from the chunks of a block. */
 class BlockHasher {
@@ -57,7 +52,7 @@ export async function* hashBlocks(read: RangeReader, { start, end }: ByteRange):
   if (offset !== end) throw new ArchipelagoError('corrupt', `the content ends at byte ${offset} instead of ${end}`);
 }
 
-export const blocksIn = ({ start, end }: ByteRange): number => Math.ceil((end - start) / BLOCK_BYTES);
+const blocksIn = ({ start, end }: ByteRange): number => Math.ceil((end - start) / BLOCK_BYTES);
 
 /** Yields the range that each page of a hashmap covers, from the page with the byte at `offset` on. */
 export function* pageRanges(sizeBytes: number, offset = 0): Generator<ByteRange & { readonly page: number }> {

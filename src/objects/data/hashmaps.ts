@@ -9,10 +9,11 @@ import { readSnapshot } from '../../volume/index.ts';
 import type { HashmapCalls } from '../calls.ts';
 import { type HashmapSubject, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
 import type { ObjectKey } from '../core/keys.ts';
+import type { ByteRange } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
-import type { StoredObject } from '../operations/types.ts';
-import { AllocatedBlocks, type ByteRange, hashBlocks, pageRanges, zeroHashes } from './block-hashing.ts';
+import type { LargeObject, StoredObject } from '../operations/types.ts';
+import { AllocatedBlocks, hashBlocks, pageRanges, zeroHashes } from './block-hashing.ts';
 import { convert, splitHashes } from './conversion.ts';
 import type { ObjectData } from './object-data.ts';
 
@@ -114,14 +115,19 @@ export class Hashmaps {
   /** Yields the hash of each block in hex. Any of them may take minutes. Needs feature level 4. */
   async *of({ account, container, name }: ObjectKey, object: StoredObject): AsyncGenerator<string> {
     const { data, index } = this;
-    const { record, etag, bytes } = object;
+    const { record, large, etag, bytes } = object;
     const key = { account, container, name };
     const map = object.snapshotMap ?? (record && snapshotMapOf(record));
     if (map) yield* this.pages.ofSnapshot(map);
     else if (record?.merkle !== undefined) for await (const { sha256 } of data.reader.pieces(record, '')) yield sha256!;
     else if (record !== undefined && (await this.isEven(record)))
       yield* splitHashes(await this.conversions.share(record.upload, () => convert({ data, index }, key, record)));
-    else yield* this.pages.ofContent({ ...key, upload: record?.upload ?? '', tag: `${etag}/${bytes}` }, object);
+    else if (large !== undefined && (await hasEvenSegments(large)))
+      for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object);
+    else {
+      const upload = (record ?? large?.manifest.record)?.upload ?? '';
+      yield* this.pages.ofContent({ ...key, upload, tag: `${etag}/${bytes}` }, object);
+    }
   }
 
   private async isEven(record: ObjectRecord): Promise<boolean> {
@@ -133,4 +139,17 @@ export class Hashmaps {
     }
     return true;
   }
+}
+
+/**
+ * Whether the hashmap is the concatenation of the segments' hashmaps. All segments are opened in either case, so a
+ * client that may not read one of them does not get a stored hashmap.
+ */
+async function hasEvenSegments(large: LargeObject): Promise<boolean> {
+  let [offset, isEven] = [0, true];
+  for await (const { key, object, start, end } of large.segments()) {
+    isEven &&= key !== null && end - start === object.bytes && offset % BLOCK_BYTES === 0;
+    offset += end - start;
+  }
+  return isEven;
 }

@@ -174,8 +174,9 @@ export class Verifier {
   }
 }
 
-function describe({ code, message }: ArchipelagoError, offset: number): string {
+function describe({ code, message, cause }: ArchipelagoError, offset: number): string {
   const what = `the block at byte ${offset}`;
-  if (code === 'not-found') return `${what} is missing`;
+  // The reader of a snapshot reports a missing block as `corrupt`.
+  if ((cause instanceof ArchipelagoError ? cause.code : code) === 'not-found') return `${what} is missing`;
   return code === 'corrupt' ? `${what} fails its checksum` : `${what} is unreadable: ${message}`;
 }

@@ -1,0 +1,139 @@
+/** Objects and snapshots in memory, with the means to damage their blocks. */
+import { expect } from 'vitest';
+import type { Generation, VolumeId } from '../../../src/base/index.ts';
+import type { ObjectName } from '../../../src/blocker/index.ts';
+import { MapBuilder } from '../../../src/mapper/core/new-map.ts';
+import { runsOf } from '../../../src/objects/core/pieces.ts';
+import type { ObjectService, StoredObject } from '../../../src/objects/index.ts';
+import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { type RequestHeaders, send } from '../../gateway/swift/client.ts';
+import { newWorld, signedIn } from '../../gateway/swift/world.ts';
+import { TestClock } from '../support.ts';
+
+const tokens = await signedIn();
+export const MIB = 1 << 20;
+export const keyOf = (name: string) => ({ account: 'demo', container: 'box', name });
+
+export class StoreFixture {
+  isUpgraded = true;
+  readonly clock = new TestClock();
+  readonly world = newWorld(this.clock, { isUpgraded: async () => this.isUpgraded });
+  readonly store = this.world.blockStore;
+  readonly index: ObjectService = this.world.objects;
+  /** The registry's volumes and snapshots. */
+  records: VolumeRecord[] = [];
+  /** The number of times that a block object was opened for reading. */
+  reads = 0;
+  /** Runs before each such read. */
+  onRead: () => void = () => undefined;
+  private lastId = 1_000_000;
+
+  private constructor() {
+    const open = this.store.immutableObject.bind(this.store);
+    this.store.immutableObject = (...name) => {
+      this.reads++;
+      this.onRead();
+      return open(...name);
+    };
+  }
+
+  static async create(): Promise<StoreFixture> {
+    const fixture = new StoreFixture();
+    await fixture.request('PUT', '');
+    return fixture;
+  }
+
+  /** `name` is in the container `box`. */
+  request(method: string, name: string, body?: Uint8Array, headers: RequestHeaders = {}) {
+    const path = name === '' ? 'demo/box' : `demo/box/${name}`;
+    return send(
+      this.world.swift,
+      { method, path, headers, ...(body && { body }) },
+      { 'x-auth-token': tokens['anna']! },
+    );
+  }
+
+  async put(name: string, body?: Uint8Array, headers?: RequestHeaders): Promise<void> {
+    expect((await this.request('PUT', name, body, headers)).status).toBe(201);
+  }
+
+  /** Stores an object as version 0.3.0 does. */
+  async putOld(name: string, body: Uint8Array): Promise<void> {
+    this.isUpgraded = false;
+    await this.put(name, body, { 'x-object-meta-colour': 'blue' });
+    this.isUpgraded = true;
+  }
+
+  async record(name: string) {
+    return (await this.index.look(keyOf(name))).object!;
+  }
+
+  async hashes(name: string): Promise<string[]> {
+    const { body } = await this.request('GET', `${name}?hashmap&format=json`);
+    return (JSON.parse(body.toString()) as { hashes: string[] }).hashes;
+  }
+
+  hashesOf(object: Partial<StoredObject>): Promise<string[]> {
+    return collect(this.world.core.data.hashmaps.of(keyOf('virtual'), object as StoredObject));
+  }
+
+  async blocks(name: string): Promise<ObjectName[]> {
+    const record = await this.record(name);
+    const isOld = record.blocks.length > 0;
+    const runs = isOld ? record.blocks : runsOf(await collect(this.world.core.data.reader.pieces(record, '')));
+    return runs.flatMap(({ generation, first, count }) =>
+      Array.from({ length: count }, (_, at) => ({ generation, index: first + at })),
+    );
+  }
+
+  /** Replaces the content of a block object; null removes it. */
+  async damage(block: ObjectName | undefined, bytes: string | null): Promise<void> {
+    await this.store.remove('object', [block!]);
+    if (bytes !== null) await this.store.writeBlock(block!.generation, block!.index, Buffer.from(bytes));
+  }
+
+  /** `blocks` has the text of each block that is no hole, or the block object that it shares. */
+  async snapshot(name: string, sizeBytes: number, blockSizeBytes: number, blocks: Record<number, string | ObjectName>) {
+    const id = ++this.lastId as VolumeId;
+    const generation = id as number as Generation;
+    const builder = new MapBuilder(generation);
+    for (const [index, content] of Object.entries(blocks)) {
+      if (typeof content === 'string') await this.store.writeBlock(generation, Number(index), Buffer.from(content));
+      builder.add(Number(index), typeof content === 'string' ? { generation, index: Number(index) } : content);
+    }
+    const { pages, root } = builder.checkpoint();
+    const { store: log } = await this.store.takeOver(id, 1 as never, true);
+    for (const page of pages) await log.writePage(generation, page.sequence, page.bytes);
+    await log.close();
+    await this.store.removeLog(id);
+    const record = { id, name, kind: 'snapshot', root, sizeBytes, blockSizeBytes } as VolumeRecord;
+    this.records.push(record);
+    return { ...record, block: (index: number) => ({ generation, index }) };
+  }
+
+  entries(letter: string) {
+    return this.world.table.entries.filter(({ key }) => key[0] === letter.charCodeAt(0));
+  }
+
+  /** Makes the index refuse each step that lets it grow. */
+  fill(error: Error): void {
+    Object.assign(this.index.options, {
+      admit: () => {
+        throw error;
+      },
+    });
+  }
+}
+
+export async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+/** Returns zeros with these texts at their offsets. */
+export function sparse(size: number, texts: Record<number, string>): Buffer {
+  const content = Buffer.alloc(size);
+  for (const [offset, text] of Object.entries(texts)) content.write(text, Number(offset));
+  return content;
+}
