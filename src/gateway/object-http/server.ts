@@ -123,7 +123,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   server.on('clientError', (error, socket) => {
     // Otherwise the client would take the error for the response to its previous request.
     if (inFlight.get(socket)?.complete) broken.add(socket);
-    else refuseBroken(error, socket);
+    else refuseBroken(error, socket, inFlight.get(socket));
   });
   if (tls !== null) server.on(established, limitConnections(server, SOCKETS_PER_CONNECTION * maxConnections));
   server.setTimeout(IDLE_TIMEOUT_MS, (socket) =>
@@ -262,13 +262,13 @@ const BROKEN: Readonly<Record<string, string>> = {
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
 
-/** Responds to input that is not a valid HTTP request. */
-function refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
+/** Responds to input that is not a valid HTTP request. `request` is the one whose body it was. */
+function refuseBroken(error: NodeJS.ErrnoException, socket: Duplex, request: IncomingMessage | undefined): void {
+  // No body with another transfer coding would have been accepted (RFC 9112, section 6.1).
+  const isUnsupported = (request?.headers['transfer-encoding']?.toLowerCase() ?? 'chunked') !== 'chunked';
+  const status = isUnsupported ? '501 Not Implemented' : (BROKEN[error.code ?? ''] ?? '400 Bad Request');
   if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
-  else
-    socket.end(
-      `HTTP/1.1 ${BROKEN[error.code ?? ''] ?? '400 Bad Request'}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`,
-    );
+  else socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
 }
 
 function close(server: Server): Promise<void> {

@@ -17,9 +17,9 @@ const MISMATCHES: Readonly<Record<core.SegmentMismatch, string>> = {
   etag: 'Etag Mismatch',
   size: 'Size Mismatch',
   range: 'Unsatisfiable Range',
-  empty: 'Too small; each segment must be at least 1 byte.',
+  empty: 'Only the last segment can be empty',
   dynamic: 'A dynamic large object cannot be a segment',
-  itself: 'A manifest must not include itself as a segment',
+  itself: 'The segment is the manifest itself',
 };
 
 /** GET and HEAD of any object. */
@@ -65,8 +65,8 @@ async function rawManifest(context: core.ObjectContext, manifest: core.StoredObj
 /** A part is one entry of the top manifest. The first has the number 1. */
 async function downloadPart({ headers, query }: SwiftRequest, context: core.ObjectContext, object: core.StoredObject) {
   const number = /^\d+$/.test(query.get('part-number')!) ? Number(query.get('part-number')) : 0;
-  if (number === 0) return text(400, 'Part number must be an integer greater than 0');
-  if (headers.range !== undefined) return text(400, 'Range requests are not supported with part number queries');
+  if (number === 0) return text(400, '?part-number must be a whole number from 1.');
+  if (headers.range !== undefined) return text(400, 'A request cannot have both ?part-number and Range.');
   let [count, offset] = [0, 0];
   const ranges: core.ByteRange[] = [];
   for await (const entry of core.entriesOf(context, object.large!.manifest)) {
@@ -96,7 +96,7 @@ export async function uploadManifest(
     if (body === null) return tooLarge;
     const entries = parseManifest(body, context.resource);
     if (entries.filter((entry) => !('data' in entry)).length > MANIFEST_LIMITS.segments)
-      return text(413, `Number of object-backed segments must be <= ${MANIFEST_LIMITS.segments}`);
+      return text(413, `A manifest must not have more than ${MANIFEST_LIMITS.segments} entries with a path.`);
     const stored = core.putStaticManifest(context, { ...fields, entries });
     if (isTrue(request.query.get('heartbeat'))) return await heartbeatResponse(request, stored);
     return await stored.then(created, (thrown) => invalidSegmentsResponse(request, thrown));

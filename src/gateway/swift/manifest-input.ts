@@ -1,29 +1,29 @@
-/** Parses the body of `PUT ?multipart-manifest=put`. The messages are Swift's, because clients match some of them. */
+/** Parses the body of `PUT ?multipart-manifest=put`. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteRange, parseSegmentPath, type RequestedEntry } from '../../objects/index.ts';
 
-const TOO_SMALL = 'too small; each segment must be at least 1 byte.';
+const TOO_SMALL = 'only the last segment can be empty, and inline data cannot';
 /** A response names no more invalid entries than this. */
 const MAX_PROBLEMS = 100;
 
 /** Fails with `invalid-argument`, and names the invalid entries. `self` is the path of the manifest. */
 export function parseManifest(body: Buffer, self: { container: string; name: string }): RequestedEntry[] {
   const list = parseJson(body);
-  if (!Array.isArray(list)) throw invalid(['Manifest must be a list.']);
-  if (list.length === 0) throw invalid(['Manifest must have at least one segment.']);
+  if (!Array.isArray(list)) throw invalid(['The manifest must be a JSON array.']);
+  if (list.length === 0) throw invalid(['The manifest must have at least one segment.']);
   const entries: RequestedEntry[] = [];
   const problems: string[] = [];
   for (const [index, value] of list.entries()) {
     const entry = parseEntry(value, index === list.length - 1);
     if (typeof entry === 'string') problems.push(`Index ${index}: ${entry}`);
     else if ('name' in entry && entry.container === self.container && entry.name === self.name)
-      problems.push(`Index ${index}: manifest must not include itself as a segment`);
+      problems.push(`Index ${index}: the segment is the manifest itself`);
     else entries.push(entry);
     if (problems.length === MAX_PROBLEMS) break;
   }
   if (problems.length > 0) throw invalid(problems);
   if (entries.every((entry) => 'data' in entry))
-    throw invalid(['Inline data segments require at least one object-backed segment.']);
+    throw invalid(['At least one entry of the manifest must have a "path".']);
   return entries;
 }
 
@@ -32,18 +32,18 @@ function parseJson(body: Buffer): unknown {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
   } catch {
     // The parser's message would quote the input.
-    throw invalid(['Manifest must be valid JSON.']);
+    throw invalid(['The manifest is not JSON in UTF-8.']);
   }
 }
 
 /** Returns the entry, or its problem. */
 function parseEntry(value: unknown, isLast: boolean): RequestedEntry | string {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return 'not a JSON object';
-  if (!('data' in value || 'path' in value)) return 'expected keys to include one of "data" or "path"';
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return 'an entry must be a JSON object';
+  if (!('data' in value || 'path' in value)) return 'an entry needs "path" or "data"';
   const allowed = 'data' in value ? ['data'] : ['path', 'etag', 'size_bytes', 'range'];
   const others = Object.keys(value).filter((key) => !allowed.includes(key));
   if (others.length > 0)
-    return `extraneous keys ${others
+    return `unexpected keys ${others
       .sort()
       .map((key) => JSON.stringify(key))
       .join(', ')}`;
@@ -55,22 +55,23 @@ function parseData(data: unknown): RequestedEntry | string {
   const encoded = bytes.toString('base64');
   // The decoder skips what is not base64. Additional padding is allowed.
   if (typeof data !== 'string' || !data.startsWith(encoded) || /[^=]/.test(data.slice(encoded.length)))
-    return 'data must be valid base64';
+    return '"data" is not base64';
   return bytes.byteLength === 0 ? TOO_SMALL : { data: encoded };
 }
 
 function parseSegment(fields: Record<string, unknown>, isLast: boolean): RequestedEntry | string {
   const { path, etag = null, size_bytes: size = null, range: rangeText = null } = fields;
-  if (typeof path !== 'string') return '"path" must be a string';
-  if (etag !== null && typeof etag !== 'string') return '"etag" must be a string or null (if provided)';
+  if (typeof path !== 'string') return '"path" is not a string';
+  if (etag !== null && typeof etag !== 'string') return '"etag" is not a string';
   const key = path.isWellFormed() && !path.includes('\0') ? parseSegmentPath(path) : null;
-  if (key === null) return 'path does not refer to an object. Path must be of the form /container/object.';
-  if (size !== null && !/^-?\d{1,15}$/.test(typeof size === 'object' ? '' : String(size))) return 'invalid size_bytes';
+  if (key === null) return '"path" must have the form /CONTAINER/OBJECT';
+  if (size !== null && !/^-?\d{1,15}$/.test(typeof size === 'object' ? '' : String(size)))
+    return '"size_bytes" is not an integer';
   const bytes = size === null ? null : Number(size);
   if (bytes !== null && bytes < 1 && !isLast) return TOO_SMALL;
   const range = rangeText === null || rangeText === '' ? null : parseRange(rangeText);
   if (typeof range === 'string') return range;
-  if (bytes !== null && range?.(bytes) === null) return 'unsatisfiable range';
+  if (bytes !== null && range?.(bytes) === null) return '"range" is outside the segment';
   return {
     ...key,
     ...(etag !== null && { etag: etag.replace(/^"(.*)"$/s, '$1') }),
@@ -79,12 +80,12 @@ function parseSegment(fields: Record<string, unknown>, isLast: boolean): Request
   };
 }
 
-/** A range is `FIRST-LAST`, `FIRST-` or `-COUNT`, as in HTTP. */
+/** Returns a function as in `RequestedSegment`, or the problem. */
 function parseRange(text: unknown): ((bytes: number) => ByteRange | null) | string {
-  if (typeof text !== 'string') return 'invalid range';
-  if (text.includes(',')) return 'multiple ranges (only one allowed)';
-  const [, first = '', last = ''] = /^(\d*)-(\d*)$/.exec(text.replaceAll(' ', '')) ?? [];
-  if (first + last === '' || (last !== '' && Number(last) < Number(first))) return 'invalid range';
+  const [, first = '', last = ''] =
+    /^(\d*)-(\d*)$/.exec(typeof text === 'string' ? text.replaceAll(' ', '') : '') ?? [];
+  if (first + last === '' || (last !== '' && Number(last) < Number(first)))
+    return '"range" must be one of FIRST-LAST, FIRST- and -COUNT';
   return (bytes) => {
     const start = first === '' ? Math.max(0, bytes - Number(last)) : Number(first);
     const end = first === '' || last === '' ? bytes : Math.min(bytes, Number(last) + 1);

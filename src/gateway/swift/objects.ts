@@ -70,7 +70,7 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
   if (encoding !== undefined && encoding !== 'chunked')
     return text(501, 'Only chunked transfer encoding is supported.');
   if ((encoding ?? length) === undefined) return text(411, 'Content-Length or chunked transfer encoding is required.');
-  const contentType = declaredType ?? mime.getType(extname(context.resource.name)) ?? 'application/octet-stream';
+  const contentType = declaredType ?? guessType(context.resource.name);
   if (query.has('hashmap')) {
     const result = await putHashmap(request, context, { ...change, contentType });
     return 'missing' in result ? hashList(409, result.missing) : created(result, { 'x-object-hash': result.merkle });
@@ -127,6 +127,12 @@ async function copy({ method, headers, query }: SwiftRequest, context: core.Obje
     'x-copied-from-account': encodeURI(`${ACCOUNT_PREFIX}${from.account}`),
     'x-copied-from-last-modified': new Date(source.modifiedAtMs).toUTCString(),
   });
+}
+
+function guessType(name: string): string {
+  const type = mime.getType(extname(name)) ?? 'application/octet-stream';
+  // Swift has the older name of this type.
+  return type === 'audio/wav' ? 'audio/x-wav' : type;
 }
 
 function changeOf(headers: SwiftRequest['headers'], wallMs: number) {

@@ -91,7 +91,7 @@ async function copy(
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { index, data } = core;
-  await prepareWrite(target, options);
+  await prepareWrite(target, { ...options, ...(source.record?.slo && { slo: source.record.slo }) });
   checkTarget(target, options);
   if (range === null) throw new ObjectError('bad-range');
   const { start, end } = range;
@@ -191,7 +191,7 @@ async function copyLarge(
     await checkQuota(target, source.bytes);
     const commit = { ...to, ...fields, ...writerOf(target) };
     return unlessRefused(
-      await shareSegments<Committed>(core, to.account, source, (content) =>
+      await shareSegments<Committed>(core, targetOf(target), source, (content) =>
         core.index.commit({ ...commit, ...content }),
       ),
     );

@@ -111,6 +111,7 @@ describe('the content type of an upload without one', () => {
     ['b/A.XLS', 'application/vnd.ms-excel'],
     ['a.tar', 'application/x-tar'],
     ['a.txt', 'text/plain'],
+    ['a.wav', 'audio/x-wav'],
     ['html', 'application/octet-stream'],
     ['a.txt/b', 'application/octet-stream'],
   ])('for %s is %s', async (name, type) => {

@@ -93,7 +93,7 @@ describe('an upload', () => {
     expect(await status(ask('PUT', 'box/x'))).toBe(411);
     expect(await status(ask('PUT', 'box/x', { headers: { 'transfer-encoding': 'gzip, chunked' } }))).toBe(501);
     expect(await status(put(`box/${'x'.repeat(1025)}`, 'abc'))).toBe(400);
-    expect(await status(put('box/x', '', { 'x-object-manifest': 'box/x_' })), 'it would read as empty').toBe(400);
+    expect(await status(put('box/x', '', { 'x-object-manifest': 'box' }))).toBe(400);
     expect(await status(put('box/x?multipart-manifest=put', '[]'))).toBe(400);
     expect(await status(put('box/x', 'abc', { 'x-object-meta-a': 'a'.repeat(257) }))).toBe(400);
     expect(await status(put('box/x', 'abc', { 'if-none-match': 'sum' }))).toBe(400);

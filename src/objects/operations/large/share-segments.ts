@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { NewContent, Refused } from '../../calls.ts';
 import { objectKey } from '../../core/keys.ts';
 import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
-import type { CommitIds } from '../../data/object-data.ts';
+import type { CommitIds, UploadTarget } from '../../data/object-data.ts';
 import type { ObjectCore } from '../context.ts';
 import type { LargeObject, Segment, StoredObject } from '../types.ts';
 import { SegmentError } from './segments.ts';
@@ -28,7 +28,7 @@ export async function canShareSegments(bytes: number, large: LargeObject): Promi
 
 export function shareSegments<Result extends object>(
   { data }: ObjectCore,
-  account: string,
+  target: UploadTarget,
   source: StoredObject,
   commit: (content: NewContent & CommitIds & { readonly etag: string }) => Promise<Result | Refused>,
 ): Promise<Result | Refused> {
@@ -43,7 +43,6 @@ export function shareSegments<Result extends object>(
       count++;
     }
   }
-  return data.assemble(account, pieces(), (content) =>
-    commit({ ...content, etag: md5?.digest('hex') ?? `${source.etag}-${count}` }),
-  );
+  const etag = () => md5?.digest('hex') ?? `${source.etag}-${count}`;
+  return data.assemble(target.account, pieces(), (content) => commit({ ...content, etag: etag() }), target);
 }
