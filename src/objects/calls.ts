@@ -15,6 +15,8 @@ import type { UsageCalls } from './index/account-usage.ts';
 import type { ScanCalls } from './index/content-scan.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
+import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
+import type { Reader } from './sharing/grants.ts';
 
 /** The reason why the owner changed nothing. */
 export type Refusal =
@@ -28,6 +30,12 @@ export type Refusal =
   | 'too-many-headers'
   /** The account or the container would exceed its quota. */
   | 'over-quota'
+  /** The request would exceed `SHARING_LIMITS`. */
+  | 'sharing-limit'
+  /** A public link needs an object that is not a folder marker. */
+  | ('nothing-to-publish' | 'public-folder')
+  /** The share that allowed the request no longer does. */
+  | 'revoked'
   /** A block that the request wanted to share is no longer where it was found. */
   | 'stale-source'
   /** The upload's generation was closed because its gateway seemed dead. The client must upload again. */
@@ -41,6 +49,8 @@ export interface StatResult {
   readonly account: AccountRecord | null;
   readonly container: ContainerRecord | null;
   readonly object: ObjectRecord | null;
+  /** Only from `lookShared`. */
+  readonly sharing?: SharingState;
 }
 
 export interface ListedContainer {
@@ -84,6 +94,10 @@ export interface Commit extends ObjectKey {
   readonly moved?: ObjectKey & Pick<ObjectRecord, 'upload' | 'modifiedAtMs'>;
   /** Sent from feature level 4. See `ObjectRecord.writer`. */
   readonly writer?: string;
+  /** Sent from feature level 4. Only a share lets `writer` write here, and it must still do so. */
+  readonly needsShare?: true;
+  /** Sent from feature level 4. It takes effect together with the object. */
+  readonly sharing?: SharingChange;
 }
 
 /**
@@ -219,7 +233,7 @@ export interface HashmapCalls {
   ): Promise<Refused | null>;
 }
 
-export interface ObjectCalls extends PostedCalls, PieceCalls, HashmapCalls {
+export interface ObjectCalls extends ShareCalls, PostedCalls, PieceCalls, HashmapCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -231,6 +245,8 @@ export interface ObjectCalls extends PostedCalls, PieceCalls, HashmapCalls {
     readonly account: string;
     readonly container: string;
     readonly query: ListQuery;
+    /** Sent from feature level 4. Only the objects that shares open to this user are listed. */
+    readonly reader?: Reader;
   }): Promise<PackedList>;
   /** An empty value removes a header. */
   changeAccount(request: {
@@ -271,6 +287,7 @@ export const CHANGES = {
   copySnapshot: { idempotent: true },
   changeObject: { idempotent: true },
   remove: { idempotent: true },
+  changeSharing: { idempotent: true },
   postBlock: { idempotent: true },
   // A second bulk delete could remove a newer object with the same name.
   removeAll: { idempotent: false },
@@ -383,6 +400,7 @@ const REPEATABLE = [
   'pieces',
   'findBlock',
   'forgetBlock',
+  ...REPEATABLE_SHARE_CALLS,
   'findHashes',
   'reserveBlocks',
   'takeBlocks',

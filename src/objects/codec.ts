@@ -36,6 +36,7 @@ const containers = recordCodec<ContainerRecord>('container', {
   modifiedAtMs: { id: 4, type: 'double' },
   headers: headers(5),
   ...VERSION_COUNTS,
+  hasShares: { id: 30, type: 'bool' },
 });
 const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
   size: { id: 1, type: 'double' },
@@ -76,8 +77,16 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
 export function containerOf(entry: TableEntry | null): ContainerRecord | null {
   if (entry === null) return null;
   const stored = containers.decode(entry.value);
-  const { objects, bytes, createdAtMs, modifiedAtMs, headers } = stored;
-  return { objects, bytes, createdAtMs, modifiedAtMs, headers, ...versionCountsOf(stored) };
+  const { objects, bytes, createdAtMs, modifiedAtMs, headers, hasShares } = stored;
+  return {
+    objects,
+    bytes,
+    createdAtMs,
+    modifiedAtMs,
+    headers,
+    ...versionCountsOf(stored),
+    ...(hasShares && { hasShares }),
+  };
 }
 
 function versionCountsOf({ versions, versionBytes = 0 }: AccountRecord | ContainerRecord) {

@@ -1,4 +1,4 @@
-export { isReadableByOthers, normalizeAcl } from './auth/acl.ts';
+export { normalizeAcl } from './auth/acl.ts';
 export { Authentication, type Identity, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
@@ -50,6 +50,8 @@ export { snapshotTag } from './object-codec.ts';
 export * from './operations/containers.ts';
 export {
   enforce,
+  isFiltered,
+  isOwner,
   isVirtual,
   type ObjectCore,
   openRequest,
@@ -86,9 +88,12 @@ export {
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
 export { setAccountQuota } from './operations/quotas.ts';
+export * from './operations/sharing.ts';
 export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';
 export { IndexRepairs } from './repair/index-repairs.ts';
 export type { IndexProgress } from './repair/survey.ts';
 export { Scrub } from './scrub/scrub.ts';
+export { SHARING_LEVEL, type Sharer, type SharingChange } from './sharing/calls.ts';
+export { GROUP_HEADER, normalizeGroup, parseGrants, SHARING_LIMITS } from './sharing/grants.ts';

@@ -3,7 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { BLOCK_HASH } from './hashmaps.ts';
-import { formatContainers, formatObjects, listResponse } from './listing.ts';
+import { formatContainers, formatObjects, listResponse, objectQueryOf } from './listing.ts';
 import { parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
 import {
@@ -90,12 +90,10 @@ async function readContainer(request: SwiftRequest, context: core.ContainerConte
   };
   // A virtual container responds to HEAD with the headers of GET, and ignores `path`.
   if (record !== null && request.method === 'HEAD') return empty(204, headers);
-  const path = record && request.query.get('path');
-  const directory = path !== null && { prefix: path.replace(/\/?$/, path && '/'), delimiter: '/', isFolder: true };
   return listResponse(
     request,
     headers,
-    (query) => list({ ...query, ...directory }),
+    (query) => list(record === null ? query : objectQueryOf(request, query)),
     (rows, form) => formatObjects(context.resource.container, rows, form),
   );
 }

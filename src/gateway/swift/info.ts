@@ -8,6 +8,7 @@ import {
   MAX_HASHES,
   MAX_NAME_BYTES,
   MAX_OBJECT_BYTES,
+  SHARING_LIMITS,
 } from '../../objects/index.ts';
 import { MAX_REMOVED } from './bulk.ts';
 import { POLICY } from './containers.ts';
@@ -42,6 +43,14 @@ export function infoOf(version: string, isUpgraded: boolean): object {
     // Clients use what is listed, so a feature that still gives 501 must be absent.
     ...(isUpgraded && {
       dlo: { max_segments: MANIFEST_LIMITS.totalSegments },
+      sharing: {
+        max_paths_per_container: SHARING_LIMITS.paths,
+        max_path_depth: SHARING_LIMITS.depth,
+        max_entries: SHARING_LIMITS.grants,
+        max_header_size: SHARING_LIMITS.grantBytes,
+        max_groups: SHARING_LIMITS.groups,
+        max_groups_size: SHARING_LIMITS.groupBytes,
+      },
       slo: {
         max_manifest_segments: MANIFEST_LIMITS.segments,
         max_manifest_size: MANIFEST_LIMITS.bytes,

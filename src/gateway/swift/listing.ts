@@ -1,5 +1,5 @@
 /** Listings of containers and objects: their query parameters, and Swift's three output formats. */
-import type { ListedContainer, ListedObject, ListQuery, Subdirectory } from '../../objects/index.ts';
+import type { ListedContainer, ListedObject, ListQuery, Sharer, Subdirectory } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { element, escapeXml, type Fields } from '../object-http/xml.ts';
 import { isTrue, type SwiftRequest } from './parsing.ts';
@@ -82,6 +82,14 @@ function listQueryOf(query: URLSearchParams): ListQuery {
   };
 }
 
+/** Applies `?path`, which lists one directory. */
+export function objectQueryOf({ query: parameters }: SwiftRequest, query: ListQuery): ListQuery {
+  const path = parameters.get('path');
+  return path === null
+    ? query
+    : { ...query, prefix: path.replace(/\/?$/, path && '/'), delimiter: '/', isFolder: true };
+}
+
 /** Each character of a stored header is one byte. Listings decode those bytes as UTF-8. */
 const toText = (bytes: string) => (/[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes);
 
@@ -95,24 +103,26 @@ export function formatContainers(
   });
 }
 
-export function formatObjects(
+export function formatSharers(sharers: readonly Sharer[], form: ListForm): string {
+  const fields = ({ name, modifiedAtMs }: Sharer) => ({ name, last_modified: time(modifiedAtMs) });
+  return formatted('accounts', '', 'account', sharers, form, fields);
+}
+
+/** `more` returns further fields of a row. */
+export function formatObjects<Row extends ListedObject>(
   container: string,
-  entries: readonly (ListedObject | Subdirectory)[],
+  entries: readonly (Row | Subdirectory)[],
   form: ListForm,
+  more?: (row: Row) => Fields,
 ): string {
-  return formatted(
-    'container',
-    container,
-    'object',
-    entries,
-    form,
-    ({ name, etag, sloEtag, merkle, bytes, contentType, modifiedAtMs }) => {
-      const row = { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
-      if (form !== 'json') return row;
-      if (sloEtag !== undefined) return { ...row, slo_etag: `"${sloEtag}"` };
-      return merkle === undefined ? row : Object.assign(row, { x_object_hash: merkle });
-    },
-  );
+  return formatted('container', container, 'object', entries, form, (entry) => {
+    const { name, etag, sloEtag, merkle, bytes, contentType, modifiedAtMs } = entry;
+    const row = { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
+    if (more !== undefined) Object.assign(row, more(entry));
+    if (form !== 'json') return row;
+    if (sloEtag !== undefined) return { ...row, slo_etag: `"${sloEtag}"` };
+    return merkle === undefined ? row : Object.assign(row, { x_object_hash: merkle });
+  });
 }
 
 function formatted<Row extends { readonly name: string }>(

@@ -1,6 +1,13 @@
 /** Parses the request headers that are stored with an account, a container or an object. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { type Headers, headersProblem, MANIFEST_HEADER, normalizeAcl } from '../../objects/index.ts';
+import {
+  GROUP_HEADER,
+  type Headers,
+  headersProblem,
+  MANIFEST_HEADER,
+  normalizeAcl,
+  normalizeGroup,
+} from '../../objects/index.ts';
 import { firstHeader, type HttpRequest } from '../object-http/exchange.ts';
 
 /** The limit for one header. The HTTP parser limits their total. */
@@ -27,14 +34,20 @@ export function parseMetadata(level: Level, headers: HttpRequest['headers']): He
     if (value.length > MAX_HEADER_BYTES) throw invalid(`The header ${name} is longer than ${MAX_HEADER_BYTES} bytes.`);
     const removed = name.replace(/^x-remove-/, 'x-');
     if (removed !== name && isStored(level, removed)) metadata[removed] ??= '';
-    else if (isStored(level, name)) metadata[name] = ACL_HEADERS.includes(name) ? parseAcl(name, value) : value;
+    else if (isStored(level, name)) metadata[name] = parseValue(name, value);
   }
   const problem = headersProblem(metadata);
   if (problem !== null) throw invalid(problem);
   return metadata;
 }
 
+function parseValue(name: string, value: string): string {
+  if (name.startsWith(GROUP_HEADER)) return value && normalizeGroup(name, value);
+  return ACL_HEADERS.includes(name) ? parseAcl(name, value) : value;
+}
+
 function isStored(level: Level, name: string): boolean {
+  if (level === 'account' && name.startsWith(GROUP_HEADER)) return true;
   if (name.startsWith(`x-${level}-meta-`)) return true;
   return (level === 'object' && OBJECT_HEADERS.includes(name)) || (level === 'container' && ACL_HEADERS.includes(name));
 }

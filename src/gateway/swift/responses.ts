@@ -16,6 +16,9 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'container-name': [400, `A container name must not exceed ${MAX_CONTAINER_BYTES} bytes.`],
   'object-name': [400, `An object name must not exceed ${MAX_NAME_BYTES} bytes.`],
   'bad-condition': [400, 'If-None-Match must be * on a write.'],
+  'sharing-limit': [400, 'The shares or groups would exceed the limits listed at /info.'],
+  'public-folder': [400, 'A folder cannot have a public link. Publish its objects, or share it with users.'],
+  'nothing-to-publish': [404, 'A public link needs an existing object. A folder cannot have one.'],
   'too-many-headers': [400, 'The metadata would exceed the limits listed at /info.'],
   'block-count': [400, 'A hashmap must have one hash for each 4 MiB of "bytes".'],
   'block-length': [400, 'The last block of the hashmap is longer than "bytes" allows.'],
@@ -64,7 +67,7 @@ const FAILURES: Partial<Record<ErrorCode, Failure>> = {
 export function errorResponse(thrown: unknown): HttpResponse {
   if (thrown instanceof ObjectError) {
     const [status, message] = REFUSALS[thrown.reason];
-    if (status === 401) return unauthorized(`${ACCOUNT_PREFIX}${thrown.account}`, message);
+    if (status === 401) return unauthorized(`${ACCOUNT_PREFIX}${thrown.account ?? 'unknown'}`, message);
     return status === 405 ? notAllowed(['GET', 'HEAD'], message) : text(status, message);
   }
   // The message of the error names the segment, which the client may have no right to know.

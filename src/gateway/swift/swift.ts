@@ -1,4 +1,5 @@
 /** The OpenStack Object Storage API (Swift v1) with TempAuth. It parses and renders; the object core decides. */
+
 import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
 import * as http from '../object-http/exchange.ts';
@@ -10,7 +11,9 @@ import { handleBlockUpload, isBlockUpload } from './hashmaps.ts';
 import { infoOf } from './info.ts';
 import { handleObject, isCopy, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isReading, type SwiftRequest } from './parsing.ts';
+import { handleLink, LINK_PREFIX } from './public-links.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
+import { listSharers, withSharing } from './sharing.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
 import { refuseUnsupported } from './unsupported.ts';
 
@@ -34,6 +37,9 @@ export class Swift implements http.ProtocolHandler {
 
   classify({ method, url, headers }: Pick<HttpRequest, 'method' | 'url' | 'headers'>) {
     const [path, query = ''] = split(url, '?');
+    // All links together have one share of the connections, and so have all lists of accounts.
+    if (path.startsWith(LINK_PREFIX)) return { account: LINK_PREFIX, operation: 'public_link' };
+    if (/^\/v1\/?$/.test(path)) return { account: '/v1/', operation: 'other' };
     if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
     // An invalid container or object name must not exempt the request from the account's limit.
     const account = decodePath(split(path.slice('/v1/'.length), '/')[0])?.split('/')[0] ?? null;
@@ -65,6 +71,9 @@ export class Swift implements http.ProtocolHandler {
     if (endpoint === 'info') return http.json(infoOf(this.version, await this.core.data.isUpgraded()));
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
+    if (path.startsWith(LINK_PREFIX)) return handleLink(request, this.core, path.slice(LINK_PREFIX.length));
+    if (/^\/v1\/?$/.test(path) && isReading(request.method) && request.headers['x-auth-token'] !== undefined)
+      return this.listAccounts({ ...request, query: new URLSearchParams(query) }, client);
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
     const prefixed = await this.resourceOf(segments);
@@ -116,6 +125,12 @@ export class Swift implements http.ProtocolHandler {
     return identity;
   }
 
+  private async listAccounts(request: SwiftRequest, client: Client): Promise<HttpResponse> {
+    const identity = await this.identify(firstHeader(request.headers, 'x-auth-token'), client);
+    if (identity === null) throw new core.ObjectError('unauthenticated');
+    return listSharers(request, this.core, identity);
+  }
+
   private async handleStorage(request: SwiftRequest, prefixed: core.Resource, client: Client): Promise<HttpResponse> {
     const { method, headers } = request;
     const token = firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
@@ -134,13 +149,12 @@ export class Swift implements http.ProtocolHandler {
       { token, isSignedWith, referer: firstHeader(headers, 'referer') },
       identity,
       {
-        // The path of a COPY is its source.
-        action: isReading(method) || method === 'COPY' ? 'read' : 'write',
+        action: actionOf(method, resource),
         resource,
         mayDefer: resource.name !== null && isSmallUpload(request),
       },
     );
-    const response = refuseUnsupported(request, resource) ?? dispatch(request, context);
+    const response = refuseUnsupported(request, resource) ?? withSharing(request, context, dispatch);
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);
   }
 }
@@ -148,6 +162,12 @@ export class Swift implements http.ProtocolHandler {
 function endpointOf(path: string): 'healthcheck' | 'info' | 'authenticate' | null {
   if (/^\/auth\/v1(\.0)?\/?$/.test(path) || isAstakosPath(path)) return 'authenticate';
   return path === '/healthcheck' ? 'healthcheck' : path === '/info' ? 'info' : null;
+}
+
+function actionOf(method: string, { name }: core.Resource): core.RequestContext['action'] {
+  if (isReading(method)) return name === null ? 'browse' : 'read';
+  // The path of a COPY is its source.
+  return method === 'COPY' ? 'read' : 'write';
 }
 
 function isBulkDelete(method: string, query: URLSearchParams): boolean {

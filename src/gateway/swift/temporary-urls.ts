@@ -88,11 +88,14 @@ export function temporaryUrlResponse(
   };
 }
 
+export const filenameParameters = (name: string): string =>
+  `filename="${encodeURIComponent(name).replaceAll('%20', ' ')}"; filename*=UTF-8''${encodeURIComponent(name)}`;
+
 function dispositionOf(query: URLSearchParams, object: string, own: string | number | undefined): string {
   const filename = query.get('filename');
-  const named = (name: string) =>
-    `filename="${encodeURIComponent(name).replaceAll('%20', ' ')}"; filename*=UTF-8''${encodeURIComponent(name)}`;
-  if (query.has('inline')) return filename ? `inline; ${named(filename)}` : 'inline';
-  if (filename) return `attachment; ${named(filename)}`;
-  return own === undefined ? `attachment; ${named(object.replace(/\/+$/, '').split('/').at(-1) ?? '')}` : String(own);
+  if (query.has('inline')) return filename ? `inline; ${filenameParameters(filename)}` : 'inline';
+  if (filename) return `attachment; ${filenameParameters(filename)}`;
+  return own === undefined
+    ? `attachment; ${filenameParameters(object.replace(/\/+$/, '').split('/').at(-1) ?? '')}`
+    : String(own);
 }

@@ -6,7 +6,7 @@
 import { DEDUPLICATION_POLICY, type Resource } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { isCopy } from './objects.ts';
-import { isReading, isTrue, type SwiftRequest } from './parsing.ts';
+import { isReading, type SwiftRequest } from './parsing.ts';
 
 const WRITING = ['PUT', 'POST', 'COPY', 'MOVE'];
 
@@ -14,7 +14,6 @@ const VERSIONS = 'object versioning';
 const MAX_SKEW_MS = 15 * 60_000;
 
 const PARTIAL = 'partial updates (upload the whole object)';
-const SHARING = 'sharing single objects (use a container ACL or a temporary URL)';
 
 /** The feature that each header requests. An empty value requests nothing. */
 const HEADERS = new Map([
@@ -22,7 +21,6 @@ const HEADERS = new Map([
   ['x-container-sync-to', 'container synchronization'],
   ['x-history-location', VERSIONS],
   ['x-object-bytes', PARTIAL],
-  ['x-object-sharing', SHARING],
   ['x-source-object', PARTIAL],
   ['x-source-version', VERSIONS],
   ['x-symlink-target', 'symbolic links'],
@@ -71,7 +69,7 @@ function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
     const feature = firstHeader(headers, name) ? featureOf(name) : undefined;
     if (feature !== undefined) return [name, feature];
   }
-  return isTrue(firstHeader(headers, 'x-object-public')) ? ['x-object-public', SHARING] : null;
+  return null;
 }
 
 function featureOf(header: string): string | undefined {
@@ -79,7 +77,7 @@ function featureOf(header: string): string | undefined {
   if (header === 'x-container-policy-quota') return undefined;
   if (header === DEDUPLICATION_POLICY) return undefined;
   if (header.startsWith('x-container-policy-')) return 'container policies';
-  return header.startsWith('x-account-group-') ? 'groups of users' : HEADERS.get(header);
+  return HEADERS.get(header);
 }
 
 /** A POST changes only metadata here, so it would acknowledge uploaded data and discard it. */

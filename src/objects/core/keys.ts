@@ -11,11 +11,16 @@
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
  *     m ...                                    a page of a computed hashmap, see `hashmaps.ts`; from feature level 4
  *     n ACCOUNT 0 USER 0 SHA256                a posted block, see `PostedBlocks`; from feature level 4
+ *     p ACCOUNT 0 CONTAINER 0 NAME             the share and link of a path, see `SharedPath`; from feature level 4
+ *     p ACCOUNT 0 CONTAINER 0                  the number of the container's shared paths
  *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
  *     t LIST                                   a piece list that no record names; from feature level 4
+ *     w AUDIENCE 0 ACCOUNT 0 CONTAINER         how many shares name this audience; from feature level 4
+ *     w AUDIENCE 0 ACCOUNT 0                   the audience is a member of one of the account's groups
  *     x SECONDS 0 ACCOUNT 0 CONTAINER 0 NAME   the expiry time of an object, in 12 digits
+ *     y TOKEN                                  the object of a public link; from feature level 4
  *
  * The blanks are not stored. 0 is a zero byte, which no name contains. All other letters are unused.
  */
@@ -63,6 +68,18 @@ export const postedKeysOf = (account: string): Uint8Array => key('n', account, '
 export const parsePostedKey = (found: Uint8Array): { readonly account: string } => ({
   account: textOf(found.subarray(POSTED.byteLength)).split(SEPARATOR)[0]!,
 });
+
+export const shareKey = ({ account, container, name }: ObjectKey): Uint8Array => key('p', account, container, name);
+export const linkKey = (token: string): Uint8Array => key('y', token);
+export const audienceKey = (audience: string, { account, container }: Omit<ObjectKey, 'name'>): Uint8Array =>
+  key('w', audience, account, container);
+/** Returns the key prefix of an audience's entries. */
+export const sharersOf = (audience: string): Uint8Array => key('w', audience, '');
+
+export function parseAudienceKey(found: Uint8Array): Omit<ObjectKey, 'name'> & { readonly audience: string } {
+  const [audience = '', account = '', container = ''] = textOf(found.subarray(1)).split(SEPARATOR);
+  return { audience, account, container };
+}
 
 export const listKey = (list: string): Uint8Array => key('l', list, '');
 export const pageKey = (list: string, end: number): Uint8Array => key('l', list, String(end).padStart(ID_DIGITS, '0'));

@@ -35,6 +35,8 @@ export interface AccountRecord extends Counts {
 }
 
 export interface ContainerRecord extends Counts {
+  /** Without it, no request looks for shares or links. */
+  readonly hasShares?: true;
   readonly headers: Headers;
   readonly createdAtMs: number;
   /** The time of the last metadata change. */

@@ -1,4 +1,5 @@
 /** The steps that change accounts and containers. */
+
 import { assert, type Clock } from '../../base/index.ts';
 import type { Refused, Request } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
@@ -6,6 +7,8 @@ import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
 import { accountKey, containerKey } from '../core/keys.ts';
 import { changeQuota } from '../core/quotas.ts';
 import type { ContainerRecord } from '../core/records.ts';
+import { exceedsGroupLimits } from '../sharing/grants.ts';
+import { indexGroups } from '../sharing/share-steps.ts';
 import { readAccount } from './replace-object.ts';
 import type { Step } from './step.ts';
 
@@ -21,6 +24,8 @@ export function changeAccount(
     ...(quota && { quota: changeQuota(before.quota ?? {}, quota) }),
   };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
+  if (exceedsGroupLimits(after.headers)) return { refused: 'sharing-limit' };
+  indexGroups(step, clock, account, before.headers, after.headers);
   if (step.get(accountKey(account)) === null || hasGrown(before.headers, after.headers)) step.grow();
   step.put(accountEntry(accountKey(account), after));
   return null;

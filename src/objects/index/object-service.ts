@@ -32,6 +32,8 @@ import { hasPieces, lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
+import { ShareIndex } from '../sharing/share-index.ts';
+import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { convertObject } from './conversion.ts';
 import { dueExpiries, unexpired } from './expiry.ts';
@@ -69,6 +71,7 @@ export class ObjectService implements ObjectCalls {
   readonly hashmaps: StoredHashmaps;
   readonly lists: PieceLists;
   readonly tombstones: Tombstones;
+  private readonly shares: ShareIndex;
   readonly posted: PostedBlocks;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
@@ -86,6 +89,7 @@ export class ObjectService implements ObjectCalls {
     this.lists = new PieceLists(table, this.steps, this.hashes);
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
     this.posted = new PostedBlocks(options, this.steps, this.hashes);
+    this.shares = new ShareIndex(options, this.steps);
     this.recordedMs = this.indexClock.beganMs;
   }
 
@@ -116,7 +120,8 @@ export class ObjectService implements ObjectCalls {
     return this.list(containersOf(account), query);
   }
 
-  objects({ account, container, query }: Request<'objects'>): Promise<PackedList> {
+  objects({ account, container, query, reader }: Request<'objects'>): Promise<PackedList> {
+    if (reader !== undefined) return this.shares.queries.objects({ account, container }, reader, query);
     return this.list(objectsOf(account, container), query);
   }
 
@@ -146,6 +151,18 @@ export class ObjectService implements ObjectCalls {
   storeHashmapPage = (request: Request<'storeHashmapPage'>) => this.hashmaps.store(request);
   convertObject = (request: Request<'convertObject'>): Promise<Refused | null> => convertObject(this, request);
 
+  lookShared = (request: Request<'lookShared'>) => this.shares.queries.look(request, this.look(request));
+  findLink = (request: Request<'findLink'>) => this.shares.queries.link(request);
+  sharedPaths = (request: Request<'sharedPaths'>) => this.shares.queries.paths(request);
+  sharedContainers = (request: Request<'sharedContainers'>) => this.shares.queries.containers(request);
+  sharers = (request: Request<'sharers'>) => this.shares.queries.sharers(request);
+  revokeGrantee = (request: Request<'revokeGrantee'>) => this.shares.revokeGrantee(request);
+  revokeShares = (request: Request<'revokeShares'>) => this.shares.revokeShares(request);
+
+  changeSharing(request: Request<'changeSharing'>, attempt: Attempt | null = null) {
+    return this.shares.change(request, attempt);
+  }
+
   changeAccount(request: Request<'changeAccount'>, attempt: Attempt | null = null) {
     return this.steps.run(attempt, [accountKey(request.account)], (step) => changeAccount(step, this.clock, request));
   }
@@ -155,7 +172,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   removeContainer(request: Request<'removeContainer'>, attempt: Attempt | null = null) {
-    return this.steps.run(attempt, containerKeys(request), (step) => removeContainer(step, this.clock, request));
+    return this.shares.removeContainer(request, attempt, (step) => removeContainer(step, this.clock, request));
   }
 
   commit(request: Request<'commit'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
@@ -240,7 +257,7 @@ export class ObjectService implements ObjectCalls {
 
   /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
   private commitObject(
-    { account, container, name, upload, generation, conditions, inPlace, moved, writer }: Commit,
+    { account, container, name, upload, generation, conditions, inPlace, moved, writer, needsShare, sharing }: Commit,
     attempt: Attempt | null,
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
@@ -253,6 +270,7 @@ export class ObjectService implements ObjectCalls {
       const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
       if (done !== null) return committed(done);
       if (!step.isOpen(generation)) return refusal('closed');
+      if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
       if (state.container === null) return refusal('no-container');
       if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
       if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
@@ -276,7 +294,7 @@ export class ObjectService implements ObjectCalls {
       };
       replaceObject(this, step, state, after);
       if (moved) replaceObject(this, step, readObject(step, moved, this.clock), null);
-      return committed(after);
+      return (sharing && changeSharing(step, this.clock, key, after, sharing)) ?? committed(after);
     });
   }
 

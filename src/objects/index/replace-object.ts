@@ -1,10 +1,12 @@
 /** The one place where an object's record changes, together with all records that depend on it. */
+
 import { assert, type Clock } from '../../base/index.ts';
 import { accountEntry, accountOf, bareEntry, containerEntry, containerOf } from '../codec.ts';
 import { updateCounts } from '../core/changes.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, snapshotKey } from '../core/keys.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/records.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
+import { endSharingOfObject } from '../sharing/share-steps.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
 import type { PieceLists } from './piece-lists.ts';
 import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
@@ -47,7 +49,7 @@ export function readAccount(step: Step, account: string, clock: Clock): AccountR
 export function replaceObject(
   { clock, lists, tombstones }: ReplacementParts,
   step: Step,
-  { key, container, before }: ObjectState,
+  { key, container, object, before }: ObjectState,
   after: ObjectRecord | null,
 ): void {
   assert(container !== null, 'an object is in a container');
@@ -70,4 +72,7 @@ export function replaceObject(
   if (after?.snapshot && after.snapshot.id !== before?.snapshot?.id)
     step.put(bareEntry(snapshotKey(after.snapshot.id)));
   updateExpiryKeys(step, key, before, after);
+  // An expired object has been deleted, even if its record is only replaced now.
+  if (container.hasShares && before !== null && (after === null || object === null))
+    endSharingOfObject(step, clock, key);
 }

@@ -1,4 +1,5 @@
 /** Operations on accounts and containers. In a change of metadata, an empty value removes the entry. */
+
 import { withoutSecrets } from '../auth/acl.ts';
 import type { Resource } from '../auth/authorize.ts';
 import { type DeleteTarget, LISTED_AT_ONCE, type ListedContainer, type Refused } from '../calls.ts';
@@ -6,6 +7,7 @@ import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts'
 import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
+import { groupsOf } from '../sharing/grants.ts';
 import { enforce, isVirtual, type ObjectCore, type RequestContext, requireUpgrade, verdictOf } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -42,6 +44,7 @@ export async function getAccount(context: RequestContext) {
 
 export async function updateAccount(context: RequestContext, headers: Headers): Promise<void> {
   enforce(context, 'administer');
+  if (groupsOf(headers).some(([, members]) => members !== '')) await requireUpgrade(context.core);
   unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, headers }));
 }
 
@@ -94,13 +97,14 @@ export function deleteMany(context: RequestContext, targets: readonly DeleteTarg
 
 const nameOf = (row: { readonly name: string } | Subdirectory) => ('subdir' in row ? row.subdir : row.name);
 
-async function inPages<Row extends { readonly name: string } | Subdirectory>(
+export async function inPages<Row extends { readonly name: string } | Subdirectory>(
   query: ListQuery,
   list: (page: ListQuery) => Promise<Row[]>,
+  pageRows = LISTED_AT_ONCE,
 ): Promise<Row[]> {
   const all: Row[] = [];
   for (let { marker } = query; ; ) {
-    const limit = Math.min(LISTED_AT_ONCE, query.limit - all.length);
+    const limit = Math.min(pageRows, query.limit - all.length);
     const page = limit === 0 ? [] : await list({ ...query, limit, marker });
     all.push(...page);
     if (page.length === 0 || page.length < limit) return all;

@@ -2,12 +2,14 @@
  * The entry to the object core. A protocol opens a `RequestContext` with the client's credentials, and passes it to one
  * operation. Each operation authorizes its own action again, which needs no further lookup.
  */
+
 import type { Clock } from '../../base/index.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
 import type { ObjectData } from '../data/object-data.ts';
+import type { SharingChange } from '../sharing/calls.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
 
 export interface ObjectCore {
@@ -37,6 +39,8 @@ export interface RequestContext<Target extends Resource = Resource> {
   readonly wallMs: number;
   /** The same moment on the monotonic clock. */
   readonly openedMs: number;
+  /** The share and link that the request sets on the object that it creates. */
+  readonly sharing?: SharingChange;
 }
 
 /** Replaces the lookup for a small upload by an owner. The commit makes the same checks. */
@@ -53,7 +57,7 @@ export async function openRequest(
   const unsigned = { identity, temporaryUrl: null, referer };
   const request = { core, credentials, principal: unsigned, action, resource, found: NOT_LOOKED_UP };
   const isDeferred = mayDefer && isSignedWith === null && verdictOf(request, action) === 'owner';
-  const found = isDeferred ? NOT_LOOKED_UP : await lookUp(core, resource);
+  const found = isDeferred ? NOT_LOOKED_UP : await lookUp(core, resource, unsigned);
   const principal = principalOf({ ...request, found }, identity, core.clock.wallMs());
   if (isSignedWith !== null && principal.temporaryUrl === null)
     throw new ObjectError('bad-signature', resource.account);
@@ -62,7 +66,7 @@ export async function openRequest(
 
 /** Opens another resource for the same principal, such as the other end of a copy. */
 export async function openOther<Target extends Resource>(context: RequestContext, action: Action, resource: Target) {
-  return admit({ ...context, action, resource, found: await lookUp(context.core, resource) });
+  return admit({ ...context, action, resource, found: await lookUp(context.core, resource, context.principal) });
 }
 
 /** Must precede every use of a feature that version 0.3.0 lacks. */
@@ -73,8 +77,16 @@ export async function requireUpgrade({ data }: ObjectCore): Promise<void> {
 export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
   container !== null && virtual.has(container);
 
-async function lookUp(core: ObjectCore, { account, container, name }: Resource): Promise<StatResult> {
-  return isVirtual(core, { account, container, name }) ? NOT_LOOKED_UP : core.index.look({ account, container, name });
+/** Looks for shares only if they can matter, so an owner's request costs one lookup. */
+async function lookUp(core: ObjectCore, { account, container, name }: Resource, principal: Principal) {
+  const resource = { account, container, name };
+  if (isVirtual(core, resource)) return NOT_LOOKED_UP;
+  const found = await core.index.look(resource);
+  const { identity } = principal;
+  if (identity === null || !(container === null ? found.account : found.container?.hasShares)) return found;
+  const isOwner = authorize(principal, 'administer', { ...resource, headers: {}, isVirtual: false }) === 'owner';
+  if (isOwner || !(await core.data.isUpgraded())) return found;
+  return core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
 }
 
 type Request<Target extends Resource = Resource> = Omit<RequestContext<Target>, 'wallMs' | 'openedMs'>;
@@ -104,14 +116,31 @@ async function admit<Target extends Resource>(request: Request<Target>): Promise
 
 export function verdictOf({ core, principal, resource, found }: Request, action: Action): Verdict {
   const headers = found.container?.headers ?? {};
-  return authorize(principal, action, { ...resource, headers, isVirtual: isVirtual(core, resource) });
+  const sharing = found.sharing && { ...found.sharing, ownerHeaders: found.account?.headers ?? {} };
+  return authorize(principal, action, { ...resource, headers, isVirtual: isVirtual(core, resource), sharing });
+}
+
+export const isOwner = (request: Request): boolean => verdictOf(request, 'administer') === 'owner';
+
+/** Whether the client sees the account or container only through its shares. */
+export function isFiltered(context: Request): boolean {
+  enforce(context, 'browse');
+  const verdict = verdictOf(context, 'read');
+  return verdict !== 'owner' && verdict !== 'granted';
+}
+
+/** Returns the request as it would be if nothing were shared. A share covers only the current version of an object. */
+export function withoutShares<Context extends Request>(context: Context): Context {
+  const { sharing, ...found } = context.found;
+  return sharing === undefined ? context : { ...context, found };
 }
 
 /** Throws unless the action is allowed. A denial does not disclose whether the resource exists. */
 export function enforce(request: Request, action: Action): Verdict {
   const verdict = verdictOf(request, action);
   if (verdict !== 'owner' && verdict !== 'granted') throw new ObjectError(verdict, request.resource.account);
-  if (action !== 'read' && isVirtual(request.core, request.resource)) throw new ObjectError('read-only');
+  if (action !== 'read' && action !== 'browse' && isVirtual(request.core, request.resource))
+    throw new ObjectError('read-only');
   return verdict;
 }
 
@@ -132,7 +161,7 @@ export async function confirmAuthorized(context: RequestContext): Promise<void> 
   const wallMs = context.wallMs - REVOCATION_MS;
   const [identity, found] = await Promise.all([
     core.authentication.identifyAt(credentials.token, wallMs),
-    lookUp(core, resource),
+    lookUp(core, resource, context.principal),
   ]);
   await admit({ ...context, found, principal: principalOf({ ...context, found }, identity, wallMs) }).catch((error) => {
     throw error instanceof ObjectError ? new ObjectError('revoked', resource.account) : error;

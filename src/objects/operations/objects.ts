@@ -8,7 +8,15 @@ import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
-import { enforce, NOT_LOOKED_UP, type RequestContext, requireUpgrade, whileAuthorized } from './context.ts';
+import {
+  enforce,
+  NOT_LOOKED_UP,
+  type RequestContext,
+  requireUpgrade,
+  verdictOf,
+  whileAuthorized,
+  withoutShares,
+} from './context.ts';
 import { conditionsOnRecord, openLargeObject } from './large/open.ts';
 import { existingRecord, getOwnContent } from './own-content.ts';
 import { checkQuota, withinQuota } from './quotas.ts';
@@ -65,7 +73,8 @@ export async function updateObject(
   const { upload, slo } = existingRecord(context);
   const described = describe();
   const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) });
-  const change = { ...described, conditions, ...(described.headers[MANIFEST_HEADER] && writerOf(context)) };
+  const { writer } = writerOf(context);
+  const change = { ...described, conditions, ...(described.headers[MANIFEST_HEADER] && writer && { writer }) };
   if (change.isMerge) await requireUpgrade(context.core);
   if (headersProblem(change.headers) !== null) throw new ObjectError('too-many-headers');
   return unlessRefused(await context.core.index.changeObject({ ...context.resource, upload, ...change }));
@@ -80,7 +89,7 @@ export async function deleteObject(context: ObjectContext, requested: Conditions
 
 /** Refuses a write before its data is transferred. The commit checks the container and the conditions again. */
 export function checkTarget(context: ObjectContext, { headers, conditions }: Pick<Upload, 'headers' | 'conditions'>) {
-  enforce(context, 'write');
+  enforce(context, context.sharing === undefined ? 'write' : 'administer');
   const { resource, found } = context;
   if (headersProblem(headers) !== null) throw new ObjectError('too-many-headers');
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
@@ -97,9 +106,14 @@ export function targetOf({ principal, resource: { account }, found }: RequestCon
   return { account, tenancy, tenant: principal.identity?.account ?? account, isDeduplicated };
 }
 
-/** Returns the field of a commit that names the client. */
-export function writerOf({ principal: { identity, temporaryUrl } }: RequestContext): Pick<Commit, 'writer'> {
-  return identity === null || temporaryUrl !== null ? {} : { writer: `${identity.account}:${identity.user}` };
+/** Returns the fields of a commit that depend on the client and its rights. */
+export function writerOf(context: RequestContext): Pick<Commit, 'writer' | 'needsShare' | 'sharing'> {
+  const { principal, sharing, found } = context;
+  if (sharing !== undefined) enforce(context, 'administer');
+  if (principal.identity === null || principal.temporaryUrl !== null) return {};
+  const writer = `${principal.identity.account}:${principal.identity.user}`;
+  const needsShare = found.sharing !== undefined && verdictOf(withoutShares(context), 'write') === 'forbidden';
+  return { writer, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
 }
 
 /** A manifest would extend a temporary URL to other objects. */

@@ -2,6 +2,7 @@
  * The kinds of records in the object index, as a check reads them. A new kind needs an entry in `KINDS`; records of
  * unknown kinds are left as they are.
  */
+
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
 import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
@@ -9,6 +10,7 @@ import { hashmapPageOf } from '../index/stored-hashmaps.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
 import { postedOf } from '../posted-codec.ts';
+import { linkOf, shareRecordOf, tallyOf } from '../sharing/records.ts';
 
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {
@@ -21,11 +23,14 @@ export const KINDS = {
   m: { title: 'computed hashmaps', parts: 5, decode: hashmapPageOf },
   n: { title: 'posted blocks', parts: 3, decode: postedOf },
   o: { title: 'objects', parts: 3, decode: objectOf },
+  p: { title: 'shares', parts: 3, decode: shareRecordOf },
   q: { title: 'index clock', parts: 1, decode: tenuresOf },
   r: { title: 'receipts', parts: 1, decode: receiptOf },
   s: { title: 'snapshot references', parts: 1, decode: () => true },
   t: { title: 'unused piece lists', parts: 1, decode: () => true },
+  w: { title: 'share index', parts: 3, decode: tallyOf },
   x: { title: 'expiry keys', parts: 4, decode: () => true },
+  y: { title: 'public links', parts: 1, decode: linkOf },
 } as const;
 
 export type Kind = keyof typeof KINDS;
@@ -85,9 +90,9 @@ export class SurvivingRecords {
     return record === 'corrupt' ? null : (record as RecordOf<Letter> | null);
   }
 
-  /** In key order. */
-  async *all<Letter extends Kind>(kind: Letter): AsyncGenerator<RecordOf<Letter>, void> {
-    for await (const rows of this.table.rows(kind, endOf(kind))) {
+  /** In key order. `prefix` is the start of the keys after their letter. */
+  async *all<Letter extends Kind>(kind: Letter, prefix = ''): AsyncGenerator<RecordOf<Letter>, void> {
+    for await (const rows of this.table.rows(kind + prefix, kind + prefix + END_OF_KEYS)) {
       for (const { key, cell } of rows) {
         const record = decodeRecord(key, cell);
         if (record !== 'corrupt') yield record as RecordOf<Letter>;

@@ -1,6 +1,7 @@
 /**
  * One pass over the object index that changes nothing. A check reports its findings, and a repair also applies them.
  */
+
 import type { PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import {
@@ -17,6 +18,7 @@ import { Findings } from './findings.ts';
 import { hashesStep, listsStep } from './pieces.ts';
 import { decodeRecord, END_OF_KEYS, SurvivingRecords } from './records.ts';
 import { snapshotsStep, unpackedImagesStep } from './references.ts';
+import { SharesStep } from './shares.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
 /** A new kind of derived record adds its step here. */
@@ -25,6 +27,7 @@ const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
   snapshotsStep,
   unpackedImagesStep,
   expiriesStep,
+  (context) => new SharesStep(context),
   listsStep,
   hashesStep,
 ];

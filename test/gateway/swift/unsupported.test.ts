@@ -36,8 +36,6 @@ describe('an unsupported request', () => {
     ['x-source-object', { method: 'POST', path: OBJECT, headers: { 'x-source-object': '/box/listed-name' } }],
     ['x-object-bytes', { method: 'POST', path: OBJECT, headers: { 'x-object-bytes': '0' } }],
     ['x-source-version', { method: 'PUT', path: OBJECT, headers: { ...COPY, 'x-source-version': '3' }, body: '' }],
-    ['x-object-sharing', { method: 'POST', path: OBJECT, headers: { 'x-object-sharing': 'read=other' } }],
-    ['x-object-public', { method: 'POST', path: OBJECT, headers: { 'x-object-public': 'true' } }],
     ['x-versions-enabled', { method: 'POST', path: 'demo/box', headers: { 'x-versions-enabled': 'true' } }],
     ['x-versions-location', { method: 'POST', path: 'demo/box', headers: { 'x-versions-location': 'empty' } }],
     ['x-history-location', { method: 'POST', path: 'demo/box', headers: { 'x-history-location': 'empty' } }],
@@ -49,7 +47,6 @@ describe('an unsupported request', () => {
       'x-container-policy-versioning',
       { method: 'PUT', path: 'demo/new', headers: { 'x-container-policy-versioning': 'auto' } },
     ],
-    ['x-account-group-staff', { method: 'POST', path: 'demo', headers: { 'x-account-group-staff': 'other' } }],
     [
       'POST with data',
       { method: 'POST', path: OBJECT, headers: { 'content-type': 'multipart/form-data; boundary=x' }, body: '--x--' },

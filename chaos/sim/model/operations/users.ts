@@ -86,7 +86,7 @@ async function hasContainer(run: Run, account: string): Promise<boolean> {
 /** The step of `account create` that decides whether the name needs `--reuse`. */
 async function needsReuse({ accountRemoval }: Node, account: string): Promise<boolean> {
   try {
-    await accountRemoval.prepareForUser(account, false);
+    await accountRemoval.prepareForUser(account, 'admin', false);
     return false;
   } catch (error) {
     if (error instanceof ArchipelagoError && error.code === 'exists') return true;

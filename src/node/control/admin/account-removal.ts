@@ -19,6 +19,7 @@ import {
 } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, type VolumeRecord } from '../../../registry/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
+import { AccountShares } from './account-shares.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 /** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
@@ -29,17 +30,29 @@ const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
 export class AccountRemoval {
   private readonly cluster: ClusterAccess;
   private readonly files: IndexCaller;
+  private readonly shares: AccountShares;
 
   constructor(cluster: ClusterAccess, files: IndexCaller) {
     this.cluster = cluster;
     this.files = files;
+    this.shares = new AccountShares(cluster.registry, files);
   }
 
-  /** Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys of the previous users. */
-  async prepareForUser(account: string, reuse: boolean): Promise<void> {
-    const { registry } = this.cluster;
+  /** Must succeed before a user is added. The user inherits no shares, links or temporary URLs of earlier ones. */
+  async prepareForUser(account: string, user: string, reuse: boolean): Promise<void> {
     await this.cluster.barrier();
-    if (this.usersOf(account).length > 0) return;
+    const users = this.usersOf(account);
+    if (users.length > 0) return users.includes(user) ? undefined : this.shares.revokeReceived(account, user);
+    const record = await this.recordOf(account);
+    const isRestored = record !== null && hasLostUsers(this.cluster.registry, record);
+    await this.prepareData(account, record, reuse);
+    if (isRestored && !reuse) return;
+    await this.shares.revokeGiven(account);
+    await this.shares.revokeReceived(account, null);
+  }
+
+  private async prepareData(account: string, record: AccountRecord | null, reuse: boolean): Promise<void> {
+    const { registry } = this.cluster;
     if (!reuse && registry.table() === null && registry.collection().suspended) {
       const hint = 'run `archipelago gc adopt` first, or add --reuse';
       throw new ArchipelagoError(
@@ -48,7 +61,6 @@ export class AccountRemoval {
         { hint },
       );
     }
-    const record = await this.recordOf(account);
     if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
     if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
     const remains = describeRemains(record, this.volumesOf(account).length);
@@ -91,6 +103,7 @@ export class AccountRemoval {
     if (done && after !== null) await this.endTenancy(account);
     if (done && after?.quota !== undefined)
       await this.files('changeAccount', { account, headers: {}, quota: { bytes: null, objects: null } });
+    if (done) await this.shares.revokeReceived(account, null);
     const deleted = (count: 'containers' | 'objects' | 'bytes') =>
       Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
     const counts = {

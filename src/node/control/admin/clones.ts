@@ -9,7 +9,7 @@ import { startJob } from '../../../api/job.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../../base/index.ts';
 import { formatByName } from '../../../images/formats.ts';
 import type { DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
-import { isReadableByOthers } from '../../../objects/index.ts';
+import { isExposed } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest, ObjectDisk } from '../../objects/methods.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -82,8 +82,8 @@ async function cloneObject(
       `size ${size} is below the size of the disk in ${file}, ${minBytes}`,
     );
   // Read after unpacking, which may take minutes.
-  const { container, object } = await options.files('look', key);
-  const isShared = container === null || isReadableByOthers(container.headers, key.account, registry.users());
+  const { object } = await options.files('look', key);
+  const isShared = await isExposed(options.files, key, registry.users());
   const account = request.account ?? (isShared ? null : key.account);
   const fields = {
     generation: disk.generation,

@@ -32,7 +32,7 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
         throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
       const role = operator ? 'operator' : member ? 'member' : 'owner';
       const { key, keyHash } = await prepareKey(body.key, registry.level);
-      await removal.prepareForUser(account, body.reuse);
+      await removal.prepareForUser(account, name, body.reuse);
       const user = { account, name, role, keyHash, changedAtMs: now() } as const;
       return keyView(await cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() }), key);
     },

@@ -2,6 +2,7 @@
  * The segments of a dynamic large object: all objects under a prefix, in the order of their names. A first listing
  * yields the size and the ETag. Only a digest of each page is kept, and a read fails if it finds the page changed.
  */
+
 import { createHash } from 'node:crypto';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { LISTED_AT_ONCE, type ListedObject } from '../../calls.ts';
@@ -9,7 +10,8 @@ import type { ObjectKey } from '../../core/keys.ts';
 import { listRows } from '../../core/listing.ts';
 import { type ByteRange, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
 import { objectsIn } from '../../packed-list.ts';
-import { isVirtual, openOther, type RequestContext } from '../context.ts';
+import type { Reader } from '../../sharing/grants.ts';
+import { isFiltered, isVirtual, openOther, type RequestContext } from '../context.ts';
 import { ObjectError, type Segment } from '../types.ts';
 import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
 
@@ -55,16 +57,28 @@ async function authorizeListing(reader: RequestContext, container: string, prefi
   const { account } = resource;
   // A temporary URL cannot list a container, but may use the segments wherever its key could have signed for them.
   const name = principal.temporaryUrl === null ? null : prefix;
-  const opened = await openOther(reader, 'read', { account, container, name });
+  const opened = await openOther(reader, 'browse', { account, container, name });
+  const filter = isFiltered(opened) && { reader: await sharedReader(reader, container, prefix) };
   const rows =
     isVirtual(core, opened.resource) && (await core.virtual.objects(account, container, principal.identity!));
   if (!rows && opened.found.container === null) throw new ObjectError('no-container');
   return async (marker, limit) => {
     const query = { prefix, marker, limit, delimiter: '', endMarker: '', reverse: false };
-    const page = rows ? listRows(rows, query) : objectsIn(await core.index.objects({ account, container, query }));
+    const page = rows
+      ? listRows(rows, query)
+      : objectsIn(await core.index.objects({ account, container, query, ...filter }));
     // A listing without a delimiter has no subdirectories.
     return page as ListedObject[];
   };
+}
+
+/** A share must cover the whole prefix. Otherwise the object would silently lack the segments that are not shared. */
+async function sharedReader(context: RequestContext, container: string, prefix: string): Promise<Reader> {
+  const { account } = context.resource;
+  const { found, principal } = await openOther(context, 'read', { account, container, name: prefix });
+  const path = found.sharing?.share?.name;
+  if (path === undefined || !prefix.startsWith(path.replace(/\/?$/, '/'))) throw new ObjectError('forbidden', account);
+  return { account: principal.identity!.account, user: principal.identity!.user };
 }
 
 async function survey(manifest: ObjectKey, list: ListPage) {

@@ -1,0 +1,168 @@
+/** The headers and listings with which Pithos shares objects. */
+
+import { ArchipelagoError } from '../../base/index.ts';
+import * as core from '../../objects/index.ts';
+import { conditionsOf, firstHeader, type HttpResponse } from '../object-http/exchange.ts';
+import { BLOCK_HASH } from './hashmaps.ts';
+import { formatContainers, formatObjects, formatSharers, listResponse, objectQueryOf } from './listing.ts';
+import { parseMetadata } from './metadata.ts';
+import { ACCOUNT_PREFIX, isReading, isTrue, type SwiftRequest } from './parsing.ts';
+import { LINK_PREFIX, linkUrl } from './public-links.ts';
+import { empty } from './responses.ts';
+
+const FILTERED = { 'x-listing-filtered': 'true' };
+const WRITING = ['PUT', 'POST', 'COPY', 'MOVE'];
+
+type Handler = (request: SwiftRequest, context: core.RequestContext) => Promise<HttpResponse>;
+
+/** Handles what a request has to do with sharing, and leaves the rest to `next`. */
+export function withSharing(request: SwiftRequest, context: core.RequestContext, next: Handler): Promise<HttpResponse> {
+  const { method, headers, query } = request;
+  const { account, container, name } = context.resource;
+  if (WRITING.includes(method) && (headers['x-object-sharing'] ?? headers['x-object-public']) !== undefined)
+    return change(request, context, next);
+  if (!isReading(method)) return next(request, context);
+  if (container === null || name === null) {
+    const listsShares = method === 'GET' && (query.has('shared') || query.has('public'));
+    if (listsShares && !core.isVirtual(context.core, context.resource)) return listShares(request, context);
+    return core.isFiltered(context) ? listFiltered(request, context) : next(request, context);
+  }
+  if (method !== 'HEAD' || !context.found.container?.hasShares) return next(request, context);
+  return describe(request, { ...context, resource: { account, container, name } }, next);
+}
+
+async function change(request: SwiftRequest, context: core.RequestContext, next: Handler): Promise<HttpResponse> {
+  const { method, headers, query } = request;
+  const { account, container, name } = context.resource;
+  const sharing = parseSharing(request);
+  if (sharing.grants === undefined && sharing.link === undefined) return next(request, context);
+  const grantsNothing = !sharing.grants?.length && !sharing.link;
+  if (container === null || name === null) {
+    if (grantsNothing) return next(request, context);
+    throw invalid('Only objects and folders can be shared. For a whole container, use X-Container-Read and -Write.');
+  }
+  if (!(await core.isEffective(context.core, sharing))) return next(request, context);
+  if (method !== 'POST') {
+    // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others.
+    const isDefault = sharing.grants === undefined && grantsNothing && !core.isOwner(context);
+    if (query.get('delimiter') && !grantsNothing) throw invalid('A copy of a folder cannot share it. Use POST.');
+    return next(request, isDefault || query.get('delimiter') ? context : { ...context, sharing });
+  }
+  const target = { ...context, resource: { account, container, name } };
+  core.enforce(target, 'administer');
+  const hasMetadata = Object.keys(parseMetadata('object', headers)).length > 0 || setsExpiry(request);
+  const updatesObject = hasMetadata || (context.found.object !== null && changesAttributes(request));
+  const response = updatesObject ? await next(request, context) : empty(202);
+  if (response.status < 300) await core.changeSharing(target, sharing, updatesObject ? {} : conditionsOf(headers));
+  return response;
+}
+
+const setsExpiry = ({ headers }: SwiftRequest) =>
+  Object.keys(headers).some((name) => /^x-(remove-)?delete-/.test(name));
+
+/** A POST without `?update` replaces all metadata, even with none. */
+const changesAttributes = ({ headers, query }: SwiftRequest) =>
+  !query.has('update') || Boolean(firstHeader(headers, 'content-type'));
+
+/**
+ * rclone sends the headers of a HEAD response back with its POSTs and copies. That must not turn an inherited share into
+ * one that outlives the folder's. Only responses have `X-Object-Shared-By`, or a URL in `X-Object-Public`.
+ */
+function parseSharing({ headers }: SwiftRequest): core.SharingChange {
+  const grants = headers['x-object-shared-by'] === undefined ? firstHeader(headers, 'x-object-sharing') : undefined;
+  const published = firstHeader(headers, 'x-object-public');
+  const isPublic = published?.includes(LINK_PREFIX) ? undefined : published;
+  if (isPublic && !isTrue(isPublic) && !/^(false|0|no|off|f|n)$/i.test(isPublic))
+    throw invalid('X-Object-Public must be true or false.');
+  return {
+    ...(grants !== undefined && { grants: core.parseGrants(grants) }),
+    ...(isPublic !== undefined && { link: isTrue(isPublic) ? core.newLinkToken() : '' }),
+  };
+}
+
+async function describe(request: SwiftRequest, context: core.ObjectContext, next: Handler): Promise<HttpResponse> {
+  const view = await core.getSharing(context);
+  const response = await next(request, context);
+  if (view === null) return response;
+  const headers = {
+    ...(view.sharedBy && { 'x-object-shared-by': encodeURI(view.sharedBy) }),
+    ...(view.grants && { 'x-object-sharing': view.grants }),
+    ...(view.link && { 'x-object-public': linkUrl(request, view.link) }),
+    ...(view.allowedTo && { 'x-object-allowed-to': view.allowedTo }),
+  };
+  return { ...response, headers: { ...response.headers, ...headers } };
+}
+
+/** The counts are those of no object at all, because clients require the headers. */
+function filteredHeaders({ container }: core.Resource): HttpResponse['headers'] {
+  if (container === null)
+    return { ...FILTERED, 'x-account-container-count': 0, 'x-account-object-count': 0, 'x-account-bytes-used': 0 };
+  const blocks = { 'x-container-block-size': core.BLOCK_BYTES, 'x-container-block-hash': BLOCK_HASH };
+  return { ...FILTERED, ...blocks, 'x-container-object-count': 0, 'x-container-bytes-used': 0 };
+}
+
+async function listFiltered(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
+  const { account, container } = context.resource;
+  const headers = filteredHeaders(context.resource);
+  if (request.method === 'HEAD') return empty(204, headers);
+  if (container === null) return listContainers(request, context, headers, false);
+  if (request.query.has('versions')) throw new core.ObjectError('forbidden', account);
+  const target = { ...context, resource: { account, container, name: null } };
+  return listResponse(
+    request,
+    headers,
+    (query) => core.listSharedObjects(target, objectQueryOf(request, query)),
+    (rows, form) => formatObjects(container, rows, form),
+  );
+}
+
+/** `?shared` and `?public`. */
+async function listShares(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
+  const { account, container } = context.resource;
+  const linksOnly = !request.query.has('shared');
+  if (container === null) return listContainers(request, context, FILTERED, linksOnly);
+  if (context.found.container === null) throw new core.ObjectError('no-container');
+  const target = { ...context, resource: { account, container, name: null } };
+  const fieldsOf = ({ sharing: { grants, link, allowedTo } }: { sharing: core.SharingView }) => ({
+    ...(grants && { x_object_sharing: grants }),
+    ...(link && { x_object_public: linkUrl(request, link) }),
+    ...(allowedTo && { x_object_allowed_to: allowedTo }),
+  });
+  return listResponse(
+    request,
+    FILTERED,
+    (query) => core.listSharedPaths(target, linksOnly, objectQueryOf(request, query)),
+    (rows, form) => formatObjects(container, rows, form, fieldsOf),
+  );
+}
+
+function listContainers(
+  request: SwiftRequest,
+  context: core.RequestContext,
+  headers: HttpResponse['headers'],
+  linksOnly: boolean,
+): Promise<HttpResponse> {
+  return listResponse(
+    request,
+    headers,
+    (query) => core.listSharedContainers(context, linksOnly, query),
+    (rows, form) => formatContainers(ACCOUNT_PREFIX + context.resource.account, rows, form),
+  );
+}
+
+/** `GET /v1/`: the accounts that share something with the user. */
+export function listSharers(request: SwiftRequest, objectCore: core.ObjectCore, identity: core.Identity) {
+  const list = async (query: core.ListQuery) => {
+    if (query.prefix || query.delimiter || query.endMarker || query.reverse)
+      throw invalid('The list of accounts takes only limit, marker and format.');
+    const marker = query.marker.replace(new RegExp(`^${ACCOUNT_PREFIX}`), '');
+    if (marker.includes('\0')) throw invalid('The marker must not have a zero byte.');
+    const sharers = await core.listSharers(objectCore, identity, { ...query, marker });
+    return sharers.map((sharer) => ({ ...sharer, name: ACCOUNT_PREFIX + sharer.name }));
+  };
+  return listResponse(request, {}, list, formatSharers);
+}
+
+function invalid(message: string): ArchipelagoError {
+  return new ArchipelagoError('invalid-argument', message);
+}

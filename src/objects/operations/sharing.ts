@@ -1,0 +1,168 @@
+/** Operations on shares and public links, and the listings of what is shared. */
+
+import { randomBytes } from 'node:crypto';
+import { isReadableByOthers } from '../auth/acl.ts';
+import type { Identity, UserRecord } from '../auth/authentication.ts';
+import type { IndexCaller, ListedContainer } from '../calls.ts';
+import type { Conditions } from '../core/conditions.ts';
+import type { ObjectKey } from '../core/keys.ts';
+import type { ListQuery, Subdirectory } from '../core/listing.ts';
+import { isManifest } from '../core/manifests.ts';
+import { objectsIn } from '../packed-list.ts';
+import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
+import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
+import { type ContainerContext, inPages } from './containers.ts';
+import { enforce, isOwner, type ObjectCore, type RequestContext, requireUpgrade } from './context.ts';
+import { openLargeObjectAsWriter } from './large/open.ts';
+import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
+import { getOwnContent } from './own-content.ts';
+import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
+
+const TOKEN_BYTES = 20;
+const TOKEN = /^[0-9a-f]{40}$/;
+/** Bounds the work of one listing of sharers, in calls to the index. */
+const MAX_SHARER_PAGES = 100;
+
+/** What the client may learn about the sharing of one path. An empty value is not shown. */
+export interface SharingView {
+  /** The path whose share decides. */
+  readonly sharedBy: string;
+  /** For an owner, the entries of that share. */
+  readonly grants: string;
+  /** For an owner, the token of the public link. */
+  readonly link: string;
+  /** For another user, the access that the share gives. */
+  readonly allowedTo: Access | null;
+}
+
+export const newLinkToken = (): string => randomBytes(TOKEN_BYTES).toString('hex');
+
+const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
+
+/** Returns false for a change that can be skipped: below feature level 4 there is nothing to remove. */
+export async function isEffective(core: ObjectCore, { grants, link }: SharingChange): Promise<boolean> {
+  if (grants?.length || link) await requireUpgrade(core);
+  return core.data.isUpgraded();
+}
+
+export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {
+  const { core, resource } = context;
+  enforce(context, 'administer');
+  if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
+  unlessRefused(await core.index.changeSharing({ ...resource, ...change, conditions }));
+}
+
+/** Returns null if the container has no shares, or the client is not a user. */
+export async function getSharing(context: ObjectContext): Promise<SharingView | null> {
+  const { core, resource, found, principal } = context;
+  enforce(context, 'read');
+  if (!found.container?.hasShares || principal.identity === null || principal.temporaryUrl !== null) return null;
+  const { share, link } = found.sharing ?? (await core.index.lookShared({ ...resource, reader: null })).sharing!;
+  const [sharedBy, grants] = [share?.name ?? '', share?.grants ?? []];
+  if (isOwner(context)) return { sharedBy, grants: formatGrants(grants), link, allowedTo: null };
+  const allowedTo = accessOf(grants, audiencesOf(principal.identity, found.account?.headers ?? {}));
+  return allowedTo && { sharedBy, grants: '', link: '', allowedTo };
+}
+
+/** Fails with `no-object` for a link that does not work. Segments are read with the rights of the manifest's writer. */
+export async function getLinkedObject(core: ObjectCore, token: string): Promise<StoredObject> {
+  const context = await openLink(core, token);
+  const own = await getOwnContent(context);
+  return own.record && isManifest(own.record) ? openLargeObjectAsWriter(core, context.resource, own.record) : own;
+}
+
+async function openLink(core: ObjectCore, token: string): Promise<ObjectContext> {
+  const isPossible = TOKEN.test(token) && (await core.data.isUpgraded());
+  const resource = isPossible ? await core.index.findLink({ token }) : null;
+  const found = resource && (await core.index.lookShared({ ...resource, reader: null }));
+  if (!resource || found?.sharing?.link !== token || !(await core.authentication.isOpen(resource.account)))
+    throw new ObjectError('no-object');
+  return {
+    core,
+    credentials: { token: undefined, isSignedWith: null, referer: undefined },
+    principal: { identity: null, temporaryUrl: null, referer: undefined, link: resource },
+    action: 'read',
+    resource,
+    found,
+    wallMs: core.clock.wallMs(),
+    openedMs: core.clock.nowMs(),
+  };
+}
+
+export function listSharedObjects(context: ContainerContext, query: ListQuery) {
+  enforce(context, 'browse');
+  const { account, container } = context.resource;
+  const reader = readerOf(context.principal.identity!);
+  return inPages(query, (page) =>
+    context.core.index.objects({ account, container, reader, query: page }).then(objectsIn),
+  );
+}
+
+/** Returns null if there is nothing to list. An owner sees all shares, and another user those that name that user. */
+async function filterOf(context: RequestContext, linksOnly: boolean): Promise<ShareFilter | null> {
+  enforce(context, 'browse');
+  const { identity } = context.principal;
+  await requireUpgrade(context.core);
+  return identity && { reader: isOwner(context) ? null : readerOf(identity), linksOnly };
+}
+
+export async function listSharedContainers(
+  context: RequestContext,
+  linksOnly: boolean,
+  query: ListQuery,
+): Promise<(ListedContainer | Subdirectory)[]> {
+  const filter = await filterOf(context, linksOnly);
+  const { account } = context.resource;
+  if (filter === null) return [];
+  return inPages(query, (page) => context.core.index.sharedContainers({ account, ...filter, query: page }));
+}
+
+/** Lists the shared paths themselves. A path without an object appears as an empty folder. */
+export async function listSharedPaths(context: ContainerContext, linksOnly: boolean, query: ListQuery) {
+  const filter = await filterOf(context, linksOnly);
+  const { account, container } = context.resource;
+  if (filter === null) return [];
+  const list = (page: ListQuery) => context.core.index.sharedPaths({ account, container, ...filter, query: page });
+  const audiences = filter.reader && audiencesOf(filter.reader, context.found.account?.headers ?? {});
+  const folder = { bytes: 0, etag: '', contentType: 'application/directory', modifiedAtMs: 0 };
+  return (await inPages(query, list, PATHS_AT_ONCE)).map((row) => {
+    if ('subdir' in row) return row;
+    const { name, object, grants, link } = row;
+    const sharing: SharingView =
+      audiences === null
+        ? { sharedBy: name, grants: formatGrants(grants), link, allowedTo: null }
+        : { sharedBy: name, grants: '', link: '', allowedTo: accessOf(grants, audiences) };
+    return { ...(object ?? folder), name, sharing };
+  });
+}
+
+/** Lists the accounts that share something with the user, after `marker`. */
+export async function listSharers(core: ObjectCore, identity: Identity, { marker, limit }: ListQuery) {
+  await requireUpgrade(core);
+  const found: Sharer[] = [];
+  let next: string | null = marker;
+  for (let pages = 0; next !== null && found.length < limit && pages < MAX_SHARER_PAGES; pages++) {
+    const page = await core.index.sharers({ reader: readerOf(identity), marker: next });
+    for (const sharer of page.sharers) {
+      const isOwn = sharer.name === identity.account && !identity.isMember;
+      if (!isOwn && (await core.authentication.isOpen(sharer.name))) found.push(sharer);
+    }
+    next = page.next;
+  }
+  return found.slice(0, limit);
+}
+
+/** Whether a client outside the object's account may read it, by an ACL, a share or a public link. */
+export async function isExposed(
+  ask: IndexCaller,
+  key: ObjectKey,
+  users: readonly Pick<UserRecord, 'account' | 'name' | 'role'>[],
+): Promise<boolean> {
+  const plain = await ask('look', key);
+  const { account, container, sharing } = plain.container?.hasShares
+    ? await ask('lookShared', { ...key, reader: null })
+    : plain;
+  if (container === null || sharing?.link || isReadableByOthers(container.headers, key.account, users)) return true;
+  const entries = aclEntriesOf(sharing?.share?.grants ?? [], account?.headers ?? {});
+  return isReadableByOthers({ 'x-container-read': entries.join(',') }, key.account, users);
+}

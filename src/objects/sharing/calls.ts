@@ -1,0 +1,87 @@
+/** The calls about shares and public links. They are sent from feature level 4. */
+import type { ListedContainer, ListedObject, Refused, StatResult } from '../calls.ts';
+import type { Conditions } from '../core/conditions.ts';
+import type { ObjectKey } from '../core/keys.ts';
+import type { ListQuery, Subdirectory } from '../core/listing.ts';
+import type { Reader, RequestedGrant } from './grants.ts';
+import type { SharedPath } from './paths.ts';
+
+export const SHARING_LEVEL = 4;
+/** The most rows in one response of `sharedPaths`. */
+export const PATHS_AT_ONCE = 100;
+
+/** An absent field changes nothing. */
+export interface SharingChange {
+  /** Replaces the share. An empty list removes it. */
+  readonly grants?: readonly RequestedGrant[];
+  /** The token for a public link, used unless the object has one. An empty one revokes the link. */
+  readonly link?: string;
+}
+
+export interface SharingState {
+  /** The nearest share at or above the name. */
+  readonly share: SharedPath | null;
+  /** The token of the name's public link, or empty. */
+  readonly link: string;
+  /** For an account or a container: one of its shares names the reader. */
+  readonly namesReader: boolean;
+}
+
+/** The shares that name `reader`, or all if that is null. */
+export interface ShareFilter {
+  readonly reader: Reader | null;
+  /** Only paths with a public link. For a reader there are none. */
+  readonly linksOnly: boolean;
+}
+
+export interface ListedPath extends SharedPath {
+  readonly object: ListedObject | null;
+}
+
+export interface Sharer {
+  readonly name: string;
+  readonly modifiedAtMs: number;
+}
+
+export interface ShareCalls {
+  /** Like `look`, with `sharing`. */
+  lookShared(request: {
+    readonly account: string;
+    readonly container: string | null;
+    readonly name: string | null;
+    readonly reader: Reader | null;
+  }): Promise<StatResult>;
+  /** The caller must compare the token with that of the object's path. */
+  findLink(request: { readonly token: string }): Promise<ObjectKey | null>;
+  sharedPaths(
+    request: ShareFilter & { readonly account: string; readonly container: string; readonly query: ListQuery },
+  ): Promise<(ListedPath | Subdirectory)[]>;
+  /** For a reader, the counts are zero, and the time is that of the reader's shares. */
+  sharedContainers(
+    request: ShareFilter & { readonly account: string; readonly query: ListQuery },
+  ): Promise<(ListedContainer | Subdirectory)[]>;
+  /** Examines a limited number of accounts after `marker`. `next` is the marker of the next page, or null. */
+  sharers(request: {
+    readonly reader: Reader;
+    readonly marker: string;
+  }): Promise<{ readonly sharers: readonly Sharer[]; readonly next: string | null }>;
+  changeSharing(request: ObjectKey & SharingChange & { readonly conditions: Conditions }): Promise<Refused | null>;
+  /**
+   * Removes a user, or with null an account and all its users, from the shares and groups of one container or account.
+   * Must be repeated until nothing is left.
+   */
+  revokeGrantee(request: { readonly account: string; readonly user: string | null }): Promise<{ isDone: boolean }>;
+  /** Removes the shares and links of one container of the account. Must be repeated until nothing is left. */
+  revokeShares(request: { readonly account: string }): Promise<{ isDone: boolean }>;
+}
+
+/** `changeSharing` needs a receipt, and is not among them. */
+export const REPEATABLE_SHARE_CALLS = [
+  'lookShared',
+  'findLink',
+  'sharedPaths',
+  'sharedContainers',
+  'sharers',
+  'revokeGrantee',
+  'revokeShares',
+] as const satisfies (keyof ShareCalls)[];

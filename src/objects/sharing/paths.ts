@@ -1,0 +1,64 @@
+/** Which share decides for a name: the nearest one at or above it, where only `/` separates the parts of a path. */
+import { type Grant, SHARING_LIMITS } from './grants.ts';
+
+/** The share and the public link of one path. At least one of them is present. */
+export interface SharedPath {
+  readonly name: string;
+  /** Empty if the path has only a link. It then decides nothing. */
+  readonly grants: readonly Grant[];
+  /** The token of the public link, or empty. */
+  readonly link: string;
+  /** The path was shared while it had no object, or a folder marker. */
+  readonly isFolder: boolean;
+}
+
+/** Names from `from` up to `to`, exclusive, in byte order. */
+export interface NameRange {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+}
+
+export const isTooDeep = (name: string): boolean => name.replace(/\/$/, '').split('/').length > SHARING_LIMITS.depth;
+
+/** Returns the paths whose share can apply to a name, nearest first. For `a/b` they are `a/b`, `a/` and `a`. */
+export function pathsAbove(name: string): string[] {
+  const paths = new Set<string>();
+  let slash = name.indexOf('/');
+  for (let depth = 0; slash !== -1 && depth < SHARING_LIMITS.depth; depth++) {
+    if (slash > 0) paths.add(name.slice(0, slash));
+    paths.add(name.slice(0, slash + 1));
+    slash = name.indexOf('/', slash + 1);
+  }
+  return [...paths.add(name)].reverse();
+}
+
+export function nearestShare(name: string, find: (path: string) => SharedPath | null | undefined): SharedPath | null {
+  for (const path of pathsAbove(name)) {
+    const shared = find(path);
+    if (shared && shared.grants.length > 0) return shared;
+  }
+  return null;
+}
+
+/** Returns the sorted ranges of the names whose nearest share passes the test. */
+export function rangesOf(paths: readonly SharedPath[], admits: (share: SharedPath) => boolean): NameRange[] {
+  const byName = new Map(paths.map((path) => [path.name, path]));
+  // The nearest share changes only at these names. `0` is the character after `/`.
+  const boundsOf = (name: string) =>
+    name.endsWith('/') ? [name, `${name.slice(0, -1)}0`] : [name, `${name}\0`, `${name}/`, `${name}0`];
+  const bounds = [...new Set(paths.flatMap(({ name }) => boundsOf(name)))]
+    .map((name) => ({ name, bytes: Buffer.from(name) }))
+    .sort((a, b) => Buffer.compare(a.bytes, b.bytes));
+  const ranges: { from: Uint8Array; to: Uint8Array }[] = [];
+  for (const [place, { name, bytes }] of bounds.entries()) {
+    const share = nearestShare(name, (path) => byName.get(path));
+    if (share === null || !admits(share)) continue;
+    const [last, to] = [ranges.at(-1), bounds[place + 1]!.bytes];
+    if (last?.to === bytes) last.to = to;
+    else ranges.push({ from: bytes, to });
+  }
+  return ranges;
+}
+
+export const isFolderMarker = ({ contentType }: { readonly contentType: string }): boolean =>
+  /^application\/(directory|folder|x-directory)\s*(;|$)/i.test(contentType);

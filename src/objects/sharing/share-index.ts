@@ -1,0 +1,144 @@
+/** The index owner's changes of shares. A revocation of many paths takes one step for each, and never grants access. */
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import type { Table, TableEntry } from '../../mapper/index.ts';
+import type { Attempt, Refused, Request } from '../calls.ts';
+import { containerOf } from '../codec.ts';
+import { evaluateConditions } from '../core/conditions.ts';
+import {
+  accountKey,
+  audienceKey,
+  containerKey,
+  type ObjectKey,
+  parseAudienceKey,
+  shareKey,
+  sharersOf,
+} from '../core/keys.ts';
+import { changeAccount } from '../index/container-changes.ts';
+import { objectKeys, readAccount, readObject } from '../index/replace-object.ts';
+import { firstEntry } from '../index/scans.ts';
+import type { Step, Steps } from '../index/step.ts';
+import { audienceOf, groupsOf, isName } from './grants.ts';
+import { pathsAbove, type SharedPath } from './paths.ts';
+import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey } from './records.ts';
+import { ShareQueries } from './share-queries.ts';
+import { changeSharing, removeAudience, removePath } from './share-steps.ts';
+
+/** Bounds the size of one journal record. */
+const PATHS_A_STEP = 25;
+
+/** Ends the step that would remove a container. Unlike a refusal, it leaves no receipt. */
+class SharesRemain extends Error {}
+
+export class ShareIndex {
+  readonly queries: ShareQueries;
+  private readonly table: Table;
+  private readonly steps: Steps;
+  private readonly clock: Clock;
+
+  constructor({ table, clock }: { readonly table: Table; readonly clock: Clock }, steps: Steps) {
+    this.table = table;
+    this.clock = clock;
+    this.steps = steps;
+    this.queries = new ShareQueries(table);
+  }
+
+  change({ account, container, name, conditions, ...change }: Request<'changeSharing'>, attempt: Attempt | null) {
+    const key = { account, container, name };
+    return this.steps.run(attempt, [...objectKeys(key), shareKey(key), tallyKey(key)], (step): Refused | null => {
+      const state = readObject(step, key, this.clock);
+      if (state.container === null) return { refused: 'no-container' };
+      if (evaluateConditions(conditions, state.object) !== 'met') return { refused: 'unmet' };
+      return changeSharing(step, this.clock, key, state.object, change);
+    });
+  }
+
+  /** Runs the step `remove` once the container has no shares, so that a new container with its name inherits none. */
+  async removeContainer(place: ContainerName, attempt: Attempt | null, remove: (step: Step) => Refused | null) {
+    const key = containerKey(place.account, place.container);
+    for (;;) {
+      try {
+        return await this.steps.run(attempt, [accountKey(place.account), key], (step) => {
+          const hasShares = containerOf(step.get(key))?.hasShares;
+          const refused = remove(step);
+          if (refused === null && hasShares && step.get(tallyKey(place)) !== null) throw new SharesRemain();
+          return refused;
+        });
+      } catch (error) {
+        if (!(error instanceof SharesRemain)) throw error;
+      }
+      const tally = await this.table.get(tallyKey(place));
+      if (tally !== null) await this.removePaths(place, tally, (step) => containerOf(step.get(key))?.objects === 0);
+    }
+  }
+
+  async revokeShares({ account }: Request<'revokeShares'>): Promise<{ isDone: boolean }> {
+    const entry = await firstEntry(this.table, audienceKey(ANY_PATH, { account, container: '' }));
+    if (entry === null) return { isDone: true };
+    await this.removePaths(parseAudienceKey(entry.key), entry, () => true);
+    return { isDone: false };
+  }
+
+  async revokeGrantee({ account, user }: Request<'revokeGrantee'>): Promise<{ isDone: boolean }> {
+    // `*` and the like are audiences too.
+    if (!isName(account)) return { isDone: true };
+    const first = (prefix: Uint8Array) => firstEntry(this.table, prefix);
+    const entry =
+      user === null
+        ? ((await first(sharersOf(account))) ?? (await first(sharersOf(`${account}:`).subarray(0, -1))))
+        : await first(sharersOf(`${account}:${user}`));
+    if (entry === null) return { isDone: true };
+    const { audience, ...place } = parseAudienceKey(entry.key);
+    if (place.container === IN_GROUP) await this.removeMember(place.account, audience);
+    else {
+      const paths = (await this.queries.pathsOf(place)).filter((path) => countedAudiences(path).has(audience));
+      await this.inSteps(place, entry, paths, (step, key) => removeAudience(step, this.clock, key, audience));
+    }
+    return { isDone: false };
+  }
+
+  private removeMember(account: string, audience: string): Promise<unknown> {
+    return this.steps.run(null, [accountKey(account)], (step) => {
+      const without = (members: string) => members.split(',').filter((member) => audienceOf(member) !== audience);
+      const groups = groupsOf(readAccount(step, account, this.clock).headers);
+      const headers = Object.fromEntries(groups.map(([header, members]) => [header, without(members).join(',')]));
+      step.remove(audienceKey(audience, { account, container: IN_GROUP }));
+      return changeAccount(step, this.clock, { account, headers });
+    });
+  }
+
+  /** A path is removed before those below it, so a nearer share never uncovers the one above. */
+  private async removePaths(place: ContainerName, tally: TableEntry, isDue: (step: Step) => boolean): Promise<void> {
+    await this.inSteps(place, tally, await this.queries.pathsOf(place), (step, key) => {
+      if (isDue(step)) removePath(step, this.clock, key);
+    });
+  }
+
+  /** `tally` is the entry that counted the paths before they were read. */
+  private async inSteps(
+    { account, container }: ContainerName,
+    tally: TableEntry,
+    paths: SharedPath[],
+    change: (step: Step, key: ObjectKey) => void,
+  ): Promise<void> {
+    const place = { account, container };
+    const current = paths.length === 0 ? await this.table.get(tally.key) : null;
+    if (current !== null && Buffer.compare(current.value, tally.value) === 0)
+      throw new ArchipelagoError('corrupt', `container ${account}/${container} counts shares that it does not have`, {
+        hint: 'run `archipelago objects check`',
+      });
+    while (paths.length > 0) {
+      const batch = paths.splice(0, PATHS_A_STEP);
+      const names = new Set(batch.flatMap(({ name }) => pathsAbove(name)));
+      const audiences = new Set(batch.flatMap((path) => [...countedAudiences(path)]));
+      const keys = [
+        containerKey(account, container),
+        tallyKey(place),
+        ...[...names].map((name) => shareKey({ ...place, name })),
+        ...[...audiences].map((audience) => audienceKey(audience, place)),
+      ];
+      await this.steps.run(null, keys, (step) => {
+        for (const { name } of batch) change(step, { ...place, name });
+      });
+    }
+  }
+}

@@ -1,0 +1,125 @@
+/** The parts of steps that change shares and links, together with all records that derive from them. */
+import type { Clock } from '../../base/index.ts';
+import type { Refused } from '../calls.ts';
+import { accountOf, containerEntry, containerOf } from '../codec.ts';
+import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../core/keys.ts';
+import type { Headers, ObjectRecord } from '../core/records.ts';
+import type { Step } from '../index/step.ts';
+import type { SharingChange } from './calls.ts';
+import { accessOf, allMembersOf, audiencesOf, type Grant, NO_GRANT, resolveGrants, SHARING_LIMITS } from './grants.ts';
+import { isFolderMarker, isTooDeep, nearestShare, pathsAbove, type SharedPath } from './paths.ts';
+import * as records from './records.ts';
+
+export const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
+
+const ownerHeaders = (step: Step, account: string) => accountOf(step.get(accountKey(account)))?.headers ?? {};
+
+/** `object` is the one that has the name after this step. The container must exist. */
+export function changeSharing(
+  step: Step,
+  clock: Clock,
+  key: ObjectKey,
+  object: Pick<ObjectRecord, 'contentType'> | null,
+  change: SharingChange,
+): Refused | null {
+  const { account, name } = key;
+  const before = readPath(step, key);
+  const owner = { account, headers: ownerHeaders(step, account) };
+  const grants = change.grants ? resolveGrants(change.grants, owner, before?.grants ?? []) : (before?.grants ?? []);
+  const isFolder = object === null || isFolderMarker(object) || name.endsWith('/');
+  if (change.link && isFolder) return { refused: object === null ? 'nothing-to-publish' : 'public-folder' };
+  const link = change.link === '' ? '' : before?.link || change.link || '';
+  if (grants.length > 0 && isTooDeep(name)) return { refused: 'sharing-limit' };
+  const wasFolder = before !== null && before.grants.length > 0 && before.isFolder;
+  const count = storePath(step, clock, key, before, { name, grants, link, isFolder: isFolder || wasFolder });
+  if (count > SHARING_LIMITS.paths) return { refused: 'sharing-limit' };
+  // Revoking must work on a full store. A new share can revoke too, if it admits fewer users than the one above it.
+  const previous = before?.grants.length ? before.grants : (shareAbove(step, key)?.grants ?? []);
+  if (link.length > (before?.link.length ?? 0) || !grants.every((grant) => isCovered(grant, previous))) step.grow();
+  return null;
+}
+
+function isCovered({ access, audience }: Grant, grants: readonly Grant[]): boolean {
+  const covered = accessOf(grants, [audience, '*']);
+  return audience === NO_GRANT.audience || covered === 'write' || covered === access;
+}
+
+/** Ends the link of a deleted object, and the share that was made for it. */
+export function endSharingOfObject(step: Step, clock: Clock, key: ObjectKey): void {
+  const before = readPath(step, key);
+  if (before === null) return;
+  // Without this share the one above would apply, and a deletion must not grant access.
+  const stays = before.isFolder || shareAbove(step, key) !== null;
+  storePath(step, clock, key, before, { ...before, link: '', grants: stays ? before.grants : [] });
+}
+
+export function removeAudience(step: Step, clock: Clock, key: ObjectKey, audience: string): void {
+  const before = readPath(step, key);
+  if (before === null || !before.grants.some((grant) => grant.audience === audience)) return;
+  const grants = before.grants.filter((grant) => grant.audience !== audience);
+  if (grants.length === 0 && shareAbove(step, key) !== null) grants.push(NO_GRANT);
+  storePath(step, clock, key, before, { ...before, grants });
+}
+
+export function removePath(step: Step, clock: Clock, key: ObjectKey): void {
+  const before = readPath(step, key);
+  if (before !== null) storePath(step, clock, key, before, { ...before, grants: [], link: '' });
+}
+
+/** `writer` is `ACCOUNT:USER`. */
+export function isWritableByShare(step: Step, key: ObjectKey, writer: string): boolean {
+  const [account = '', user = ''] = writer.split(':');
+  const share = findShare(step, key, pathsAbove(key.name));
+  return accessOf(share?.grants ?? [], audiencesOf({ account, user }, ownerHeaders(step, key.account))) === 'write';
+}
+
+/** Keeps an audience entry for each member of the account's groups. */
+export function indexGroups(step: Step, clock: Clock, account: string, before: Headers, after: Headers): void {
+  const place = { account, container: records.IN_GROUP };
+  const [previous, members] = [allMembersOf(before), allMembersOf(after)];
+  for (const member of previous) if (!members.has(member)) step.remove(audienceKey(member, place));
+  for (const member of members)
+    if (!previous.has(member))
+      step.put(records.audienceEntry(member, place, { count: 1, modifiedAtMs: clock.wallMs() }));
+}
+
+const shareAbove = (step: Step, key: ObjectKey) => findShare(step, key, pathsAbove(key.name).slice(1));
+
+function findShare(step: Step, key: ObjectKey, paths: readonly string[]): SharedPath | null {
+  step.need(paths.map((name) => shareKey({ ...key, name })));
+  return nearestShare(key.name, (name) => (paths.includes(name) ? readPath(step, { ...key, name }) : null));
+}
+
+/** Returns the number of the container's shared paths. A path without grants and link is removed. */
+function storePath(step: Step, clock: Clock, key: ObjectKey, before: SharedPath | null, path: SharedPath): number {
+  const after = path.grants.length === 0 && path.link === '' ? null : path;
+  if (before === null && after === null) return 0;
+  const modifiedAtMs = clock.wallMs();
+  const [previous, counted] = [records.countedAudiences(before), records.countedAudiences(after)];
+  const audiences = [...new Set([...previous, ...counted])];
+  step.need([records.tallyKey(key), ...audiences.map((audience) => audienceKey(audience, key))]);
+  for (const audience of audiences) {
+    const stored = records.tallyOf(step.get(audienceKey(audience, key)))?.count ?? 0;
+    const count = stored + Number(counted.has(audience)) - Number(previous.has(audience));
+    if (count > 0) step.put(records.audienceEntry(audience, key, { count, modifiedAtMs }));
+    else step.remove(audienceKey(audience, key));
+  }
+  if (after === null) step.remove(shareKey(key));
+  else step.put(records.sharedPathEntry(key, after));
+  if (before?.link && before.link !== path.link) step.remove(linkKey(before.link));
+  if (path.link !== '' && before?.link !== path.link) step.put(records.linkEntry(path.link, key));
+  const tally = records.tallyOf(step.get(records.tallyKey(key))) ?? { count: 0, revision: 0 };
+  const count = tally.count + Number(after !== null) - Number(before !== null);
+  if (count > 0) step.put(records.tallyEntry(key, { count, modifiedAtMs, revision: tally.revision + 1 }));
+  else step.remove(records.tallyKey(key));
+  markContainer(step, key, count > 0);
+  return count;
+}
+
+function markContainer(step: Step, { account, container }: ObjectKey, isShared: boolean): void {
+  const key = containerKey(account, container);
+  const stored = containerOf(step.get(key));
+  if (stored === null || (stored.hasShares ?? false) === isShared) return;
+  const { hasShares: _, ...record } = stored;
+  step.put(containerEntry(key, isShared ? { ...record, hasShares: true } : record));
+}
