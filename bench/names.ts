@@ -8,7 +8,8 @@
  * journal, and a GC cycle that runs together with `objects check` and PUTs. The filled records have no blocks in the
  * store, so GC marks their ids but does not list them.
  *
- * `--names N` (10,000,000) sets the larger size; the smaller one is a tenth. It needs 5 GiB of disk space.
+ * `--names N` (10,000,000) sets the larger size; the smaller one is a tenth. `--requests-only` omits the takeover, GC
+ * and the check. The benchmark needs 5 GiB of disk space.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { appendFileSync, globSync, readFileSync, statSync } from 'node:fs';
@@ -46,10 +47,14 @@ const SLOWER: Bar = { of: 'ratio', limit: 1.3 };
 const MEMORY: Bar = { of: 'ours', limit: 600 };
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
-  const { names } = parseArgs({ args: [...args], options: { names: { type: 'string', default: '10000000' } } }).values;
-  const count = Number(names);
+  const options = { names: { type: 'string', default: '10000000' }, 'requests-only': { type: 'boolean' } } as const;
+  const { values } = parseArgs({ args: [...args], options });
+  const count = Number(values.names);
   return withIndex(count / 10, (small) =>
-    withIndex(count, async (large) => [...(await compareRequests(large, small)), ...(await measureMaintenance(large))]),
+    withIndex(count, async (large) => [
+      ...(await compareRequests(large, small)),
+      ...(values['requests-only'] ? [] : await measureMaintenance(large)),
+    ]),
   );
 }
 

@@ -144,7 +144,10 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const { seconds, turns, only, store, against } = parseArgs({ args: [...args], options }).values;
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
-    if (only === 'disks') return withTwoClusters(directory, undefined, measureDisks);
+    if (only === 'disks')
+      return withTwoClusters(directory, undefined, (first, second) =>
+        measureDisks(first, second, Number(seconds), Number(turns)),
+      );
     const cases = CASES.filter(({ name }) => name.includes(only));
     const compareAll = async (doors: readonly [Door, Door], bars: (each: Case) => Bars): Promise<BenchResult[]> => {
       const [ours, peer] = [await prepare(doors[0]), await prepare(doors[1])];
@@ -170,10 +173,15 @@ async function measureGrowth(cluster: BenchCluster): Promise<BenchResult[]> {
   return results;
 }
 
-async function measureDisks(cluster: BenchCluster, other: BenchCluster): Promise<BenchResult[]> {
+async function measureDisks(
+  cluster: BenchCluster,
+  other: BenchCluster,
+  seconds: number,
+  turns: number,
+): Promise<BenchResult[]> {
   const doors = [await doorOf(cluster), await doorOf(other)] as const;
   for (const { client } of await Promise.all(doors.map(prepare))) client.close();
-  return disks(cluster, ...doors);
+  return disks(cluster, ...doors, seconds, turns);
 }
 
 function besideVersion(directory: string, folder: string, compareAll: CompareAll): Promise<BenchResult[]> {

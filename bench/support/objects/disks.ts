@@ -13,26 +13,30 @@ import type { BenchCluster } from '../processes.ts';
 import { type Door, USER } from './peers.ts';
 
 const SIZE = '256M';
-const SECONDS = 10;
-const TURNS = 3;
 const P99 = '99.000000';
 const LOADS = { reads: '--rw=randread', writes: '--rw=randwrite' } as const;
 
 /** The first node of `cluster` serves `own`. `other` belongs to another cluster. */
-export async function disks(cluster: BenchCluster, own: Door, other: Door): Promise<BenchResult[]> {
+export async function disks(
+  cluster: BenchCluster,
+  own: Door,
+  other: Door,
+  seconds: number,
+  turns: number,
+): Promise<BenchResult[]> {
   await cluster.cli(0, 'volume', 'create', 'guest', '--size', SIZE);
   const engine = ['--ioengine=nbd', `--uri=${cluster.uri(0, 'guest')}`, `--size=${SIZE}`];
   const fio = (...load: string[]) => runFio(new AbortController().signal, [{ name: 'guest', engine }], load);
   await fio('--rw=write', '--bs=1m', '--iodepth=8');
   const p99 = async (kind: keyof typeof LOADS) => {
-    const { read, write } = await fio(LOADS[kind], '--bs=4k', '--iodepth=16', '--time_based', `--runtime=${SECONDS}`);
+    const { read, write } = await fio(LOADS[kind], '--bs=4k', '--iodepth=16', '--time_based', `--runtime=${seconds}`);
     return Number((kind === 'reads' ? read : write).clat_ns.percentile?.[P99]) / 1e6;
   };
   const results: BenchResult[] = [];
   for (const kind of ['reads', 'writes'] as const) {
     results.push(figure(`guest p99, 4 KiB ${kind}, no object load`, await p99(kind), null, 'ms', null));
     const pairs: Pair[] = [];
-    for (let turn = 0; turn < TURNS; turn++) {
+    for (let turn = 0; turn < turns; turn++) {
       const p99s = new Map<Door, number>();
       for (const door of turn % 2 === 0 ? [other, own] : [own, other])
         p99s.set(door, await underLoad(door, door === own ? 'same node' : 'other cluster', () => p99(kind)));
