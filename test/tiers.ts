@@ -33,6 +33,7 @@ const LONG_ONLY = [
     'e2e/faults-{commands,data-process,index-process,killed-cluster,migration,node}',
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,platforms,reconnecting,restored-nodes,shared-directory}',
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
+    'e2e/{scrub-faults,upgraded-objects}',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',
