@@ -211,10 +211,10 @@ export class ObjectService implements ObjectCalls {
       const source = this.unlessExpired(objectOf(step.get(objectKey(from))));
       if (source === null) return refusal('no-object');
       if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
-      // Each object must have its own snapshot, and each account its own lists. A manifest needs its segments.
+      // Each object must have its own snapshot, and each account its own lists. A manifest can only be moved.
       if (
         source.snapshot !== null ||
-        isManifest(source) ||
+        (isManifest(source) && request.moved === undefined) ||
         (source.list !== undefined && from.account !== request.account)
       )
         throw new ArchipelagoError('conflict', 'the source object was replaced by one that cannot be shared', {
