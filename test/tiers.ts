@@ -34,6 +34,7 @@ const LONG_ONLY = [
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,platforms,reconnecting,restored-nodes,shared-directory}',
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{scrub-faults,upgraded-objects}',
+    'e2e/pithos-cluster',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',

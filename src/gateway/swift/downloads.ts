@@ -117,3 +117,14 @@ function multipartBody(
     body: body(),
   };
 }
+
+/**
+ * rclone copies and renames a static large object by its segments, and fails if it has none. Its HEAD request therefore
+ * shows such an object as an ordinary one without a checksum. Its GET needs the flag, or it would expect an MD5.
+ */
+export function adaptToRclone(request: HttpRequest, object: StoredObject, headers: HttpResponse['headers']) {
+  const isRclone = firstHeader(request.headers, 'user-agent')?.startsWith('rclone/');
+  if (!isRclone || request.method !== 'HEAD' || object.hasMd5 || object.large !== undefined) return headers;
+  const { etag: _etag, 'x-static-large-object': _flag, ...others } = headers;
+  return others;
+}

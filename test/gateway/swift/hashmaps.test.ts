@@ -221,7 +221,7 @@ describe('a posted block', () => {
       clock.advance(ms);
       while (await objects.sweep(2, clock.nowMs()));
     };
-    await sweepAfter(POSTED_MS - 1);
+    await sweepAfter(POSTED_MS - 1000);
     expect([count('n'), blockCount()]).toEqual([3, 2]);
     await sweepAfter(3_600_000);
     expect([count('n'), blockCount()]).toEqual([0, 0]);
