@@ -169,6 +169,15 @@ describe('a dynamic large object', () => {
     expect(await anna.read('box/slo2?multipart-manifest=get')).toBe('own');
   });
 
+  it('is denied as a whole if a nearer share hides a segment', async () => {
+    for (const name of ['1', '2']) await anna.put(`box/dir/parts/${name}`, name);
+    await anna.put('box/dir/x', '', { 'x-object-manifest': 'box/dir/parts/' });
+    await anna.request('POST', 'box/dir?update', { 'x-object-sharing': 'read=demo:carl' });
+    expect(await carl.read('box/dir/x')).toBe('12');
+    await anna.request('POST', 'box/dir/parts/2?update', { 'x-object-sharing': 'read=.none' });
+    expect(await carl.read('box/dir/x')).toBe(403);
+  });
+
   it('decodes its prefix', async () => {
     await anna.put('parts/%C3%A4%20%25/1', 'found');
     await anna.put('box/x', '', { 'x-object-manifest': 'parts/%C3%A4%20%25/' });

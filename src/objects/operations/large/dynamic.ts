@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { LISTED_AT_ONCE, type ListedObject } from '../../calls.ts';
 import type { ObjectKey } from '../../core/keys.ts';
@@ -64,15 +65,16 @@ async function authorizeListing(reader: RequestContext, container: string, prefi
   if (!rows && opened.found.container === null) throw new ObjectError('no-container');
   return async (marker, limit) => {
     const query = { prefix, marker, limit, delimiter: '', endMarker: '', reverse: false };
-    const page = rows
-      ? listRows(rows, query)
-      : objectsIn(await core.index.objects({ account, container, query, ...filter }));
+    const list = async (more = {}) => objectsIn(await core.index.objects({ account, container, query, ...more }));
+    const page = rows ? listRows(rows, query) : await list();
+    // A nearer share may hide some of the segments. The object must not silently lack them.
+    if (filter && !isDeepStrictEqual(page, await list(filter))) throw new ObjectError('forbidden', account);
     // A listing without a delimiter has no subdirectories.
     return page as ListedObject[];
   };
 }
 
-/** A share must cover the whole prefix. Otherwise the object would silently lack the segments that are not shared. */
+/** A share must cover the whole prefix, or the responses would disclose which other names exist. */
 async function sharedReader(context: RequestContext, container: string, prefix: string): Promise<Reader> {
   const { account } = context.resource;
   const { found, principal } = await openOther(context, 'read', { account, container, name: prefix });
