@@ -7,10 +7,11 @@ import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { HashmapSubject } from './core/hashmaps.ts';
 import type { ObjectKey } from './core/keys.ts';
-import type { ListQuery } from './core/listing.ts';
+import type { ListQuery, Subdirectory } from './core/listing.ts';
 import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
 import type { QuotaChange } from './core/quotas.ts';
-import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
+import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, VersionFields } from './core/records.ts';
+import type { VersionId } from './core/versions.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 import type { ScanCalls } from './index/content-scan.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
@@ -24,7 +25,7 @@ export type Refusal =
   | 'no-object'
   /** A precondition of the request failed. */
   | 'unmet'
-  /** The container still has objects. */
+  /** The container still has objects or old versions. */
   | 'not-empty'
   /** The metadata would exceed `HEADER_LIMITS`. */
   | 'too-many-headers'
@@ -130,6 +131,8 @@ export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'sl
 
 export interface CopyCommit extends Commit, MetadataChange {
   readonly from: ObjectKey;
+  /** Sent from feature level 4. The default is the current object. */
+  readonly fromVersion?: number;
   readonly fromConditions: Conditions;
 }
 
@@ -141,7 +144,7 @@ export interface SnapshotCopy extends Commit {
   readonly contentType: string;
 }
 
-export interface Committed {
+export interface Committed extends VersionFields {
   readonly etag: string;
   readonly modifiedAtMs: number;
 }
@@ -153,6 +156,8 @@ export interface ContainerChange {
   readonly headers: Headers;
   /** Whether to create the container if it does not exist. */
   readonly mayCreate: boolean;
+  /** Sent from feature level 4. False suspends versioning. */
+  readonly isVersioning?: boolean;
 }
 
 interface ObjectVersion extends ObjectKey {
@@ -182,6 +187,46 @@ export interface ObjectRemoval extends ObjectVersion {
 export interface DeleteTarget {
   readonly container: string;
   readonly name: string | null;
+  /** Sent from feature level 4. Deletes this version for good. */
+  readonly version?: VersionId;
+}
+
+export interface VersionRemoval extends ObjectKey {
+  readonly version: VersionId;
+  readonly conditions: Conditions;
+}
+
+/** The result of a deletion that involves versions. */
+export interface Removed {
+  /** The version that was deleted, or the delete marker that was added. */
+  readonly version: VersionId;
+  /** The current version afterwards. */
+  readonly current?: VersionId;
+  /** A delete marker was added although there was no object. */
+  readonly wasAbsent?: true;
+}
+
+export interface ListedVersion extends ListedObject, VersionFields {
+  readonly isLatest: boolean;
+}
+
+export interface VersionPage {
+  readonly rows: readonly (ListedVersion | Subdirectory)[];
+  readonly hasMore: boolean;
+}
+
+/** Sent from feature level 4. */
+interface VersionCalls {
+  /** Returns a version, current or old, or a delete marker. */
+  findVersion(request: ObjectKey & { readonly version: VersionId }): Promise<ObjectRecord | null>;
+  /** With `versionMarker`, the page starts after that version of the query's marker. */
+  versions(request: {
+    readonly account: string;
+    readonly container: string;
+    readonly query: ListQuery;
+    readonly versionMarker?: VersionId;
+  }): Promise<VersionPage>;
+  removeVersion(request: VersionRemoval): Promise<Refused | Removed>;
 }
 
 /** The most names in one response. The next page starts after its last name. */
@@ -233,7 +278,7 @@ export interface HashmapCalls {
   ): Promise<Refused | null>;
 }
 
-export interface ObjectCalls extends ShareCalls, PostedCalls, PieceCalls, HashmapCalls {
+export interface ObjectCalls extends ShareCalls, VersionCalls, PostedCalls, PieceCalls, HashmapCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -263,7 +308,8 @@ export interface ObjectCalls extends ShareCalls, PostedCalls, PieceCalls, Hashma
   /** Like `copy`, with a snapshot as the source. */
   copySnapshot(request: SnapshotCopy): Promise<Refused | Committed>;
   changeObject(request: ObjectChange): Promise<Refused | Committed>;
-  remove(request: ObjectRemoval): Promise<Refused | null>;
+  /** The result is null unless a delete marker was added. */
+  remove(request: ObjectRemoval): Promise<Refused | Removed | null>;
   /**
    * Removes up to `REMOVED_AT_ONCE` targets, objects before containers. Returns a result for each, in the order of the
    * request.
@@ -288,6 +334,7 @@ export const CHANGES = {
   changeObject: { idempotent: true },
   remove: { idempotent: true },
   changeSharing: { idempotent: true },
+  removeVersion: { idempotent: false },
   postBlock: { idempotent: true },
   // A second bulk delete could remove a newer object with the same name.
   removeAll: { idempotent: false },
@@ -396,6 +443,8 @@ const REPEATABLE = [
   'look',
   'containers',
   'objects',
+  'findVersion',
+  'versions',
   'appendPieces',
   'pieces',
   'findBlock',

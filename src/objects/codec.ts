@@ -11,7 +11,9 @@ type StoredDisk = DiskLayout & Pick<DiskQuery, 'segmentsTag'>;
 
 const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
 
-const QUOTA_FIELDS = { bytes: { id: 1, type: 'double' }, objects: { id: 2, type: 'double' } };
+/** 0 is a limit, and must be stored. */
+const limit = (id: number) => ({ id, type: 'double', options: { features: { field_presence: 'EXPLICIT' } } });
+const QUOTA_FIELDS = { bytes: limit(1), objects: limit(2) };
 const VERSION_COUNTS = { versions: { id: 6, type: 'double' }, versionBytes: { id: 7, type: 'double' } };
 
 const accounts = recordCodec<AccountRecord>(
@@ -24,6 +26,7 @@ const accounts = recordCodec<AccountRecord>(
     headers: headers(5),
     ...VERSION_COUNTS,
     quota: { id: 8, type: 'Quota' },
+    lastVersion: { id: 9, type: 'double' },
     postedBytes: { id: 20, type: 'double' },
     tenancy: { id: 21, type: 'double' },
   },
@@ -36,6 +39,7 @@ const containers = recordCodec<ContainerRecord>('container', {
   modifiedAtMs: { id: 4, type: 'double' },
   headers: headers(5),
   ...VERSION_COUNTS,
+  versioning: { id: 8, type: 'string' },
   hasShares: { id: 30, type: 'bool' },
 });
 const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
@@ -59,7 +63,7 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
   if (entry === null) return null;
   const stored = accounts.decode(entry.value);
   const { containers, objects, bytes, createdAtMs, headers, postedBytes, tenancy } = stored;
-  // Spreading copies only the limits that were stored, and 0 is a limit.
+  // Spreading copies only the limits that were stored.
   const quota = { ...stored.quota };
   return {
     containers,
@@ -69,6 +73,7 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
     headers,
     ...versionCountsOf(stored),
     ...((quota.bytes ?? quota.objects) !== undefined && { quota }),
+    ...(stored.lastVersion && { lastVersion: stored.lastVersion }),
     ...(postedBytes && { postedBytes }),
     ...(tenancy && { tenancy }),
   };
@@ -77,7 +82,7 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
 export function containerOf(entry: TableEntry | null): ContainerRecord | null {
   if (entry === null) return null;
   const stored = containers.decode(entry.value);
-  const { objects, bytes, createdAtMs, modifiedAtMs, headers, hasShares } = stored;
+  const { objects, bytes, createdAtMs, modifiedAtMs, headers, versioning, hasShares } = stored;
   return {
     objects,
     bytes,
@@ -85,6 +90,7 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     modifiedAtMs,
     headers,
     ...versionCountsOf(stored),
+    ...(versioning && { versioning }),
     ...(hasShares && { hasShares }),
   };
 }
@@ -94,8 +100,8 @@ function versionCountsOf({ versions, versionBytes = 0 }: AccountRecord | Contain
 }
 
 export function listedContainer(name: string, records: Buffer, start: number, end: number): ListedContainer {
-  const { objects, bytes, modifiedAtMs } = containers.decode(records, start, end);
-  return { name, objects, bytes, modifiedAtMs };
+  const { objects, bytes, versionBytes = 0, modifiedAtMs } = containers.decode(records, start, end);
+  return { name, objects, bytes: bytes + versionBytes, modifiedAtMs };
 }
 
 export function diskOf(entry: TableEntry | null): StoredDisk | null {

@@ -12,6 +12,8 @@ export type {
   IndexCalls,
   ListedContainer,
   ListedObject,
+  ListedVersion,
+  Removed,
   StatResult,
 } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
@@ -32,7 +34,8 @@ export {
 } from './core/manifests.ts';
 export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
 export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, quotaStatus } from './core/quotas.ts';
-export type { AccountRecord, Headers, ObjectRecord, Quota } from './core/records.ts';
+export type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Quota, VersionFields } from './core/records.ts';
+export { idOf, numberOf, type VersionId } from './core/versions.ts';
 export type { GenerationSource } from './data/block-ids.ts';
 export { DigestThread } from './data/digest-thread.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
@@ -90,6 +93,7 @@ export { getOwnContent, objectWith } from './operations/own-content.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export * from './operations/sharing.ts';
 export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
+export * from './operations/versions.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';
 export { IndexRepairs } from './repair/index-repairs.ts';

@@ -5,7 +5,7 @@ import type { TableEntry } from '../mapper/index.ts';
 import type { ListedObject } from './calls.ts';
 import { isManifest } from './core/manifests.ts';
 import { hasPieces, runsOf } from './core/pieces.ts';
-import type { KeptSnapshot, ObjectRecord, StaticTotals, Tombstone } from './core/records.ts';
+import type { KeptSnapshot, ObjectRecord, StaticTotals, Tombstone, VersionFields } from './core/records.ts';
 import { CONTENT_MESSAGES, contentOf, type StoredContent, storedContent } from './piece-codec.ts';
 import { encodeBytes, recordCodec } from './record-codec.ts';
 
@@ -37,7 +37,13 @@ const LISTED_FIELDS = {
   merkle: { id: 12, type: 'bytes' },
   slo: { id: 20, type: 'StaticTotals' },
 };
+const VERSION_FIELDS = {
+  version: { id: 30, type: 'double' },
+  isVersioned: { id: 31, type: 'bool' },
+  isMarker: { id: 32, type: 'bool' },
+};
 const OBJECT_FIELDS = {
+  ...VERSION_FIELDS,
   ...LISTED_FIELDS,
   upload: { id: 1, type: 'string' },
   blockBytes: { id: 3, type: 'uint32' },
@@ -70,6 +76,7 @@ interface StoredSnapshot {
 
 interface StoredObject
   extends StoredTag,
+    VersionFields,
     Pick<ObjectRecord, 'upload' | 'size' | 'blockBytes' | 'contentType' | 'headers' | 'modifiedAtMs' | 'writer'> {
   readonly deleteAt?: number;
   readonly snapshot?: StoredSnapshot;
@@ -86,6 +93,7 @@ interface StoredTombstone extends StoredTag, Pick<Tombstone, 'epoch' | 'atMs' | 
 
 const objects = recordCodec<StoredObject>('object', OBJECT_FIELDS, OPTIONS);
 const listedObjects = recordCodec<Pick<StoredObject, keyof typeof LISTED_FIELDS>>('object', LISTED_FIELDS, OPTIONS);
+const versions = recordCodec<VersionFields>('object', VERSION_FIELDS, OPTIONS);
 const tombstones = recordCodec<StoredTombstone>('tombstone', TOMBSTONE_FIELDS, OPTIONS);
 
 /** Returns the ETag of a snapshot. A snapshot never changes, so its id serves as well as a checksum. */
@@ -112,6 +120,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(content && contentOf(content, entry.blocks)),
     ...(merkle?.length && { merkle: encodeBytes(merkle) }),
     ...(writer && { writer }),
+    ...versionFieldsOf(stored),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
   };
@@ -133,6 +142,7 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
   };
   const version2 = {
     ...otherTag,
+    ...versionFieldsOf(record),
     ...(hasPieces(record) && { content: storedContent(record) }),
     ...(record.slo !== undefined && { slo: record.slo }),
     // Clients would take the hash of a manifest for that of the large object.
@@ -151,6 +161,14 @@ export function listedObject(name: string, records: Buffer, start: number, end: 
   if (stored.slo) return { ...listed, bytes: stored.slo.size, sloEtag: stored.slo.etag };
   // An empty object may be the manifest of a dynamic large object.
   return size > 0 && stored.merkle?.length ? Object.assign(listed, { merkle: encodeBytes(stored.merkle) }) : listed;
+}
+
+export function listedVersion(name: string, record: Buffer): ListedObject & VersionFields {
+  return { ...listedObject(name, record, 0, record.byteLength), ...versionFieldsOf(versions.decode(record)) };
+}
+
+export function versionFieldsOf({ version, isVersioned, isMarker }: VersionFields): VersionFields {
+  return version ? { version, ...(isVersioned && { isVersioned }), ...(isMarker && { isMarker }) } : {};
 }
 
 export function tombstoneOf(entry: TableEntry | null): Tombstone | null {

@@ -5,10 +5,14 @@ import { AccountRemoval } from '../../../src/node/control/admin/account-removal.
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
 import { findBackups, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
+import { tombstoneKey } from '../../../src/objects/core/keys.ts';
 import { HashIndex } from '../../../src/objects/index/hash-index.ts';
+import { OldVersions } from '../../../src/objects/index/old-versions.ts';
 import { PostedBlocks } from '../../../src/objects/index/posted-blocks.ts';
 import { Step } from '../../../src/objects/index/step.ts';
+import { Tombstones } from '../../../src/objects/index/tombstones.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
+import { tombstoneEntry } from '../../../src/objects/object-codec.ts';
 import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
@@ -16,6 +20,7 @@ import { COMMANDS } from '../../../src/registry/commands.ts';
 import { logEpochOf, logOf } from '../../../src/registry/generations.ts';
 import type { PlantedBug } from '../scenario.ts';
 import { Node } from './cluster/node.ts';
+import { VERSIONED } from './versions.ts';
 
 interface ModelBug extends PlantedBug {
   /** Returns the function that restores the product. */
@@ -223,6 +228,44 @@ const HASHMAP_BUGS: readonly ModelBug[] = [
   },
 ];
 
+const VERSION_BUGS: readonly ModelBug[] = [
+  {
+    name: 'deleted-version-skips-tombstone',
+    mistake: 'no tombstone keeps the data of a deleted version for downloads in flight',
+    seed: 1,
+    caughtBy: 'nothing-removed',
+    plant: () =>
+      replace(Tombstones.prototype, Tombstones.prototype.entryFor, (original, place, object) =>
+        original(place, object.isVersioned && object.pieces ? { ...object, pieces: [] } : object),
+      ),
+  },
+  {
+    name: 'old-version-is-a-tombstone',
+    mistake: 'an overwritten version also gets a tombstone, which takes its snapshot along when it is purged',
+    seed: 1,
+    caughtBy: 'nothing-removed',
+    plant: () =>
+      replace(OldVersions.prototype, OldVersions.prototype.add, function (original, record) {
+        original(record);
+        const { upload, etag, modifiedAtMs, snapshot } = record;
+        if (snapshot === null) return;
+        const tombstone = { epoch: 0, atMs: 0, etag, modifiedAtMs, snapshot: snapshot.id };
+        this['step'].put(tombstoneEntry(tombstoneKey(this['key'], upload), tombstone, []));
+      }),
+  },
+  {
+    name: 'lost-response-makes-two-versions',
+    mistake: 'a retried upload looks for its tombstone instead of its receipt, but has become an old version',
+    seed: 1,
+    caughtBy: 'exactly-once',
+    plant: () =>
+      replace(objects, objects.commit, (original, request, attempt) => {
+        const isHidden = attempt?.isRetry && request.container === VERSIONED.container;
+        return original(request, isHidden ? { ...attempt, id: `${attempt.id}.again` } : attempt);
+      }),
+  },
+];
+
 const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'repair-hides-lost-range',
@@ -261,6 +304,7 @@ export const BUGS: readonly ModelBug[] = [
   ...GC_BUGS,
   ...RECOVERY_BUGS,
   ...RECEIPT_BUGS,
+  ...VERSION_BUGS,
   ...HASHMAP_BUGS,
   ...REPAIR_BUGS,
 ];

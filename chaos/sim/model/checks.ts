@@ -8,6 +8,7 @@ import { CELL_BYTES, type Cells, cellsWithin, offsetOf, valueIn } from './cells.
 import type { Node } from './cluster/node.ts';
 import type { Disk, StoredObject } from './model.ts';
 import { FAILED, type Property, type Run } from './run.ts';
+import { checkVersions } from './versions.ts';
 
 export const CONTAINER = 'box';
 export const OBJECT_NAMES = ['a', 'b', 'c'];
@@ -144,4 +145,5 @@ export async function checkEverything(run: Run): Promise<void> {
   checkRegistry(run);
   for (const disk of run.model.disks.values()) await checkDisk(run, disk);
   for (const name of OBJECT_NAMES) await checkObject(run, name);
+  await checkVersions(run);
 }

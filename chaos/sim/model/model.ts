@@ -2,6 +2,7 @@
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import type { Cells } from './cells.ts';
+import { VersionsModel } from './versions.ts';
 
 /**
  * The content of a snapshot, or of a volume from its creation or last revert on. It lives in the store, so no loss of
@@ -61,6 +62,7 @@ export class Model {
   /** The possible states of the container: several while the outcome of a failed request is unknown. */
   objects: readonly Objects[] = [new Map()];
   hasContainer = false;
+  readonly versions = new VersionsModel();
   /** Key hashes by `ACCOUNT:USER`. */
   users = new Map<string, string>();
   tokenSecret: string | null = null;

@@ -14,6 +14,7 @@ import {
   withoutAccountQuota,
 } from './quotas.ts';
 import { empty, notAllowed, timestamp } from './responses.ts';
+import { parseVersioning, versioningHeaders, versionListing } from './versions.ts';
 
 /** The only storage policy. */
 export const POLICY = 'default';
@@ -56,6 +57,7 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
       ...(await parseDeduplication(request, context)),
     },
     method === 'PUT',
+    parseVersioning(headers),
   );
   return empty(method === 'POST' ? postStatus(request) : isNew ? 201 : 202);
 }
@@ -82,6 +84,7 @@ async function readContainer(request: SwiftRequest, context: core.ContainerConte
     'x-container-block-hash': BLOCK_HASH,
     ...(record && {
       ...containerQuotaHeaders(record),
+      ...versioningHeaders(record),
       'x-storage-policy': POLICY,
       'x-timestamp': timestamp(record.createdAtMs),
       // Listings show fractions of a second, which Swift rounds up here.
@@ -90,6 +93,7 @@ async function readContainer(request: SwiftRequest, context: core.ContainerConte
   };
   // A virtual container responds to HEAD with the headers of GET, and ignores `path`.
   if (record !== null && request.method === 'HEAD') return empty(204, headers);
+  if (request.query.has('versions')) return versionListing(request, context, headers);
   return listResponse(
     request,
     headers,

@@ -35,13 +35,14 @@ export function infoOf(version: string, isUpgraded: boolean): object {
       account_autocreate: true,
       policies: [{ name: POLICY, aliases: POLICY, default: true }],
     },
-    account_quotas: {},
-    container_quotas: {},
     bulk_delete: { max_deletes_per_request: MAX_REMOVED, max_failed_deletes: MAX_REMOVED },
     tempurl: { methods: SIGNED_METHODS, allowed_digests: DIGESTS },
     pithos: { block_size: BLOCK_BYTES, block_hash: BLOCK_HASH, max_hashes: MAX_HASHES },
     // Clients use what is listed, so a feature that still gives 501 must be absent.
     ...(isUpgraded && {
+      account_quotas: {},
+      container_quotas: {},
+      object_versioning: {},
       dlo: { max_segments: MANIFEST_LIMITS.totalSegments },
       sharing: {
         max_paths_per_container: SHARING_LIMITS.paths,

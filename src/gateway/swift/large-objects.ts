@@ -150,8 +150,10 @@ export async function deleteLargeObject(
   request: SwiftRequest,
   context: core.ObjectContext,
   conditions: core.Conditions,
+  version?: core.VersionId,
 ) {
-  const { deleted, missing, problems } = await core.deleteWithSegments(context, conditions);
+  const deleteVersion = version === undefined ? undefined : () => core.deleteVersion(context, version, {});
+  const { deleted, missing, problems } = await core.deleteWithSegments(context, conditions, deleteVersion);
   return bulkResponse({ removed: deleted, missing, errors: problems.map(problemRow) }, formOf(request) ?? 'plain');
 }
 

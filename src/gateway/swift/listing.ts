@@ -115,14 +115,19 @@ export function formatObjects<Row extends ListedObject>(
   form: ListForm,
   more?: (row: Row) => Fields,
 ): string {
-  return formatted('container', container, 'object', entries, form, (entry) => {
-    const { name, etag, sloEtag, merkle, bytes, contentType, modifiedAtMs } = entry;
-    const row = { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
-    if (more !== undefined) Object.assign(row, more(entry));
-    if (form !== 'json') return row;
-    if (sloEtag !== undefined) return { ...row, slo_etag: `"${sloEtag}"` };
-    return merkle === undefined ? row : Object.assign(row, { x_object_hash: merkle });
-  });
+  return formatted('container', container, 'object', entries, form, (row) =>
+    more === undefined ? objectFields(row, form) : { ...objectFields(row, form), ...more(row) },
+  );
+}
+
+export function objectFields(
+  { name, etag, sloEtag, merkle, bytes, contentType, modifiedAtMs }: ListedObject,
+  form: ListForm,
+): Fields {
+  const row = { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
+  if (form !== 'json') return row;
+  if (sloEtag !== undefined) return { ...row, slo_etag: `"${sloEtag}"` };
+  return merkle === undefined ? row : Object.assign(row, { x_object_hash: merkle });
 }
 
 function formatted<Row extends { readonly name: string }>(

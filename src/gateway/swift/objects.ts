@@ -8,8 +8,17 @@ import { rangesOf } from './downloads.ts';
 import { hashList, hashmapResponse, putHashmap } from './hashmaps.ts';
 import { deleteLargeObject, download, invalidSegmentsResponse, uploadManifest } from './large-objects.ts';
 import { parseExpiry, parseMetadata } from './metadata.ts';
-import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
+import {
+  ACCOUNT_PREFIX,
+  isCopy,
+  isReading,
+  isTrue,
+  otherEndHeader,
+  parseObjectPath,
+  type SwiftRequest,
+} from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
+import { deleteConditions, deletionResponse, versionHeaders, versionIn } from './versions.ts';
 
 export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY', 'MOVE'];
 /** A body of this size is in flight before the server could refuse it. */
@@ -30,31 +39,17 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
     return empty(202);
   }
   if (method !== 'DELETE') return notAllowed(METHODS);
-  const deleteAt = firstHeader(headers, 'x-if-delete-at');
-  if (deleteAt !== undefined && !/^\d+$/.test(deleteAt))
-    return text(400, 'X-If-Delete-At must be a number of seconds.');
-  const conditions = { ...conditionsOf(headers), ...(deleteAt && { deleteAt: Number(deleteAt) }) };
+  const conditions = deleteConditions(request);
   // Clients send the parameter for every object without an MD5, which need not have segments.
   if (query.get('multipart-manifest') === 'delete' && context.found.object?.slo !== undefined)
     return deleteLargeObject(request, context, conditions);
-  await core.deleteObject(context, conditions);
-  return empty(204);
-}
-
-export function isCopy(method: string, headers: SwiftRequest['headers']): boolean {
-  return otherEndHeader(method, headers) !== undefined;
-}
-
-/** Returns the header that names the other end of a copy or a move. */
-function otherEndHeader(method: string, headers: SwiftRequest['headers']): string | undefined {
-  if (method === 'COPY' || method === 'MOVE') return 'destination';
-  if (method !== 'PUT') return undefined;
-  return headers['x-move-from'] ? 'x-move-from' : headers['x-copy-from'] === undefined ? undefined : 'x-copy-from';
+  return deletionResponse(await core.deleteObject(context, conditions));
 }
 
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */
 export function isSmallUpload({ method, headers, query }: SwiftRequest): boolean {
-  if (query.has('hashmap') || query.has('multipart-manifest') || isCopy(method, headers)) return false;
+  if (query.has('version-id') || query.has('hashmap') || query.has('multipart-manifest') || isCopy(method, headers))
+    return false;
   if (method !== 'PUT' || ['expect', 'etag', 'if-match'].some((name) => headers[name] !== undefined)) return false;
   return Number(firstHeader(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
 }
@@ -88,12 +83,15 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
 }
 
 /** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end, as for a move. */
-async function copy({ method, headers, query }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+async function copy(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+  const { method, headers, query } = request;
   if (Number(firstHeader(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy request must not have a body.');
   const header = otherEndHeader(method, headers)!;
   const isMove = method === 'MOVE' || header === 'x-move-from';
   const excluded = isMove ? ['x-copy-from', 'x-source-version', 'range'].find((name) => headers[name]) : undefined;
   if (excluded !== undefined) return text(400, `A move must not have the header ${excluded}.`);
+  const version = versionIn(request);
+  if (isMove && version !== undefined) return text(400, 'A move takes the current version.');
   const sourceAccount = firstHeader(headers, 'x-source-account') || undefined;
   if (sourceAccount !== undefined && method !== 'PUT') return text(400, 'X-Source-Account needs a PUT.');
   const [path, prefixed] = [
@@ -107,7 +105,7 @@ async function copy({ method, headers, query }: SwiftRequest, context: core.Obje
   const asManifest = query.get('multipart-manifest') === 'get';
   const { source, ...committed } = await core.copyObject(
     context,
-    { from, to, asManifest, isMove },
+    { from, to, asManifest, isMove, version },
     ({ bytes }, wallMs) => {
       // `If-None-Match: *` applies to the target, and all other conditions to the source.
       const { noneMatch, ...others } = conditionsOf(headers);
@@ -140,6 +138,12 @@ function changeOf(headers: SwiftRequest['headers'], wallMs: number) {
   return { headers: parseMetadata('object', headers), contentType, deleteAt: parseExpiry(headers, wallMs) };
 }
 
-function created({ etag, modifiedAtMs }: core.Committed, headers: HttpResponse['headers'] = {}): HttpResponse {
-  return empty(201, { etag, 'last-modified': new Date(modifiedAtMs).toUTCString(), ...headers });
+function created(committed: core.Committed, headers: HttpResponse['headers'] = {}): HttpResponse {
+  const { etag, modifiedAtMs } = committed;
+  return empty(201, {
+    etag,
+    'last-modified': new Date(modifiedAtMs).toUTCString(),
+    ...versionHeaders(committed),
+    ...headers,
+  });
 }

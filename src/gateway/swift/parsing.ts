@@ -21,3 +21,14 @@ export function parseObjectPath(value: string): { readonly container: string; re
   const [container = '', name = ''] = split(decodePath(value)?.replace(/^\//, '') ?? '', '/');
   return container && name ? { container, name } : null;
 }
+
+export function isCopy(method: string, headers: SwiftRequest['headers']): boolean {
+  return otherEndHeader(method, headers) !== undefined;
+}
+
+/** Returns the header that names the other end of a copy or a move. */
+export function otherEndHeader(method: string, headers: SwiftRequest['headers']): string | undefined {
+  if (method === 'COPY' || method === 'MOVE') return 'destination';
+  if (method !== 'PUT') return undefined;
+  return headers['x-move-from'] ? 'x-move-from' : headers['x-copy-from'] === undefined ? undefined : 'x-copy-from';
+}

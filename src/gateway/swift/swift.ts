@@ -9,13 +9,14 @@ import { handleBulkDelete, handleFolderDelete, isFolderDelete } from './bulk.ts'
 import { handleAccount, handleContainer } from './containers.ts';
 import { handleBlockUpload, isBlockUpload } from './hashmaps.ts';
 import { infoOf } from './info.ts';
-import { handleObject, isCopy, isSmallUpload, METHODS } from './objects.ts';
-import { ACCOUNT_PREFIX, decodePath, isReading, type SwiftRequest } from './parsing.ts';
+import { handleObject, isSmallUpload, METHODS } from './objects.ts';
+import { ACCOUNT_PREFIX, decodePath, isCopy, isReading, type SwiftRequest } from './parsing.ts';
 import { handleLink, LINK_PREFIX } from './public-links.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
 import { listSharers, withSharing } from './sharing.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
 import { refuseUnsupported } from './unsupported.ts';
+import { handleVersions } from './versions.ts';
 
 /**
  * Set only after authentication has succeeded, so that the access log never has a name that a client has merely
@@ -181,5 +182,5 @@ function dispatch(request: SwiftRequest, context: core.RequestContext): Promise<
     return handleFolderDelete(request, { ...context, resource: { account, container, name } });
   if (container === null) return handleAccount(request, context);
   if (name === null) return handleContainer(request, { ...context, resource: { account, container, name } });
-  return handleObject(request, { ...context, resource: { account, container, name } });
+  return handleVersions(request, { ...context, resource: { account, container, name } }, handleObject);
 }

@@ -5,12 +5,11 @@
  */
 import { DEDUPLICATION_POLICY, type Resource } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
-import { isCopy } from './objects.ts';
-import { isReading, type SwiftRequest } from './parsing.ts';
+import { isCopy, isReading, type SwiftRequest } from './parsing.ts';
 
 const WRITING = ['PUT', 'POST', 'COPY', 'MOVE'];
 
-const VERSIONS = 'object versioning';
+const VERSIONS = 'this kind of versioning (use X-Versions-Enabled and ?version-id)';
 const MAX_SKEW_MS = 15 * 60_000;
 
 const PARTIAL = 'partial updates (upload the whole object)';
@@ -22,9 +21,7 @@ const HEADERS = new Map([
   ['x-history-location', VERSIONS],
   ['x-object-bytes', PARTIAL],
   ['x-source-object', PARTIAL],
-  ['x-source-version', VERSIONS],
   ['x-symlink-target', 'symbolic links'],
-  ['x-versions-enabled', VERSIONS],
   ['x-versions-location', VERSIONS],
 ]);
 
@@ -45,6 +42,12 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
     return ['?until', VERSIONS];
   if (query.get('delimiter') && !isReading(method) && method !== 'DELETE')
     return ['?delimiter', 'recursive copies and moves'];
+  if (
+    query.get('version-id') &&
+    !isReading(method) &&
+    (name === null || query.get('delimiter') || query.has('bulk-delete'))
+  )
+    return ['?version-id', 'versions of anything but one object'];
   if (name === null) return null;
   if (query.has('hashmap') && !isReading(method) && (method !== 'PUT' || isCopy(method, headers)))
     return ['?hashmap', 'hashmaps in this request (use GET, or PUT without a source)'];
@@ -53,11 +56,7 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
   if (query.get('multipart-manifest') === 'put' && (query.has('hashmap') || isCopy(method, headers)))
     return ['?multipart-manifest=put', 'manifests in a copy or a hashmap (copy with ?multipart-manifest=get)'];
   if (query.has('part-number') && isCopy(method, headers)) return ['?part-number', 'copying a part (use Range)'];
-  // In Swift, `null` is the version of an object in a container without versioning.
-  if ((query.get('version-id') || 'null') !== 'null') return ['?version-id', VERSIONS];
-  // Web pages add `?version` to the URLs of public objects to bypass caches. A Pithos client sends a token.
-  if (query.has('version') && (!isReading(method) || headers['x-auth-token'] !== undefined))
-    return ['?version', VERSIONS];
+  if (query.has('version') && !isReading(method)) return ['?version', VERSIONS];
   return null;
 }
 
@@ -74,8 +73,7 @@ function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
 
 function featureOf(header: string): string | undefined {
   if (/^x-account-quota-(bytes|count)-policy-/.test(header)) return 'quotas for a storage policy (there is only one)';
-  if (header === 'x-container-policy-quota') return undefined;
-  if (header === DEDUPLICATION_POLICY) return undefined;
+  if (header === DEDUPLICATION_POLICY || /^x-container-policy-(quota|versioning)$/.test(header)) return undefined;
   if (header.startsWith('x-container-policy-')) return 'container policies';
   return HEADERS.get(header);
 }

@@ -17,6 +17,7 @@
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
  *     t LIST                                   a piece list that no record names; from feature level 4
+ *     v ACCOUNT 0 CONTAINER 0 NAME 0 NUMBER    an old version, see `version-codec.ts`; from feature level 4
  *     w AUDIENCE 0 ACCOUNT 0 CONTAINER         how many shares name this audience; from feature level 4
  *     w AUDIENCE 0 ACCOUNT 0                   the audience is a member of one of the account's groups
  *     x SECONDS 0 ACCOUNT 0 CONTAINER 0 NAME   the expiry time of an object, in 12 digits

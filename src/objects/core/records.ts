@@ -25,6 +25,8 @@ export interface AccountRecord extends Counts {
   readonly containers: number;
   /** Only operators change it. */
   readonly quota?: Quota;
+  /** The last version number that was issued. */
+  readonly lastVersion?: number;
   /** The bytes of the posted blocks that no object has taken yet. Absent for 0. */
   readonly postedBytes?: number;
   /** How often the account has lost its users together with its data. Absent for 0. */
@@ -35,6 +37,8 @@ export interface AccountRecord extends Counts {
 }
 
 export interface ContainerRecord extends Counts {
+  /** Absent if versioning has never been enabled. */
+  readonly versioning?: 'enabled' | 'suspended';
   /** Without it, no request looks for shares or links. */
   readonly hasShares?: true;
   readonly headers: Headers;
@@ -64,7 +68,16 @@ export interface StaticTotals {
   readonly etag: string;
 }
 
-export interface ObjectRecord extends ObjectBlocks {
+/** See `core/versions.ts`. All are absent below feature level 4. */
+export interface VersionFields {
+  readonly version?: number;
+  /** Absent for the `null` version. */
+  readonly isVersioned?: true;
+  /** A delete marker, which has no content and is never a current object. */
+  readonly isMarker?: true;
+}
+
+export interface ObjectRecord extends VersionFields, ObjectBlocks {
   /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */

@@ -34,7 +34,7 @@ export function changeAccount(
 export function changeContainer(
   step: Step,
   clock: Clock,
-  { account, container, headers, mayCreate }: Request<'changeContainer'>,
+  { account, container, headers, mayCreate, isVersioning }: Request<'changeContainer'>,
 ): Refused | { isNew: boolean } {
   const key = containerKey(account, container);
   const before = containerOf(step.get(key));
@@ -45,6 +45,9 @@ export function changeContainer(
     ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
     headers: mergeHeaders(before?.headers ?? {}, headers),
     modifiedAtMs: now,
+    // A container that never had versions has nothing to suspend.
+    ...(isVersioning !== undefined &&
+      (isVersioning || before?.versioning) && { versioning: isVersioning ? 'enabled' : 'suspended' }),
   };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();
@@ -61,7 +64,7 @@ export function removeContainer(
   const key = containerKey(account, container);
   const before = containerOf(step.get(key));
   if (before === null) return { refused: 'no-container' };
-  if (before.objects > 0) return { refused: 'not-empty' };
+  if (before.objects > 0 || before.versions) return { refused: 'not-empty' };
   step.remove(key);
   countContainer(step, clock, account, -1);
   return null;

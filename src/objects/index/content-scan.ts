@@ -2,11 +2,13 @@
 import type { Table } from '../../mapper/index.ts';
 import { next, type ObjectKey, prefixEnd } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { idOf } from '../core/versions.ts';
 import { objectOf } from '../object-codec.ts';
+import { oldVersionOf, VERSIONS } from '../version-codec.ts';
 import { unexpired } from './expiry.ts';
 
 /** The key prefixes of objects and of older versions. An object that is replaced during a scan is thus not missed. */
-const KINDS = [Buffer.from('o'), Buffer.from('v')];
+const KINDS = [Buffer.from('o'), VERSIONS];
 
 export interface ScannedContent extends ObjectKey {
   /** The record's position in the scan. */
@@ -44,10 +46,9 @@ export async function scanContents(
   const contents = page.entries.flatMap((entry): ScannedContent[] => {
     const names = Buffer.from(entry.key.subarray(1)).toString().split('\0');
     const [account = '', container = '', name = '', number] = names;
-    // The summary of an object's versions has no content.
-    const record = number === '' ? null : unexpired(objectOf(entry), wallMs);
-    if (record === null) return [];
-    const version = number ?? null;
+    const record = number === undefined ? unexpired(objectOf(entry), wallMs) : oldVersionOf(entry);
+    if (record === null || record.isMarker) return [];
+    const version = number === undefined ? null : String(idOf(record));
     return [{ account, container, name, position: positionOf(entry.key), version, record: { ...record, headers: {} } }];
   });
   const nextKey = page.next ?? following;

@@ -9,6 +9,7 @@ import type { VolumeContext } from '../../volume/index.ts';
 import { LISTED_AT_ONCE } from '../calls.ts';
 import { parseSnapshotKey, prefixEnd, SNAPSHOTS } from '../core/keys.ts';
 import { objectOf } from '../object-codec.ts';
+import { oldVersionOf, VERSIONS } from '../version-codec.ts';
 
 type KeptSnapshot = Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>;
 
@@ -16,9 +17,9 @@ type KeptSnapshot = Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeB
 const OBJECTS = Buffer.from('o');
 
 export interface SnapshotReferences {
-  /** All snapshots that objects and tombstones refer to. */
+  /** All snapshots that objects, old versions and tombstones refer to. */
   readonly named: VolumeId[];
-  /** The snapshots of objects that are not in `known`. */
+  /** The snapshots of objects and old versions that are not in `known`. */
   readonly unknown: KeptSnapshot[];
 }
 
@@ -31,10 +32,15 @@ export async function snapshotReferences(
   for await (const { key } of table.entries(SNAPSHOTS, prefixEnd(SNAPSHOTS))) found.named.push(parseSnapshotKey(key));
   const missing = new Set(found.named.filter((id) => !known.has(id)));
   if (missing.size === 0) return found;
-  for await (const entry of table.entries(OBJECTS, prefixEnd(OBJECTS))) {
-    const object = objectOf(entry);
-    if (!object?.snapshot || !missing.delete(object.snapshot.id)) continue;
-    found.unknown.push({ ...object.snapshot, sizeBytes: object.size, blockSizeBytes: object.blockBytes });
+  for (const [prefix, decode] of [
+    [OBJECTS, objectOf],
+    [VERSIONS, oldVersionOf],
+  ] as const) {
+    for await (const entry of table.entries(prefix, prefixEnd(prefix))) {
+      const object = decode(entry);
+      if (!object?.snapshot || !missing.delete(object.snapshot.id)) continue;
+      found.unknown.push({ ...object.snapshot, sizeBytes: object.size, blockSizeBytes: object.blockBytes });
+    }
   }
   return found;
 }

@@ -6,7 +6,15 @@
 import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
 import { type Table, type TableEntry, toText } from '../../mapper/index.ts';
 import type { Commit, NewContent, ObjectCalls, PackedList, Refusal } from '../calls.ts';
-import { type Attempt, type Committed, LISTED_AT_ONCE, REMOVED_AT_ONCE, type Refused, type Request } from '../calls.ts';
+import {
+  type Attempt,
+  type Committed,
+  LISTED_AT_ONCE,
+  REMOVED_AT_ONCE,
+  type Refused,
+  type Removed,
+  type Request,
+} from '../calls.ts';
 import { accountOf, containerOf } from '../codec.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import { mergeMetadata } from '../core/copies.ts';
@@ -30,7 +38,8 @@ import { Listing, type ListQuery } from '../core/listing.ts';
 import { changesSegments, isManifest } from '../core/manifests.ts';
 import { hasPieces, lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
-import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
+import { idOf, type VersionId } from '../core/versions.ts';
+import { objectOf, snapshotTag, tombstoneOf, versionFieldsOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
 import { ShareIndex } from '../sharing/share-index.ts';
 import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
@@ -40,14 +49,18 @@ import { dueExpiries, unexpired } from './expiry.ts';
 import { HashIndex, newPieceKeys } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
+import { readVersion, versionKeys } from './old-versions.ts';
 import { PieceLists } from './piece-lists.ts';
 import { PostedBlocks } from './posted-blocks.ts';
+import { isFull } from './quotas.ts';
 import { Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
 import { StoredHashmaps } from './stored-hashmaps.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
+import { listVersions } from './version-listing.ts';
+import { removeVersion } from './version-removal.ts';
 
 /**
  * An owner records its tenure only after this time, when it has closed the generations of all disk maps that previous
@@ -58,8 +71,8 @@ const RECORD_EVERY_MS = KEPT_OPEN_MS;
 export interface ObjectServiceOptions extends StepOptions {
   readonly table: Table;
   readonly clock: Clock;
-  /** The epoch of this ownership. */
-  readonly epoch: number;
+  /** Set where every request of feature level 4 has an id. See `mayRepeat`. */
+  readonly expectsIds?: true;
   readonly snapshots: KeptSnapshots;
 }
 
@@ -163,6 +176,19 @@ export class ObjectService implements ObjectCalls {
     return this.shares.change(request, attempt);
   }
 
+  versions = (request: Request<'versions'>): ReturnType<ObjectCalls['versions']> => listVersions(this, request);
+
+  /** A step, because the version may move between two keys. */
+  findVersion({ version, ...key }: Request<'findVersion'>): Promise<ObjectRecord | null> {
+    return this.steps.run(null, versionKeys(key, version), (step) =>
+      readVersion(step, key, version, this.clock.wallMs()),
+    );
+  }
+
+  removeVersion(request: Request<'removeVersion'>, attempt: Attempt | null = null): Promise<Refused | Removed> {
+    return removeVersion(this, request, attempt);
+  }
+
   changeAccount(request: Request<'changeAccount'>, attempt: Attempt | null = null) {
     return this.steps.run(attempt, [accountKey(request.account)], (step) => changeAccount(step, this.clock, request));
   }
@@ -206,10 +232,14 @@ export class ObjectService implements ObjectCalls {
   }
 
   copy(request: Request<'copy'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
-    const { from, fromConditions } = request;
-    return this.commitObject(request, attempt, [objectKey(from)], (step) => {
-      const source = this.unlessExpired(objectOf(step.get(objectKey(from))));
-      if (source === null) return refusal('no-object');
+    const { from, fromVersion, fromConditions } = request;
+    const keys = fromVersion === undefined ? [objectKey(from)] : versionKeys(from, fromVersion);
+    return this.commitObject(request, attempt, keys, (step) => {
+      const source =
+        fromVersion === undefined
+          ? this.unlessExpired(objectOf(step.get(objectKey(from))))
+          : readVersion(step, from, fromVersion, this.clock.wallMs());
+      if (source === null || source.isMarker) return refusal('no-object');
       if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
       // Each object must have its own snapshot, and each account its own lists. A manifest can only be moved.
       if (
@@ -269,7 +299,7 @@ export class ObjectService implements ObjectCalls {
       // A retry without an id: only this request can have stored its upload.
       const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
       if (done !== null) return committed(done);
-      if (!step.isOpen(generation)) return refusal('closed');
+      if (!step.isOpen(generation) || this.mayRepeat(attempt, state)) return refusal('closed');
       if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
       if (state.container === null) return refusal('no-container');
       if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
@@ -292,9 +322,9 @@ export class ObjectService implements ObjectCalls {
         modifiedAtMs: this.clock.wallMs(),
         ...(writer && { writer }),
       };
-      replaceObject(this, step, state, after);
+      const stored = replaceObject(this, step, state, after)!;
       if (moved) replaceObject(this, step, readObject(step, moved, this.clock), null);
-      return (sharing && changeSharing(step, this.clock, key, after, sharing)) ?? committed(after);
+      return (sharing && changeSharing(step, this.clock, key, after, sharing)) ?? committed(stored);
     });
   }
 
@@ -306,6 +336,7 @@ export class ObjectService implements ObjectCalls {
       const { object } = state;
       const tombstone = matchingTombstone(retryProof(step, key, upload, attempt), conditions);
       if (tombstone !== null) return committed(tombstone);
+      if (this.mayRepeat(attempt, state)) return refusal('closed');
       if (object === null) return refusal('no-object');
       if (evaluateConditions(conditions, object) !== 'met') return refusal('unmet');
       const changed = mergeMetadata({ headers, contentType, deleteAt, isFresh: !isMerge }, object);
@@ -321,18 +352,45 @@ export class ObjectService implements ObjectCalls {
     });
   }
 
-  remove({ upload, conditions, ...key }: Request<'remove'>, attempt: Attempt | null = null): Promise<Refused | null> {
+  remove(
+    { upload, conditions, ...key }: Request<'remove'>,
+    attempt: Attempt | null = null,
+  ): Promise<Refused | Removed | null> {
     return this.onObject(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
       const isDone = matchingTombstone(retryProof(step, key, upload, attempt), conditions) !== null;
-      return isDone ? null : this.removeObject(step, state, conditions);
+      if (isDone) return null;
+      if (this.mayRepeat(attempt, state)) return refusal('closed');
+      const wasAbsent = state.object === null;
+      if (wasAbsent && (state.container?.versioning !== 'enabled' || isFull(step, key))) return refusal('no-object');
+      if (evaluateConditions(conditions, state.object) !== 'met') return refusal(wasAbsent ? 'no-object' : 'unmet');
+      if (wasAbsent) step.grow();
+      const marker = replaceObject(this, step, state, null);
+      return marker && { version: idOf(marker), ...(wasAbsent && { wasAbsent }) };
     });
   }
 
-  private removeObject(step: Step, state: ObjectState, conditions: Conditions): Refused | null {
-    if (state.object === null) return refusal('no-object');
-    if (evaluateConditions(conditions, state.object) !== 'met') return refusal('unmet');
-    replaceObject(this, step, state, null);
-    return null;
+  /**
+   * A request that began below feature level 4 has no receipt, and is recognized by a tombstone. With versions there may
+   * be none, so the request is refused: its client sends a new one.
+   */
+  private mayRepeat(attempt: Attempt | null, { container }: ObjectState): boolean {
+    return attempt === null && this.options.expectsIds === true && container?.versioning !== undefined;
+  }
+
+  private async removeTarget(
+    key: ObjectKey,
+    version: VersionId | undefined,
+    attempt: Attempt | null,
+  ): Promise<Refused | null> {
+    if (version !== undefined) {
+      const result = await this.removeVersion({ ...key, version, conditions: {} }, attempt);
+      return 'refused' in result ? result : null;
+    }
+    return this.onObject(key, attempt, [], (step, state) => {
+      if (state.object === null) return refusal('no-object');
+      replaceObject(this, step, state, null);
+      return null;
+    });
   }
 
   async removeAll(
@@ -342,13 +400,9 @@ export class ObjectService implements ObjectCalls {
     assert(targets.length <= REMOVED_AT_ONCE, 'a bulk delete is within its limit');
     // Each target has a step of its own, and therefore a receipt of its own.
     const partOf = (index: number) => attempt && { ...attempt, id: `${attempt.id}.${index}` };
-    const objects = targets.map(({ container, name }, index) => {
-      return name === null
-        ? null
-        : this.onObject({ account, container, name }, partOf(index), [], (step, state) =>
-            this.removeObject(step, state, {}),
-          );
-    });
+    const objects = targets.map(({ container, name, version }, index) =>
+      name === null ? null : this.removeTarget({ account, container, name }, version, partOf(index)),
+    );
     const results = await Promise.all(objects);
     // Containers come last, so one request can remove a container together with its objects.
     for (const [index, { container, name }] of targets.entries())
@@ -431,6 +485,6 @@ function refusal(refused: Refusal): Refused {
   return { refused };
 }
 
-function committed({ etag, modifiedAtMs }: Committed): Committed {
-  return { etag, modifiedAtMs };
+function committed(record: Committed): Committed {
+  return { etag: record.etag, modifiedAtMs: record.modifiedAtMs, ...versionFieldsOf(record) };
 }

@@ -61,6 +61,7 @@ export class OwnedIndex {
       table: space.table,
       admit: space.admit,
       isUpgraded,
+      expectsIds: true,
       clock,
       epoch,
       isOpen,

@@ -1,6 +1,6 @@
 /** Quotas are judged on the net change of a whole step, which makes them exact under any concurrency. */
 import { accountOf, containerOf } from '../codec.ts';
-import { accountKey, containerKey } from '../core/keys.ts';
+import { accountKey, containerKey, type ObjectKey } from '../core/keys.ts';
 import { containerQuota, exceedsQuota, usageOf } from '../core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Quota } from '../core/records.ts';
 import type { Step } from './step.ts';
@@ -12,6 +12,17 @@ export function enforceAccountQuota(step: Step, account: string, { quota }: Acco
 
 export function enforceContainerQuota(step: Step, account: string, name: string, container: ContainerRecord): void {
   enforce(step, containerKey(account, name), containerOf, containerQuota(container));
+}
+
+/** Whether the account or the container has no room for another record. */
+export function isFull(step: Step, { account, container }: Omit<ObjectKey, 'name'>): boolean {
+  const [outer, inner] = [
+    accountOf(step.get(accountKey(account))),
+    containerOf(step.get(containerKey(account, container))),
+  ];
+  const isAtLimit = (record: AccountRecord | ContainerRecord | null, { objects }: Quota = {}) =>
+    objects !== undefined && usageOf(record).objects >= objects;
+  return isAtLimit(outer, outer?.quota) || (inner !== null && isAtLimit(inner, containerQuota(inner)));
 }
 
 function enforce(step: Step, key: Uint8Array, decode: typeof accountOf | typeof containerOf, quota: Quota): void {

@@ -5,13 +5,28 @@ import { accountEntry, accountOf, bareEntry, containerEntry, containerOf } from 
 import { updateCounts } from '../core/changes.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, snapshotKey } from '../core/keys.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/records.ts';
+import { isKept, nextNumber } from '../core/versions.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
 import { endSharingOfObject } from '../sharing/share-steps.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
+import { OldVersions } from './old-versions.ts';
 import type { PieceLists } from './piece-lists.ts';
 import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
 import type { Step } from './step.ts';
 import type { Tombstones } from './tombstones.ts';
+
+const MARKER = {
+  isMarker: true,
+  upload: '',
+  size: 0,
+  blockBytes: 0,
+  blocks: [],
+  snapshot: null,
+  etag: '',
+  contentType: '',
+  headers: {},
+  deleteAt: null,
+} as const;
 
 /** The records of one name, as a step has read them. */
 export interface ObjectState {
@@ -45,34 +60,90 @@ export function readAccount(step: Step, account: string, clock: Clock): AccountR
   return stored ?? { containers: 0, objects: 0, bytes: 0, createdAtMs: clock.wallMs(), headers: {} };
 }
 
-/** Null removes the object. A record with the same upload id changes only the metadata. */
+/**
+ * Null removes the object. A record with the same upload id changes only the metadata. Returns the newest version
+ * afterwards: `after` with its number, a delete marker, or null.
+ */
 export function replaceObject(
-  { clock, lists, tombstones }: ReplacementParts,
+  parts: ReplacementParts,
+  step: Step,
+  state: ObjectState,
+  after: ObjectRecord | null,
+): ObjectRecord | null {
+  const { clock, lists } = parts;
+  const { key, container, before } = state;
+  assert(container !== null, 'an object is in a container');
+  if (after !== null && after.upload === before?.upload) {
+    setCurrent(clock, step, state, after);
+    return after;
+  }
+  const stored = after && numbered(clock, step, state, after);
+  setCurrent(clock, step, state, stored);
+  if (stored !== null) {
+    lists.hold(step, key.account, stored);
+    if (stored.snapshot !== null) step.put(bareEntry(snapshotKey(stored.snapshot.id)));
+    enforceAccountQuota(step, key.account, readAccount(step, key.account, clock));
+    enforceContainerQuota(step, key.account, key.container, container);
+  }
+  if (container.versioning !== undefined) return keepVersions(parts, step, state, stored);
+  if (before !== null) bury(parts, step, key, before);
+  return stored;
+}
+
+function keepVersions(parts: ReplacementParts, step: Step, state: ObjectState, stored: ObjectRecord | null) {
+  const { key, container, before } = state;
+  const old = new OldVersions(step, key);
+  const isEnabled = container?.versioning === 'enabled';
+  if (before !== null && isKept(before, container)) old.add(before);
+  else if (before !== null) bury(parts, step, key, before);
+  // The new version is the `null` version, of which a name has only one.
+  const superseded = isEnabled ? null : old.get('null');
+  if (superseded !== null) {
+    old.take(superseded);
+    bury(parts, step, key, superseded);
+  }
+  // While versioning is suspended, a marker that hides nothing would only keep the container from being deleted.
+  const needsMarker = stored === null && (isEnabled || old.history.count > 0);
+  const marker = needsMarker
+    ? numbered(parts.clock, step, state, { ...MARKER, modifiedAtMs: parts.clock.wallMs() })
+    : null;
+  if (marker !== null) old.add(marker);
+  old.setNewestMarker(marker);
+  return stored ?? marker;
+}
+
+/** Gives a new record its version. A copy arrives with the version of its source. */
+function numbered(clock: Clock, step: Step, { key, container }: ObjectState, record: ObjectRecord): ObjectRecord {
+  const { version: _version, isVersioned: _isVersioned, ...rest } = record;
+  if (!step.isUpgraded && container?.versioning === undefined) return rest;
+  const account = readAccount(step, key.account, clock);
+  const version = nextNumber(account.lastVersion, step.epoch);
+  step.put(accountEntry(accountKey(key.account), { ...account, lastVersion: version }));
+  return { ...rest, version, ...(container?.versioning === 'enabled' && { isVersioned: true }) };
+}
+
+/** Changes the current object with its counts and expiry keys. The caller decides what becomes of the previous one. */
+export function setCurrent(
+  clock: Clock,
   step: Step,
   { key, container, object, before }: ObjectState,
   after: ObjectRecord | null,
-): void {
+) {
   assert(container !== null, 'an object is in a container');
   if (after === null) step.remove(objectKey(key));
   else step.put(objectEntry(objectKey(key), after));
-  if (before === null || after === null || before.size !== after.size) {
+  if (before?.size !== after?.size) {
     const counted = updateCounts({ account: readAccount(step, key.account, clock), container }, before, after);
     step.put(accountEntry(accountKey(key.account), counted.account));
     step.put(containerEntry(containerKey(key.account, key.container), counted.container));
-    if (after !== null) {
-      enforceAccountQuota(step, key.account, counted.account);
-      enforceContainerQuota(step, key.account, key.container, container);
-    }
   }
-  if (before?.upload !== after?.upload) {
-    // The tombstone takes over the content, so the content's number of holders stays the same.
-    if (before !== null) step.put(tombstones.entryFor(key, before));
-    if (after !== null) lists.hold(step, key.account, after);
-  }
-  if (after?.snapshot && after.snapshot.id !== before?.snapshot?.id)
-    step.put(bareEntry(snapshotKey(after.snapshot.id)));
   updateExpiryKeys(step, key, before, after);
   // An expired object has been deleted, even if its record is only replaced now.
   if (container.hasShares && before !== null && (after === null || object === null))
     endSharingOfObject(step, clock, key);
+}
+
+/** The tombstone takes over the content of a record that leaves for good, so the number of holders stays the same. */
+export function bury({ tombstones }: ReplacementParts, step: Step, key: ObjectKey, record: ObjectRecord): void {
+  if (!record.isMarker) step.put(tombstones.entryFor(key, record));
 }

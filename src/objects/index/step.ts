@@ -17,6 +17,8 @@ export interface StepOptions {
   readonly isOpen: (generation: Generation) => boolean;
   /** Throws `no-space` to refuse a step that makes the index grow. `dataBytes` is the size of its new data. */
   readonly admit?: (dataBytes: number) => void;
+  /** The epoch of this ownership. */
+  readonly epoch: number;
   /** Whether this node has applied feature level 4. The default is false. */
   readonly isUpgraded?: () => boolean;
 }
@@ -38,6 +40,7 @@ export class Step {
   takenPostedBytes = 0;
   readonly isOpen: StepOptions['isOpen'];
   readonly isUpgraded: boolean;
+  readonly epoch: number;
   private readonly admit: StepOptions['admit'];
   private readonly read = new Map<ByteString, TableEntry | null>();
   private readonly written = new Map<ByteString, { readonly key: Uint8Array; readonly entry: TableEntry | null }>();
@@ -45,12 +48,13 @@ export class Step {
   private newDataBytes: number | null = null;
 
   constructor(
-    { isOpen, admit, isUpgraded }: StepOptions,
+    { isOpen, admit, isUpgraded, epoch }: StepOptions,
     keys: readonly Uint8Array[],
     found: readonly (TableEntry | null)[],
   ) {
     this.isOpen = isOpen;
     this.isUpgraded = isUpgraded?.() ?? false;
+    this.epoch = epoch;
     this.admit = admit;
     for (const [place, key] of keys.entries()) this.read.set(toByteString(key), found[place] ?? null);
   }

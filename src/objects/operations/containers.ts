@@ -23,11 +23,11 @@ export async function getAccount(context: RequestContext) {
   const { account } = resource;
   // Empty virtual containers are hidden, because a client could not delete them.
   const virtual = (await core.virtual.containers(account, principal.identity!)).filter(({ objects }) => objects > 0);
-  const { containers, objects, bytes, headers, createdAtMs, quota } = found.account ?? EMPTY_ACCOUNT;
+  const { containers, objects, bytes, versionBytes = 0, headers, createdAtMs, quota } = found.account ?? EMPTY_ACCOUNT;
   return {
     containers: containers + virtual.length,
     objects: virtual.reduce((total, each) => total + each.objects, objects),
-    bytes: virtual.reduce((total, each) => total + each.bytes, bytes),
+    bytes: virtual.reduce((total, each) => total + each.bytes, bytes + versionBytes),
     headers,
     createdAtMs,
     quota,
@@ -59,11 +59,11 @@ export async function getContainer(context: ContainerContext) {
     return { objects: rows.length, bytes, record: null, list: async (query: ListQuery) => listRows(rows, query) };
   }
   if (found.container === null) throw new ObjectError('no-container');
-  const { objects, bytes, headers, ...times } = found.container;
+  const { objects, bytes, versionBytes = 0, headers, ...times } = found.container;
   const list = (query: ListQuery) =>
     inPages(query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
   const visible = verdictOf(context, 'administer') === 'owner' ? headers : withoutSecrets(headers);
-  return { objects, bytes, record: { ...times, headers: visible }, list };
+  return { objects, bytes: bytes + versionBytes, record: { ...times, headers: visible }, list };
 }
 
 /** For parsing a path, before the resource is known and can be authorized. The result must not reach the client. */
@@ -75,12 +75,21 @@ export function checkContainerName(container: string): void {
   if (Buffer.byteLength(container) > MAX_CONTAINER_BYTES) throw new ObjectError('container-name');
 }
 
-export async function putContainer(context: ContainerContext, headers: Headers, mayCreate: boolean) {
+export async function putContainer(
+  context: ContainerContext,
+  headers: Headers,
+  mayCreate: boolean,
+  isVersioning?: boolean,
+) {
   enforce(context, 'administer');
   const { account, container } = context.resource;
   checkContainerName(container);
-  if (Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name])) await requireUpgrade(context.core);
-  return unlessRefused(await context.core.index.changeContainer({ account, container, headers, mayCreate }));
+  if (isVersioning || Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name]))
+    await requireUpgrade(context.core);
+  const versioning = isVersioning !== undefined && (await context.core.data.isUpgraded()) && { isVersioning };
+  return unlessRefused(
+    await context.core.index.changeContainer({ account, container, headers, mayCreate, ...versioning }),
+  );
 }
 
 export async function deleteContainer(context: ContainerContext): Promise<void> {

@@ -1,7 +1,7 @@
 /** Server-side copies and moves. The principal must be allowed to read the source and to write the target. */
 
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Commit, Committed, Refused } from '../calls.ts';
+import type { Commit, Committed, CopyCommit, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
@@ -9,6 +9,7 @@ import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { numberOf, type VersionId } from '../core/versions.ts';
 import { enforce, isVirtual, openOther, requireUpgrade } from './context.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
@@ -25,6 +26,7 @@ import {
 import { getOwnContent } from './own-content.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
+import { openVersion } from './versions.ts';
 
 /** For a source that other clients keep replacing. */
 const MAX_ATTEMPTS = 5;
@@ -37,6 +39,17 @@ export interface CopyOptions extends MetadataChange {
   readonly range: ByteRange | null;
 }
 
+interface CopyEnds {
+  readonly from: ObjectKey;
+  readonly to: ObjectKey;
+  /** The version of the source. A move takes none. */
+  readonly version?: VersionId | undefined;
+  readonly asManifest?: boolean;
+  readonly isMove?: boolean;
+}
+
+type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion'>;
+
 /**
  * One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. The copy
  * of a large object is an ordinary object with its content, or with `asManifest` a manifest with the same segments.
@@ -44,16 +57,20 @@ export interface CopyOptions extends MetadataChange {
  */
 export async function copyObject(
   context: ObjectContext,
-  { from, to, asManifest, isMove }: { from: ObjectKey; to: ObjectKey; asManifest?: boolean; isMove?: boolean },
+  { from, to, version, asManifest, isMove }: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const opened = await openOther(context, 'read', from);
     if (isMove) await checkMove(opened, to);
-    const source = await (asManifest || isMove ? getOwnContent : getObject)(opened);
+    // Without versioning, the `null` version is whichever is current.
+    const isCurrent = version === undefined || (version === 'null' && opened.found.container?.versioning === undefined);
+    const selected = isCurrent ? opened : await openVersion(opened, version);
+    const source = await (asManifest || isMove ? getOwnContent : getObject)(selected);
+    const pinned = !isCurrent && selected.found.object !== null && { fromVersion: numberOf(selected.found.object) };
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
-    const options = describe(source, target.wallMs);
+    const options = { ...describe(source, target.wallMs), ...pinned };
     const { record } = source;
     const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
     const copied = await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
@@ -87,7 +104,7 @@ async function copy(
   target: ObjectContext,
   from: ObjectKey,
   source: StoredObject,
-  { range, moved, ...options }: CopyOptions & Pick<Commit, 'moved'>,
+  { range, moved, ...options }: PinnedOptions & Pick<Commit, 'moved'>,
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { index, data } = core;
@@ -115,8 +132,8 @@ async function copy(
       });
   }
   // The owner does not read the source in the step that commits, so the source may change before that.
-  const { conditions, fromConditions, ...change } = options;
-  const isInPlace = isSameKey(from, to);
+  const { conditions, fromConditions, fromVersion, ...change } = options;
+  const isInPlace = fromVersion === undefined && isSameKey(from, to);
   if (
     evaluateConditions(fromConditions, source) !== 'met' ||
     (isInPlace && evaluateConditions(conditions, source) !== 'met')
@@ -162,11 +179,17 @@ async function copyLarge(
   target: ObjectContext,
   from: ObjectKey,
   source: StoredObject,
-  { record, range, fromConditions, ...options }: CopyOptions & { range: ByteRange; record: ObjectRecord },
+  {
+    record,
+    range,
+    fromConditions,
+    fromVersion,
+    ...options
+  }: PinnedOptions & { range: ByteRange; record: ObjectRecord },
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { large } = source;
-  const isInPlace = isSameKey(from, to);
+  const isInPlace = fromVersion === undefined && isSameKey(from, to);
   const isWhole = range.end - range.start === source.bytes;
   const isMet = (conditions: Conditions) => evaluateConditions(conditions, source) === 'met';
   if (!isMet(fromConditions) || (isInPlace && !isMet(options.conditions))) return { refused: 'unmet' };

@@ -1,6 +1,6 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
 
-import type { Commit, Committed } from '../calls.ts';
+import type { Commit, Committed, Removed } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
@@ -80,11 +80,15 @@ export async function updateObject(
   return unlessRefused(await context.core.index.changeObject({ ...context.resource, upload, ...change }));
 }
 
-export async function deleteObject(context: ObjectContext, requested: Conditions): Promise<void> {
+/** Returns the delete marker, if one was added. */
+export async function deleteObject(context: ObjectContext, requested: Conditions): Promise<Removed | null> {
   enforce(context, 'write');
-  const { upload } = existingRecord(context);
+  // With versioning, an absent object gets a marker too.
+  const mayBeAbsent =
+    context.found.container?.versioning === 'enabled' && Buffer.byteLength(context.resource.name) <= MAX_NAME_BYTES;
+  const upload = mayBeAbsent ? '' : existingRecord(context).upload;
   const conditions = await conditionsOnRecord(context, requested);
-  unlessRefused(await context.core.index.remove({ ...context.resource, upload, conditions }));
+  return unlessRefused(await context.core.index.remove({ ...context.resource, upload, conditions }));
 }
 
 /** Refuses a write before its data is transferred. The commit checks the container and the conditions again. */

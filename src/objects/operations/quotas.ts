@@ -1,6 +1,6 @@
 /** Sets quotas, and refuses uploads before their data is transferred. The commit makes the exact decision. */
 import { containerQuota, type QuotaChange, usageOf } from '../core/quotas.ts';
-import type { AccountRecord, ContainerRecord, Headers, Quota } from '../core/records.ts';
+import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Quota } from '../core/records.ts';
 import { enforce, type RequestContext, requireUpgrade } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -18,14 +18,24 @@ export async function setAccountQuota(context: RequestContext, quota: QuotaChang
  * size of the largest object that fits.
  */
 export async function checkQuota(context: RequestContext, bytes: number): Promise<number> {
-  const { account, container, object: replaced } = context.found;
+  const { account, container } = context.found;
   const rooms = [roomIn(account, account?.quota), roomIn(container, container && containerQuota(container))];
   if (rooms.every((room) => room.bytes === UNLIMITED && room.objects === UNLIMITED)) return UNLIMITED;
   if (!(await context.core.data.isUpgraded())) return UNLIMITED;
+  const replaced = await replacedVersion(context);
   const maxBytes = Math.min(...rooms.map((room) => room.bytes)) + (replaced?.size ?? 0);
   if (bytes > maxBytes || (replaced === null && rooms.some((room) => room.objects === 0)))
     throw new ObjectError('over-quota');
   return maxBytes;
+}
+
+/** Returns the version that a new object would replace for good. */
+async function replacedVersion({ core, resource, found }: RequestContext): Promise<ObjectRecord | null> {
+  const { account, container, name } = resource;
+  const versioning = found.container?.versioning;
+  if (versioning === undefined) return found.object;
+  if (versioning === 'enabled' || container === null || name === null) return null;
+  return core.index.findVersion({ account, container, name, version: 'null' });
 }
 
 /** Passes a body through, and fails once it exceeds `maxBytes`. Otherwise a body without a length could fill the store. */

@@ -7,15 +7,13 @@ import { accountEntry, containerEntry } from '../codec.ts';
 import type { Findings } from './findings.ts';
 import { END_OF_KEYS, type IndexRecord, type Kind, pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
+import { type VersionTotals, versionTotals } from './versions.ts';
 
 /** The correct counts for the record under `key`. */
-interface Totals {
-  readonly key: ByteString;
+interface Totals extends VersionTotals {
   containers: number;
   objects: number;
   bytes: number;
-  /** The best estimate of its creation time. */
-  oldestMs: number;
 }
 
 const emptyTotals = (key: ByteString): Totals => ({
@@ -23,6 +21,10 @@ const emptyTotals = (key: ByteString): Totals => ({
   containers: 0,
   objects: 0,
   bytes: 0,
+  versions: 0,
+  versionBytes: 0,
+  lastVersion: 0,
+  isVersioned: false,
   oldestMs: Number.POSITIVE_INFINITY,
 });
 
@@ -33,11 +35,15 @@ export class CountsStep implements RebuildStep {
   /** Containers that were not compared yet. More objects may follow for the last one. */
   private readonly counted: Totals[] = [];
   private account: Totals | null = null;
+  /** Old versions sort after the objects, so they are read separately. */
+  private readonly versions: AsyncGenerator<VersionTotals, void>;
+  private nextVersions: IteratorResult<VersionTotals, void> | null = null;
   /** By account key. Posted blocks sort before objects, so the sums are complete before an account is compared. */
   private readonly postedBytes = new Map<ByteString, number>();
 
   constructor({ records, findings }: StepContext) {
     this.findings = findings;
+    this.versions = versionTotals(records);
     this.containers = new Merge(records.all('c'), (totals, stored) => this.compareContainer(totals, stored));
     this.accounts = new Merge(records.all('a'), async (totals, stored) => this.compareAccount(totals, stored));
   }
@@ -48,28 +54,51 @@ export class CountsStep implements RebuildStep {
     if (kind !== 'o') return;
     const key = `c${names[0]}\0${names[1]}`;
     if (this.counted.at(-1)?.key !== key) this.counted.push(emptyTotals(key));
-    add(this.counted.at(-1)!, { containers: 0, objects: 1, bytes: value.size, oldestMs: value.modifiedAtMs });
+    add(this.counted.at(-1)!, {
+      objects: 1,
+      bytes: value.size,
+      oldestMs: value.modifiedAtMs,
+      lastVersion: value.version ?? 0,
+      isVersioned: value.isVersioned === true,
+    });
   }
 
   async catchUp(): Promise<void> {
-    for (const totals of this.counted.splice(0, this.counted.length - 1)) await this.containers.advance(totals);
+    for (const totals of this.counted.splice(0, this.counted.length - 1)) await this.advance(totals);
   }
 
   async finish(): Promise<void> {
-    for (const totals of this.counted) await this.containers.advance(totals);
-    await this.containers.advance(null);
+    for (const totals of this.counted) await this.advance(totals);
+    await this.advance(null);
     if (this.account !== null) await this.accounts.advance(this.account);
     await this.accounts.advance(null);
   }
 
-  private async compareContainer(
-    { key, objects, bytes, oldestMs }: Totals,
-    stored: RecordOf<'c'>['value'] | null,
-  ): Promise<void> {
+  /** Adds the old versions to the containers up to `totals`, or with null to all remaining ones, and compares them. */
+  private async advance(totals: Totals | null): Promise<void> {
+    this.nextVersions ??= await this.versions.next();
+    while (!this.nextVersions.done && this.nextVersions.value.key <= (totals?.key ?? END_OF_KEYS)) {
+      const { value } = this.nextVersions;
+      if (value.key === totals?.key) add(totals, value);
+      else await this.containers.advance({ ...emptyTotals(value.key), ...value });
+      this.nextVersions = await this.versions.next();
+    }
+    await this.containers.advance(totals);
+  }
+
+  private async compareContainer(totals: Totals, stored: RecordOf<'c'>['value'] | null): Promise<void> {
+    const { key, objects, bytes, versions, versionBytes, oldestMs } = totals;
+    const versioning = totals.isVersioned && ({ versioning: 'enabled' } as const);
     // Without headers a container has no access rules, so it serves only its account.
-    const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs, modifiedAtMs: oldestMs }), objects, bytes };
+    const record = {
+      ...(stored ?? { headers: {}, createdAtMs: oldestMs, modifiedAtMs: oldestMs, ...versioning }),
+      objects,
+      bytes,
+      versions,
+      versionBytes,
+    };
     if (stored === null) this.findings.loseAccessRules(key);
-    if (stored?.objects !== objects || stored.bytes !== bytes) {
+    if (stored === null || describe(stored) !== describe(record)) {
       this.findings.put(
         containerEntry(toBytes(key), record),
         `container ${pathOf(key)} ${disagreement(record, stored)}`,
@@ -80,18 +109,18 @@ export class CountsStep implements RebuildStep {
       if (this.account !== null) await this.accounts.advance(this.account);
       this.account = emptyTotals(accountKey);
     }
-    add(this.account, { containers: 1, objects, bytes, oldestMs: record.createdAtMs });
+    add(this.account, { ...totals, containers: 1, oldestMs: record.createdAtMs });
   }
 
   private compareAccount(
-    { key, containers, objects, bytes, oldestMs }: Totals,
+    { key, containers, objects, bytes, versions, versionBytes, lastVersion, oldestMs }: Totals,
     stored: RecordOf<'a'>['value'] | null,
   ): void {
     const postedBytes = this.postedBytes.get(key) ?? 0;
     const isPostedRight = (stored?.postedBytes ?? 0) === postedBytes;
-    const counts = { containers, objects, bytes, ...(!isPostedRight && { postedBytes }) };
-    const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs }), ...counts };
-    if (stored?.containers === containers && stored.objects === objects && stored.bytes === bytes) {
+    const counts = { containers, objects, bytes, versions, versionBytes, ...(!isPostedRight && { postedBytes }) };
+    const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs, lastVersion }), ...counts };
+    if (stored !== null && describe(stored) === describe(record)) {
       const problem = `counts ${stored.postedBytes ?? 0} bytes of posted blocks, but has ${postedBytes}`;
       if (!isPostedRight) this.findings.put(accountEntry(toBytes(key), record), `account ${pathOf(key)} ${problem}`);
       return;
@@ -101,19 +130,23 @@ export class CountsStep implements RebuildStep {
   }
 }
 
-function add(totals: Totals, more: Omit<Totals, 'key'>): void {
-  totals.containers += more.containers;
-  totals.objects += more.objects;
-  totals.bytes += more.bytes;
+function add(totals: Totals, more: Partial<Totals> & Pick<Totals, 'oldestMs' | 'lastVersion' | 'isVersioned'>): void {
+  for (const count of ['containers', 'objects', 'bytes', 'versions', 'versionBytes'] as const)
+    totals[count] += more[count] ?? 0;
   totals.oldestMs = Math.min(totals.oldestMs, more.oldestMs);
+  totals.lastVersion = Math.max(totals.lastVersion, more.lastVersion);
+  totals.isVersioned ||= more.isVersioned;
 }
 
-type Counts = { readonly containers?: number; readonly objects: number; readonly bytes: number };
+type Counts = Pick<Totals, 'objects' | 'bytes'> & Partial<Pick<Totals, 'containers' | 'versions' | 'versionBytes'>>;
+
+function describe({ containers, objects, bytes, versions = 0, versionBytes = 0 }: Counts): string {
+  const old = versions + versionBytes === 0 ? '' : `, old versions ${versions} with bytes ${versionBytes}`;
+  return `${containers === undefined ? '' : `containers ${containers}, `}objects ${objects}, bytes ${bytes}${old}`;
+}
 
 function disagreement(actual: Counts, stored: Counts | null): string {
-  const text = ({ containers, objects, bytes }: Counts) =>
-    `${containers === undefined ? '' : `containers ${containers}, `}objects ${objects}, bytes ${bytes}`;
-  return stored === null ? 'has no record' : `counts ${text(stored)}, but has ${text(actual)}`;
+  return stored === null ? 'has no record' : `counts ${describe(stored)}, but has ${describe(actual)}`;
 }
 
 /** Pairs stored records with totals that arrive in key order. A record without totals is compared with zero. */

@@ -11,6 +11,7 @@ import { objectOf, tombstoneOf } from '../object-codec.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
 import { postedOf } from '../posted-codec.ts';
 import { linkOf, shareRecordOf, tallyOf } from '../sharing/records.ts';
+import { historyOf, oldVersionOf } from '../version-codec.ts';
 
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {
@@ -28,6 +29,7 @@ export const KINDS = {
   r: { title: 'receipts', parts: 1, decode: receiptOf },
   s: { title: 'snapshot references', parts: 1, decode: () => true },
   t: { title: 'unused piece lists', parts: 1, decode: () => true },
+  v: { title: 'old versions', parts: 4, decode: (entry: TableEntry) => oldVersionOf(entry) ?? historyOf(entry) },
   w: { title: 'share index', parts: 3, decode: tallyOf },
   x: { title: 'expiry keys', parts: 4, decode: () => true },
   y: { title: 'public links', parts: 1, decode: linkOf },

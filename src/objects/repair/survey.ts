@@ -20,6 +20,7 @@ import { decodeRecord, END_OF_KEYS, SurvivingRecords } from './records.ts';
 import { snapshotsStep, unpackedImagesStep } from './references.ts';
 import { SharesStep } from './shares.ts';
 import type { RebuildStep, StepContext } from './step.ts';
+import { historiesStep } from './versions.ts';
 
 /** A new kind of derived record adds its step here. */
 const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
@@ -28,6 +29,7 @@ const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
   unpackedImagesStep,
   expiriesStep,
   (context) => new SharesStep(context),
+  historiesStep,
   listsStep,
   hashesStep,
 ];

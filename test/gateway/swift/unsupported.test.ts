@@ -6,7 +6,6 @@ import { contentOf, newTenants, summaryOf, type Tenants } from './tenants.ts';
 const OBJECT = 'demo/box/report';
 const HASHMAP = JSON.stringify({ bytes: 5, hashes: ['ab'.repeat(32)] });
 const BINARY = { 'content-type': 'application/octet-stream' };
-const COPY = { 'x-copy-from': '/box/listed-name' };
 
 let tenants: Tenants;
 let owner: RequestHeaders;
@@ -21,9 +20,7 @@ describe('an unsupported request', () => {
     ['?hashmap', { method: 'POST', path: `${OBJECT}?hashmap=True&format=json`, body: HASHMAP }],
     ['?extract-archive', { method: 'PUT', path: `${OBJECT}?extract-archive=tar`, body: 'archive' }],
     ['?update', { method: 'PUT', path: `${OBJECT}?update`, body: 'new' }],
-    ['?version', { method: 'GET', path: `${OBJECT}?version=list` }],
-    ['?version-id', { method: 'PUT', path: `${OBJECT}?version-id=1700000000.00000`, body: '' }],
-    ['?version-id', { method: 'DELETE', path: `${OBJECT}?version-id=1700000000.00000` }],
+    ['?version', { method: 'DELETE', path: `${OBJECT}?version=3` }],
     ['?until', { method: 'DELETE', path: `${OBJECT}?until=1700000000` }],
     ['?until', { method: 'DELETE', path: 'demo/empty?until=1700000000' }],
     ['?delimiter', { method: 'COPY', path: `${OBJECT}?delimiter=/`, headers: { destination: '/box/listed-name' } }],
@@ -35,8 +32,6 @@ describe('an unsupported request', () => {
     ],
     ['x-source-object', { method: 'POST', path: OBJECT, headers: { 'x-source-object': '/box/listed-name' } }],
     ['x-object-bytes', { method: 'POST', path: OBJECT, headers: { 'x-object-bytes': '0' } }],
-    ['x-source-version', { method: 'PUT', path: OBJECT, headers: { ...COPY, 'x-source-version': '3' }, body: '' }],
-    ['x-versions-enabled', { method: 'POST', path: 'demo/box', headers: { 'x-versions-enabled': 'true' } }],
     ['x-versions-location', { method: 'POST', path: 'demo/box', headers: { 'x-versions-location': 'empty' } }],
     ['x-history-location', { method: 'POST', path: 'demo/box', headers: { 'x-history-location': 'empty' } }],
     [
@@ -44,8 +39,8 @@ describe('an unsupported request', () => {
       { method: 'POST', path: 'demo/box', headers: { 'x-container-sync-to': '//realm/cluster/a/c' } },
     ],
     [
-      'x-container-policy-versioning',
-      { method: 'PUT', path: 'demo/new', headers: { 'x-container-policy-versioning': 'auto' } },
+      'x-container-policy-project',
+      { method: 'PUT', path: 'demo/new', headers: { 'x-container-policy-project': 'auto' } },
     ],
     [
       'POST with data',

@@ -72,6 +72,7 @@ export interface Interruption {
 
 export class Gateway {
   readonly ask: IndexCaller;
+  readonly data: ObjectData;
   readonly disks: DiskLayouts;
   /** Hits the next request that changes an object. */
   interruption: Interruption | null = null;
@@ -99,6 +100,7 @@ export class Gateway {
     const authentication = new Authentication(USERS, clock);
     const virtual = new SnapshotObjects({ blockStore, pageCache, call: ask });
     const core = { authentication, index: objectCalls(this.ask), data, virtual, clock };
+    this.data = data;
     this.disks = new DiskLayouts({ blockStore, core, files: this.ask });
     this.swift = new Swift(core, VERSION);
   }

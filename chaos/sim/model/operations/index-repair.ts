@@ -13,6 +13,7 @@ import type { StoredLog } from '../cluster/store.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
 import { collect, restart } from './maintenance.ts';
 import { download, ensureContainer } from './objects.ts';
+import { allowLostVersions } from './versions.ts';
 
 /** Below level 4 only the owner accepts the command. */
 function nodeForRepair(run: Run): Node {
@@ -39,8 +40,10 @@ async function examineSoundIndex(run: Run): Promise<void> {
   if (report === FAILED) return;
   if (!report.ok || report.repaired)
     run.violate('repair-loses-only-damage', `the sound index has problems: ${report.problems.join('; ')}`);
-  if (run.model.objects.length === 1 && report.objects !== run.model.objects[0]!.size)
-    run.violate('correct-or-error', `the check counts ${report.objects} objects, not ${run.model.objects[0]!.size}`);
+  const { objects, versions } = run.model;
+  const expected = objects[0]!.size + (versions.histories[0]![0]?.content ? 1 : 0);
+  if (objects.length === 1 && versions.histories.length === 1 && report.objects !== expected)
+    run.violate('correct-or-error', `the check counts ${report.objects} objects, not ${expected}`);
 }
 
 /** Returns false if the index has no checkpoint. */
@@ -93,6 +96,7 @@ async function loseAndRepair(run: Run, event: string, lose: Loss): Promise<void>
 async function allowLosses(run: Run, { lost }: IndexCheckView): Promise<void> {
   const { model } = run;
   if (lost.length === 0) return;
+  await allowLostVersions(run);
   // An empty container is gone with its record, and a rebuilt account has another creation time.
   model.hasContainer = false;
   await ensureContainer(run);

@@ -12,12 +12,14 @@ import { OBJECT_RACES } from './object-races.ts';
 import { OBJECT_OPERATIONS } from './objects.ts';
 import { STORE_FAULTS } from './store-faults.ts';
 import { USER_OPERATIONS } from './users.ts';
+import { VERSION_OPERATIONS } from './versions.ts';
 import { VOLUME_OPERATIONS } from './volumes.ts';
 
 export const OPERATIONS: readonly Operation[] = [
   ...VOLUME_OPERATIONS,
   ...OBJECT_OPERATIONS,
   ...OBJECT_RACES,
+  ...VERSION_OPERATIONS,
   ...HASHMAP_OPERATIONS,
   ...USER_OPERATIONS,
   ...MAINTENANCE,

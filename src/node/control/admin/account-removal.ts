@@ -8,10 +8,12 @@ import { ArchipelagoError, pause, retryUntil } from '../../../base/index.ts';
 import {
   type AccountRecord,
   containersIn,
+  type DeleteTarget,
   type Headers,
   type IndexCaller,
   LISTED_AT_ONCE,
   type ListedContainer,
+  numberOf,
   objectsIn,
   RECEIPTS_LEVEL,
   REMOVED_AT_ONCE,
@@ -105,7 +107,7 @@ export class AccountRemoval {
       await this.files('changeAccount', { account, headers: {}, quota: { bytes: null, objects: null } });
     if (done) await this.shares.revokeReceived(account, null);
     const deleted = (count: 'containers' | 'objects' | 'bytes') =>
-      Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
+      Math.max(0, countOf(before, count) - countOf(after, count));
     const counts = {
       users: users.length,
       volumes,
@@ -113,7 +115,7 @@ export class AccountRemoval {
       objects: deleted('objects'),
       bytes: deleted('bytes'),
     };
-    return { account, ...counts, remainingBytes: after?.bytes ?? 0, done };
+    return { account, ...counts, remainingBytes: countOf(after, 'bytes'), done };
   }
 
   /** Otherwise a hashmap of the next user could name the blocks of deleted objects. */
@@ -139,7 +141,12 @@ export class AccountRemoval {
     const result = await retryUntil({ clock: this.cluster.clock, ...STALL_RETRY }, async () => {
       await this.deleteBatch(account);
       const after = await this.recordOf(account);
-      if (after === null || after.objects < before.objects || after.containers < before.containers) return after;
+      if (
+        after === null ||
+        countOf(after, 'objects') < countOf(before, 'objects') ||
+        after.containers < before.containers
+      )
+        return after;
       remains = after;
       return false;
     });
@@ -151,18 +158,28 @@ export class AccountRemoval {
 
   private async deleteBatch(account: string): Promise<void> {
     const { files } = this;
-    const targets: { container: string; name: string | null }[] = [];
+    const targets: DeleteTarget[] = [];
     for (const { name: container } of await this.containersOf(account, '')) {
       const limit = REMOVED_AT_ONCE - targets.length - 1;
       if (limit <= 0) break;
-      const rows = objectsIn(await files('objects', { account, container, query: { ...EVERYTHING, limit } }));
       // The owner refuses to delete a container that still has objects.
-      targets.push(...rows.flatMap((row) => ('name' in row ? { container, name: row.name } : [])), {
+      targets.push(...(await this.targetsIn(account, container, limit)), {
         container,
         name: null,
       });
     }
     await files('removeAll', { account, doomed: targets });
+  }
+
+  private async targetsIn(account: string, container: string, limit: number): Promise<DeleteTarget[]> {
+    const { files } = this;
+    if ((await files('look', { account, container, name: null })).container?.versioning === undefined) {
+      const rows = objectsIn(await files('objects', { account, container, query: { ...EVERYTHING, limit } }));
+      return rows.flatMap((row) => ('name' in row ? { container, name: row.name } : []));
+    }
+    // Oldest first, so that no version becomes current only to be deleted.
+    const { rows } = await files('versions', { account, container, query: { ...EVERYTHING, limit, reverse: true } });
+    return rows.flatMap((row) => ('name' in row ? { container, name: row.name, version: numberOf(row) } : []));
   }
 
   private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
@@ -208,6 +225,12 @@ export class AccountRemoval {
   }
 }
 
+/** Old versions count like objects. */
+function countOf(record: AccountRecord | null, count: 'containers' | 'objects' | 'bytes'): number {
+  const old = { containers: 0, objects: record?.versions, bytes: record?.versionBytes };
+  return (record?.[count] ?? 0) + (old[count] ?? 0);
+}
+
 /** Returns the change that removes the matching headers, or null if none matches. */
 function removalOf(headers: Headers, names: RegExp): Headers | null {
   const matching = Object.keys(headers).filter((name) => names.test(name));
@@ -216,7 +239,11 @@ function removalOf(headers: Headers, names: RegExp): Headers | null {
 
 /** Returns, for example, "2 objects, 1 container, metadata", or an empty string if the account has no data. */
 function describeRemains(record: AccountRecord | null, volumes: number): string {
-  const counts = Object.entries({ object: record?.objects ?? 0, container: record?.containers ?? 0, volume: volumes });
+  const counts = Object.entries({
+    object: countOf(record, 'objects'),
+    container: record?.containers ?? 0,
+    volume: volumes,
+  });
   const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? '' : 's'}`));
   return [...parts, ...(Object.keys(record?.headers ?? {}).length > 0 ? ['metadata'] : [])].join(', ');
 }

@@ -153,7 +153,11 @@ export interface Deletions {
  * Deletes the segments of a static large object, those of nested manifests too, and then the manifest. A manifest stays
  * if a segment could not be deleted, so that the request can be repeated.
  */
-export async function deleteWithSegments(context: RequestContext<ObjectKey>, conditions: Conditions) {
+export async function deleteWithSegments(
+  context: RequestContext<ObjectKey>,
+  conditions: Conditions,
+  deleteVersion?: () => Promise<unknown>,
+) {
   enforce(context, 'write');
   if (context.principal.temporaryUrl !== null) throw new ObjectError('manifest-by-url');
   const manifest = await getOwnContent(context);
@@ -178,7 +182,8 @@ export async function deleteWithSegments(context: RequestContext<ObjectKey>, con
     });
   }
   // A manifest that has replaced this one meanwhile must stay.
-  if (outcome.problems.length === 0) await remove(context.resource, deleteObject(context, { match: [manifest.etag] }));
+  if (outcome.problems.length === 0)
+    await remove(context.resource, deleteVersion?.() ?? deleteObject(context, { match: [manifest.etag] }));
   return outcome;
 }
 

@@ -1,0 +1,38 @@
+/**
+ * Object versions, with the rules of S3. Every version has a number, which orders the versions of a name. A version that
+ * is written while versioning is not enabled is the `null` version, and replaces the previous `null` version.
+ */
+import type { ContainerRecord, VersionFields } from './records.ts';
+
+/** Selects a version. The `null` version can also be selected by its number. */
+export type VersionId = number | 'null';
+
+/** The number of an object that was written below feature level 4. It is always the oldest version of its name. */
+const FIRST_NUMBER = 1;
+const NUMBERS_PER_EPOCH = 1e9;
+const NUMBERS_PER_INCARNATION = 1e14;
+/** A recovery advances the epochs to the next multiple of this. */
+const EPOCHS_PER_INCARNATION = 2 ** 32;
+/** Numbers must be exact in JSON. After 90 recoveries only the counter advances. */
+const LAST_START = 9e15;
+
+export const numberOf = ({ version }: VersionFields): number => version ?? FIRST_NUMBER;
+
+export const idOf = (record: VersionFields): VersionId => (record.isVersioned ? numberOf(record) : 'null');
+
+export const hasId = (record: VersionFields, id: VersionId): boolean => id === idOf(record) || id === numberOf(record);
+
+/**
+ * Each account has a counter. A repair or a recovery may take the counter back, but both lead to a new epoch, whose
+ * numbers start above all that were issued before.
+ */
+export function nextNumber(lastNumber: number | undefined, epoch: number): number {
+  const incarnation = Math.floor(epoch / EPOCHS_PER_INCARNATION);
+  const start = incarnation * NUMBERS_PER_INCARNATION + (epoch % EPOCHS_PER_INCARNATION) * NUMBERS_PER_EPOCH;
+  return Math.max(lastNumber ?? FIRST_NUMBER, Math.min(start, LAST_START)) + 1;
+}
+
+/** Whether a current object stays as an old version when it is overwritten or deleted. */
+export function isKept(record: VersionFields, container: ContainerRecord | null): boolean {
+  return record.isVersioned === true || container?.versioning === 'enabled';
+}

@@ -1,0 +1,101 @@
+/**
+ * Deletes one version for good. If it was the newest, its predecessor takes its place in the same step.
+ *
+ * A step cannot scan, so a scan between two runs of the step finds the predecessor. That is safe because versions are
+ * only added at the newest end: once a version exists, those below it can only disappear. The scanned key is therefore
+ * still the predecessor if the step finds it, and the step itself reads whether its target is still the newest.
+ */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Attempt, Refused, Removed, VersionRemoval } from '../calls.ts';
+import { evaluateConditions } from '../core/conditions.ts';
+import type { ObjectRecord } from '../core/records.ts';
+import { hasId, idOf, numberOf } from '../core/versions.ts';
+import { historyKey, oldVersionOf, versionKey } from '../version-codec.ts';
+import { unexpired } from './expiry.ts';
+import type { ObjectService } from './object-service.ts';
+import { OldVersions, versionKeys } from './old-versions.ts';
+import { bury, type ObjectState, readObject, setCurrent } from './replace-object.ts';
+import { firstEntry } from './scans.ts';
+import type { Step } from './step.ts';
+
+/** Each further scan means that another request has deleted the predecessor meanwhile. */
+const MAX_SCANS = 100;
+
+/** The result of a scan: the number of the newest version below `below`, or null if there is none. */
+interface Predecessor {
+  readonly below: number;
+  readonly number: number | null;
+}
+
+/** Ends a run of the step without a result, and thus without a receipt. */
+class ScanNeeded extends Error {
+  readonly below: number;
+
+  constructor(below: number) {
+    super('the step needs the predecessor of a version');
+    this.below = below;
+  }
+}
+
+export async function removeVersion(
+  service: ObjectService,
+  request: VersionRemoval,
+  attempt: Attempt | null,
+): Promise<Refused | Removed> {
+  const { account, container, name, version } = request;
+  const key = { account, container, name };
+  let scanned: Predecessor | null = null;
+  for (let scans = 0; scans < MAX_SCANS; scans++) {
+    const found: Uint8Array[] = scanned?.number ? [versionKey(key, scanned.number)] : [];
+    const keys = [historyKey(key), ...versionKeys(key, version), ...found];
+    try {
+      return await service.onObject(key, attempt, keys, (step, state) =>
+        decide(service, step, state, request, scanned),
+      );
+    } catch (error) {
+      if (!(error instanceof ScanNeeded)) throw error;
+      const { below } = error;
+      const older = oldVersionOf(await firstEntry(service.options.table, historyKey(key), versionKey(key, below - 1)));
+      scanned = { below, number: older && numberOf(older) };
+    }
+  }
+  throw new ArchipelagoError('unavailable', 'other requests kept deleting the versions of this object', {
+    hint: 'try again',
+  });
+}
+
+function decide(
+  service: ObjectService,
+  step: Step,
+  state: ObjectState,
+  { version, conditions }: VersionRemoval,
+  scanned: Predecessor | null,
+): Refused | Removed {
+  const { key, container, before } = state;
+  const old = new OldVersions(step, key);
+  const target = before !== null && hasId(before, version) ? before : old.get(version);
+  if (target === null) return { refused: container === null ? 'no-container' : 'no-object' };
+  if (evaluateConditions(conditions, target) !== 'met') return { refused: 'unmet' };
+  const isNewest = target === before || old.history.marker === numberOf(target);
+  if (target === before) setCurrent(service.clock, step, state, null);
+  else old.take(target);
+  bury(service, step, key, target);
+  const previous = isNewest && old.history.count > 0 ? predecessorOf(target, old, scanned) : null;
+  if (previous?.isMarker) old.setNewestMarker(previous);
+  else if (previous !== null) {
+    old.take(previous);
+    // Otherwise an object that has expired could not be restored: it would expire again at once.
+    const restored = unexpired(previous, service.clock.wallMs()) ?? { ...previous, deleteAt: null };
+    setCurrent(service.clock, step, readObject(step, key, service.clock), restored);
+  }
+  const current = readObject(step, key, service.clock).object;
+  return { version: idOf(target), ...(current !== null && { current: idOf(current) }) };
+}
+
+function predecessorOf(target: ObjectRecord, old: OldVersions, scanned: Predecessor | null): ObjectRecord | null {
+  if (scanned?.below !== numberOf(target)) throw new ScanNeeded(numberOf(target));
+  if (scanned.number === null) return null;
+  const previous = old.get(scanned.number);
+  if (previous === null) throw new ScanNeeded(scanned.below);
+  return previous;
+}

@@ -1,0 +1,85 @@
+/**
+ * Operations on object versions. Only the owners of an account may list, read or delete old versions: overwriting or
+ * deleting an object must take its content from all who had access through an ACL, a share or a temporary URL.
+ */
+import { LISTED_AT_ONCE, type ListedVersion, type Removed } from '../calls.ts';
+import type { Conditions } from '../core/conditions.ts';
+import type { ListQuery, Subdirectory } from '../core/listing.ts';
+import { hasId, numberOf, type VersionId } from '../core/versions.ts';
+import { type ContainerContext, getContainer } from './containers.ts';
+import { enforce, isVirtual, type RequestContext, requireUpgrade } from './context.ts';
+import { getObject, type ObjectContext } from './objects.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+
+/** The most versions that `versionsOf` returns. */
+const MAX_VERSIONS = 10_000;
+
+/** Returns a context whose object is the version. A delete marker is only in `marker`. */
+export async function openVersion(context: ObjectContext, version: VersionId) {
+  const { core, resource, found } = context;
+  enforce(context, 'read');
+  if (version !== 'null') await requireUpgrade(core);
+  if (isVirtual(core, resource)) {
+    if (!hasId({}, version)) throw new ObjectError('no-object');
+    return { ...context, marker: null };
+  }
+  const isCurrent = found.object !== null && hasId(found.object, version);
+  if (isCurrent) return { ...context, marker: null };
+  if (found.container?.versioning === undefined) return { ...context, found: { ...found, object: null }, marker: null };
+  enforce(context, 'administer');
+  const record = await core.index.findVersion({ ...resource, version });
+  const [object, marker] = record?.isMarker ? [null, record] : [record, null];
+  return { ...context, found: { ...found, object }, marker };
+}
+
+/** Deletes a version or a delete marker for good. */
+export async function deleteVersion(
+  context: ObjectContext,
+  version: VersionId,
+  conditions: Conditions,
+): Promise<Removed> {
+  enforce(context, 'administer');
+  await requireUpgrade(context.core);
+  return unlessRefused(await context.core.index.removeVersion({ ...context.resource, version, conditions }));
+}
+
+/** Authorizes the listing, and returns the function that lists. `versionMarker` refers to the name in `marker`. */
+export async function versionLister(context: ContainerContext) {
+  enforceVersionAccess(context);
+  await requireUpgrade(context.core);
+  const { account, container } = context.resource;
+  return async (query: ListQuery, start?: VersionId): Promise<(ListedVersion | Subdirectory)[]> => {
+    if (isVirtual(context.core, context.resource))
+      return (await (await getContainer(context)).list(query)).map((row) =>
+        'name' in row ? { ...row, isLatest: true } : row,
+      );
+    const all: (ListedVersion | Subdirectory)[] = [];
+    for (let [marker, versionMarker] = [query.marker, start]; all.length < query.limit; ) {
+      const limit = Math.min(LISTED_AT_ONCE, query.limit - all.length);
+      const page = { query: { ...query, limit, marker }, ...(versionMarker !== undefined && { versionMarker }) };
+      const { rows, hasMore } = await context.core.index.versions({ account, container, ...page });
+      all.push(...rows);
+      const last = rows.at(-1);
+      if (!hasMore || last === undefined) break;
+      [marker, versionMarker] = 'subdir' in last ? [last.subdir, undefined] : [last.name, numberOf(last)];
+    }
+    return all;
+  };
+}
+
+/** Returns the newest `MAX_VERSIONS` versions of an object, newest first and without delete markers. */
+export async function versionsOf(context: ObjectContext): Promise<ListedVersion[]> {
+  const list = await versionLister(context);
+  if (isVirtual(context.core, context.resource)) return [{ ...(await getObject(context)), isLatest: true }];
+  // No name has a zero byte, so this prefix selects the versions of one name.
+  const prefix = `${context.resource.name}\0`;
+  const rows = await list({ limit: MAX_VERSIONS, prefix, delimiter: '', marker: '', endMarker: '', reverse: false });
+  const versions = rows.filter((row): row is ListedVersion => 'name' in row && !row.isMarker);
+  if (versions.length === 0) throw new ObjectError(context.found.container === null ? 'no-container' : 'no-object');
+  return versions;
+}
+
+export function enforceVersionAccess(context: RequestContext): void {
+  // A virtual container is read-only, which refuses `administer`, so the account is authorized instead.
+  enforce({ ...context, resource: { ...context.resource, container: null, name: null } }, 'administer');
+}
