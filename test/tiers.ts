@@ -35,6 +35,7 @@ const LONG_ONLY = [
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{scrub-faults,upgraded-objects}',
     'e2e/pithos-cluster',
+    'e2e/image-clones',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',

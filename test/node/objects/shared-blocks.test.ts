@@ -165,6 +165,25 @@ describe('at feature level 4', () => {
     await expect(clone()).rejects.toMatchObject({ message: expect.stringContaining('must not') });
   });
 
+  it('a share of the segments gives the writer of a manifest the right to have it cloned, until it ends', async () => {
+    const bob = await cluster.addUser('other:bob');
+    const entries = await putSegments(TAIL);
+    await post('images', { 'x-container-write': 'other' });
+    await post('segments/part0?update', { 'x-object-sharing': 'read=other' });
+    await putStatic(entries, 'images/disk', bob);
+    await cloneAndCompare(TAIL);
+    expect(await clone()).toMatchObject({ account: 'demo' });
+    await post('segments/part0?update', { 'x-object-sharing': '' });
+    await expect(clone()).rejects.toMatchObject({ message: expect.stringContaining('must not') });
+  });
+
+  it('a copy of a large object with uneven segments is copied by its first clone', async () => {
+    const segment = Buffer.concat([TAIL], 1 << 20);
+    await putStatic(await putSegments(segment, segment), 'images/large');
+    await put('images/disk', '', { 'x-copy-from': 'images/large' });
+    expect([await cloneAndCompare(segment, segment), await cloneAndCompare(segment, segment)]).toEqual([1, 0]);
+  });
+
   it("a user who redirects another user's manifest does not get that user's rights", async () => {
     const bob = await cluster.addUser('other:bob');
     await putSegments(TAIL);
