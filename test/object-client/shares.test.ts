@@ -1,0 +1,91 @@
+/** `archipelago share`: how it changes the grants of a path, and what it lists. */
+import { describe, expect, it } from 'vitest';
+import { changeGroup } from '../../src/object-client/groups.ts';
+import { parseLocation } from '../../src/object-client/location.ts';
+import { withSession } from '../../src/object-client/session.ts';
+import { changeShare, listShares, type ShareChange } from '../../src/object-client/shares.ts';
+import { startGateway } from './support.ts';
+
+const BOX = 'object:/demo/box';
+
+async function startSharing() {
+  const gateway = await startGateway();
+  await gateway.store({ 'a/x': '1', ab: '2' });
+  const nothing = { read: [], write: [], isPublic: false, revokes: false };
+  return {
+    share: (name: string, change: Partial<ShareChange> = {}, user?: string) =>
+      withSession(gateway.sessionOf(user), (session) =>
+        changeShare(session, parseLocation(`${BOX}/${name}`), { ...nothing, ...change }),
+      ),
+    group: (name: string, members: string[], revokes = false) =>
+      withSession(gateway.sessionOf(), (session) => changeGroup(session, name, members, revokes)),
+    list: (user?: string) => withSession(gateway.sessionOf(user), listShares),
+    download: (name: string) => gateway.sync(`${BOX}/${name}`, 'out/', { user: 'other:bob' }),
+  };
+}
+
+describe('share', () => {
+  it('adds to earlier grants, and revokes only what is named', async () => {
+    const { share, download } = await startSharing();
+    const { publicUrl } = await share('ab', { read: ['other'], isPublic: true });
+    expect(await (await fetch(publicUrl!)).text()).toBe('2');
+    const all = { read: ['other', 'demo:carl'], write: ['demo:carl'], publicUrl, warnings: [] };
+    expect(await share('ab', { read: ['demo:carl', 'other'], write: ['demo:carl'] })).toMatchObject(all);
+    expect(await share('a')).toMatchObject({ read: [], write: [], publicUrl: null });
+    await download('ab');
+    expect(await share('ab', { revokes: true, read: ['AUTH_other'], write: ['other'] })).toMatchObject({
+      ...all,
+      read: ['demo:carl'],
+      warnings: [`'other' was not in the write list of ${BOX}/ab`],
+    });
+    await expect(download('ab')).rejects.toMatchObject({ code: 'forbidden' });
+    expect(await share('ab', { revokes: true, isPublic: true })).toMatchObject({
+      read: ['demo:carl'],
+      publicUrl: null,
+    });
+    expect((await fetch(publicUrl!)).ok).toBe(false);
+    await share('ab', { isPublic: true });
+    expect(await share('ab', { revokes: true })).toMatchObject({ read: [], write: [], publicUrl: null });
+  });
+
+  it('names the folder above, and revokes a folder with or without its slash', async () => {
+    const { share, download } = await startSharing();
+    await share('a/', { read: ['other'] });
+    expect(await share('a/x')).toMatchObject({ read: [], parent: { path: `${BOX}/a/`, read: ['other'] } });
+    expect((await share('a/typo', { read: ['other'] })).warnings).toEqual([expect.stringContaining('no object')]);
+    await download('a/x');
+    await share('a', { revokes: true });
+    await expect(download('a/x')).rejects.toMatchObject({ code: 'forbidden' });
+  });
+
+  it('resolves the name of a group, and lists both sides of a share', async () => {
+    const { share, group, list, download } = await startSharing();
+    await group('Team', ['other:bob']);
+    const team = await group('team', ['demo:carl']);
+    expect(team).toEqual({ name: 'team', members: ['other:bob', 'demo:carl'] });
+    await share('a', { write: ['team'] });
+    await download('a');
+    const shared = [{ path: `${BOX}/a`, read: [], write: ['AUTH_demo:team'], publicUrl: null }];
+    expect(await list()).toEqual({ shared, sharedWithMe: [], groups: [team] });
+    for (const user of ['other:bob', 'demo:carl']) {
+      expect(await list(user)).toEqual({
+        shared: [],
+        sharedWithMe: [{ path: `${BOX}/a`, access: 'write' }],
+        groups: [],
+      });
+      await expect(share('a', { revokes: true }, user)).rejects.toMatchObject({ code: 'forbidden' });
+    }
+    await group('team', ['other:bob'], true);
+    await expect(download('a')).rejects.toMatchObject({ code: 'forbidden' });
+    await group('team', [], true);
+    expect(await share('a', { revokes: true, write: ['team'] })).toMatchObject({ write: [], warnings: [] });
+    expect(await list()).toEqual({ shared: [], sharedWithMe: [], groups: [] });
+  });
+
+  it('rejects a container, and a name that would grant more than its option', async () => {
+    const { share } = await startSharing();
+    await expect(share('', { read: ['other'] })).rejects.toThrow('is a container');
+    for (const name of ['', 'other;write=other'])
+      await expect(share('a', { read: [name] })).rejects.toMatchObject({ code: 'invalid-argument' });
+  });
+});
