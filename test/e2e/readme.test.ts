@@ -1,4 +1,4 @@
-/** Runs the commands of the quick start, and the README's example, as they are written. */
+/** Runs the commands of the quick start, and the README's examples, as they are written. */
 import { cpSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { expect } from 'vitest';
@@ -16,8 +16,8 @@ function commandBlocks(page: string): string[] {
 requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift'])('the quick start', () => {
   daemonTest('works unchanged, and leaves nothing in `git status`', async () => {
     const [start, ...tour] = commandBlocks('docs/getting-started/quick-start.md');
-    // The README's first block starts a cluster in the foreground, and its second one uses that cluster.
-    const commands = [start, commandBlocks('README.md')[1], ...tour].join('');
+    // The README's first block starts a cluster in the foreground, and the others use that cluster.
+    const commands = [start, ...commandBlocks('README.md').slice(1), ...tour].join('');
     const directory = dirname((await prepareCluster(atTestEnd)).directory);
     for (const name of ['docs', '.gitignore']) cpSync(join(CHECKOUT, name), join(directory, name), { recursive: true });
     await run('git', ['init', '--quiet'], { directory });
@@ -32,6 +32,7 @@ requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift']
     });
     const table = output.split('\n').filter((line) => /^(NODE|n\d) +(ROLE|voter)/.test(line));
     expect(table.map((line) => line.length <= 100)).toEqual([true, true, true, true]);
+    expect(output.match(/(?<=^Copied 1 file of 1G, transferring ).*(?=\.$)/gm)).toEqual(['64M', '64M', '4M']);
     expect(await status()).toBe(before);
   });
 });
