@@ -111,12 +111,12 @@ describe('a download', () => {
   });
 
   it.each([symlinkSync, linkSync])('does not write through a link in the place of its partial file', async (link) => {
-    const { sync, store, write, path } = await startGateway();
+    const { sync, store, write, read, path } = await startGateway();
     await store({ file: 'new' });
     write({ victim: 'old', 'out/': '' });
     link(path('victim'), partialPathOf(path('out/file')));
-    await expect(sync(BOX, 'out')).rejects.toThrow('.partial');
-    expect(readFileSync(path('victim'), 'utf8')).toBe('old');
+    await sync(BOX, 'out');
+    expect(read('.')).toEqual({ victim: 'old', 'out/file': 'new' });
   });
 
   it('leaves the partial file of another run alone, and deletes a stale one', async () => {

@@ -2,7 +2,7 @@
 import { lstat, mkdir, open } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
-import { unlessMissing } from './local-tree.ts';
+import { unlessMissing } from './local-file.ts';
 import { isPartialName } from './partial-file.ts';
 import type { SyncRun } from './run.ts';
 

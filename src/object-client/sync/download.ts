@@ -6,7 +6,8 @@ import type { Container, Listing, RemoteObject } from '../container.ts';
 import type { ObjectLocation } from '../location.ts';
 import { Destination, nameProblem, obstacleError } from './destination.ts';
 import { downloadFile } from './download-file.ts';
-import { foldersAbove, type LocalEntry, listTree, unlessMissing } from './local-tree.ts';
+import { unlessMissing } from './local-file.ts';
+import { foldersAbove, type LocalEntry, listTree } from './local-tree.ts';
 import { lockPartial } from './partial-file.ts';
 import { localError, type SyncRun } from './run.ts';
 

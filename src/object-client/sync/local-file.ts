@@ -89,3 +89,11 @@ export function hasContent(object: RemoteObject, content: Buffer): boolean {
   if (object.merkleHash === null) return object.etag === hash('md5', content);
   return object.merkleHash === merkleHash([hashBlock(content)]);
 }
+
+/** Resolves to null if the path does not exist. */
+export function unlessMissing<Result>(operation: Promise<Result>): Promise<Result | null> {
+  return operation.catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
+    throw error;
+  });
+}

@@ -53,11 +53,3 @@ function kindOf(name: string, stats: Stats): LocalEntry['kind'] {
 export function foldersAbove(name: string): string[] {
   return Array.from(name.matchAll(/\//g), ({ index }) => name.slice(0, index));
 }
-
-/** Resolves to null if the path does not exist. */
-export function unlessMissing<Result>(operation: Promise<Result>): Promise<Result | null> {
-  return operation.catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw error;
-  });
-}

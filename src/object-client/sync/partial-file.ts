@@ -5,12 +5,12 @@
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { type BigIntStats, constants } from 'node:fs';
-import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises';
+import { type FileHandle, lstat, open, rename, stat, unlink } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError, isZero } from '../../base/index.ts';
 import { BLOCK_BYTES, PAGE_BYTES } from '../hashmap.ts';
-import { LocalFile, SAFE_OPEN } from './local-file.ts';
+import { LocalFile, SAFE_OPEN, unlessMissing } from './local-file.ts';
 
 const PERMISSIONS = 0o777;
 
@@ -61,12 +61,11 @@ export class PartialFile {
     if (lock === null) throw new ArchipelagoError('in-use', `another \`archipelago sync\` is writing ${destination}`);
     let handle: FileHandle | undefined;
     try {
-      handle = await openOrCreate(path, isReplacement ? 0o600 : 0o666);
-      const found = await handle.stat();
-      if (!found.isFile() || found.nlink !== 1)
-        throw new ArchipelagoError('conflict', `${path} is not a partial download`, { hint: 'remove it' });
+      const isResumed = await keepIfResumable(path);
+      const creation = isResumed ? 0 : constants.O_CREAT | constants.O_EXCL;
+      handle = await open(path, constants.O_RDWR | SAFE_OPEN | creation, isReplacement ? 0o600 : 0o666);
       await handle.truncate(bytes);
-      const resumed = found.size === 0 ? null : new LocalFile(path, handle, await handle.stat({ bigint: true }));
+      const resumed = isResumed ? new LocalFile(path, handle, await handle.stat({ bigint: true })) : null;
       return new PartialFile(destination, handle, resumed, lock);
     } catch (error) {
       lock.release();
@@ -113,16 +112,17 @@ export class PartialFile {
   }
 }
 
-/** A run that was killed within `commit` may have left a read-only file, which is created again. */
-async function openOrCreate(path: string, mode: number): Promise<FileHandle> {
-  const flags = constants.O_RDWR | constants.O_CREAT | SAFE_OPEN;
-  try {
-    return await open(path, flags, mode);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error;
-    await unlink(path).catch(() => Promise.reject(error));
-    return open(path, flags, mode);
-  }
+/**
+ * The name is predictable, so anything but the user's own writable file without other links is removed. A run that was
+ * killed within `commit` can also leave such a file.
+ */
+async function keepIfResumable(path: string): Promise<boolean> {
+  const found = await unlessMissing(lstat(path));
+  if (found === null) return false;
+  const isOwn = found.uid === process.geteuid?.() && (found.mode & 0o600) === 0o600;
+  if (found.isFile() && found.nlink === 1 && isOwn) return true;
+  await unlink(path);
+  return false;
 }
 
 /** Only root may give a file away, and some file systems have no owners, permissions or settable times. */

@@ -1,6 +1,6 @@
 /** The segments of large objects (DLO, SLO) have no local counterpart, but deleting them would destroy the objects. */
 import { unescape as decodeLeniently } from 'node:querystring';
-import { forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import type { Container, RemoteObject } from '../container.ts';
 import { fromHeader } from '../session.ts';
 
@@ -33,7 +33,11 @@ const mayBeManifest = ({ bytes, merkleHash }: RemoteObject) => bytes === 0 || me
 /** Returns paths of the form `CONTAINER/NAME`. */
 async function segmentPaths(container: Container, name: string, known: ReadonlyMap<string, unknown>) {
   const object = await container.stat(name);
-  if (typeof object === 'string') return [];
+  if (object === 'missing') return [];
+  if (object === 'forbidden')
+    throw new ArchipelagoError('forbidden', `${container.describe(name)}: cannot read which segments it needs`, {
+      hint: 'nothing was deleted',
+    });
   const { 'x-object-manifest': dynamic, 'x-static-large-object': isStatic } = object.headers ?? {};
   if (typeof dynamic === 'string') {
     const prefix = decodeLeniently(fromHeader(dynamic));
