@@ -74,6 +74,7 @@ daemonTest('sync transfers only changed blocks, and only the rest after a kill',
   await guest.close();
   await cluster.json('volume', 'snapshot', 'vm', 'monday');
   expect(await sync(reader, 'object:/demo/snapshots/monday', 'copy.raw')).toBeLessThan(0.02);
+  expect((await start(reader, ['object:/demo/snapshots', 'all', '--dry-run'])).json).toMatchObject({ files: 1 });
   await cluster.json('volume', 'export', 'monday', join(cwd, 'export.raw'));
   await compare('export.raw', 'copy.raw');
 });

@@ -1,8 +1,9 @@
 /** `archipelago sync` and `share` as commands, on one node, next to `swift`. */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
+import { filesBelow } from '../../chaos/process/store-files.ts';
 import { cli } from '../gateway/cli/run.ts';
 import { requireTools } from '../support/tools.ts';
 import { startCluster } from './support/cluster.ts';
@@ -13,7 +14,7 @@ const DROP_ROOT = ['setpriv', '--bounding-set=-dac_override,-dac_read_search', '
 
 requireTools(['swift', 'setpriv'])('sync and share', () => {
   daemonTest('exchange files with swift and with another account', async () => {
-    const cluster = await startCluster({ nodes: 1 });
+    const cluster = await startCluster({ nodes: 1, store: 'file' });
     const directory = dirname(cluster.directory);
     const create = async (account: string) => {
       const { authUrl, key } = await cluster.json<{ authUrl: string; key: string }>('account', 'create', account);
@@ -29,10 +30,16 @@ requireTools(['swift', 'setpriv'])('sync and share', () => {
     mkdirSync(join(directory, 'in/hollow'), { recursive: true });
     writeFileSync(join(directory, 'in/note'), 'text');
     utimesSync(join(directory, 'in/note'), 1e9, 1e9);
-    writeFileSync(join(directory, 'in/disk'), randomBytes(5 << 20).fill(1, -1));
+    const data = randomBytes(5 << 20).fill(1, (5 << 20) - 1);
+    writeFileSync(join(directory, 'in/disk'), data);
     truncateSync(join(directory, 'in/disk'), 13 << 20);
 
     expect(await output(demo, 'sync in object:/demo/box/in')).toBe('Copied 2 files of 13.0M, transferring 5.0M.\n');
+    const block = filesBelow(cluster.directory).find((path) => readFileSync(path).includes(data.subarray(-64)))!;
+    writeFileSync(block, 'damage', { flag: 'r+' });
+    const damaged = await cli(['sync', 'object:/demo/box/in/disk', 'disk'], { cwd: directory, env: demo });
+    expect([damaged.status, existsSync(join(directory, 'disk'))]).toEqual([1, false]);
+    expect(await output(demo, 'sync in object:/demo/box/in --repair')).toContain('transferring 1.0M');
     await tool('swift', 'download', 'box', '--output-dir', 'swift');
     await tool('diff', '-r', 'in', 'swift/in');
     expect(statSync(join(directory, 'swift/in/note')).mtimeMs).toBe(1e12);

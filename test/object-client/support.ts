@@ -86,6 +86,7 @@ export async function startGateway() {
         ...sessionOf(user),
         deletes: false,
         isDryRun: false,
+        repairs: false,
         onProgress() {},
         onWarning: (message) => void warnings.push(message),
         ...options,

@@ -14,6 +14,8 @@ const FATAL: readonly ErrorCode[] = ['unavailable', 'no-space', 'unsupported-ver
 export interface SyncOptions {
   readonly deletes: boolean;
   readonly isDryRun: boolean;
+  /** Uploads files whose checksum matches too, so that the server verifies its blocks and replaces damaged ones. */
+  readonly repairs: boolean;
   readonly signal: AbortSignal;
   onProgress(doneBytes: number, totalBytes: number): void;
   onWarning(message: string): void;

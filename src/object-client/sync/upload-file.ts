@@ -53,7 +53,8 @@ class FileUploader {
   async sendWhole(): Promise<boolean> {
     const content = await this.file.readAll();
     await this.file.checkUnchanged();
-    const isStored = () => this.existing?.isFolderMarker === false && hasContent(this.existing, content);
+    const { repairs } = this.run.options;
+    const isStored = () => !repairs && this.existing?.isFolderMarker === false && hasContent(this.existing, content);
     // A listing shows a dynamic large object as empty.
     if (content.byteLength > 0 && isStored()) return false;
     await this.loadHeaders();
@@ -72,13 +73,15 @@ class FileUploader {
       });
     const hashmap = await this.file.hash(this.run, (fraction) => advance(fraction / 2));
     await this.file.checkUnchanged();
-    if (this.existing?.bytes === hashmap.bytes && this.existing.merkleHash === merkleHash(hashmap.hashes)) return false;
+    const { repairs, isDryRun } = this.run.options;
+    const isStored = this.existing?.bytes === hashmap.bytes && this.existing.merkleHash === merkleHash(hashmap.hashes);
+    if (isStored && !repairs) return false;
     await this.loadHeaders();
     // A hashmap that the server has to compute also makes the object's blocks available to the upload.
-    const needsHashmap = this.run.options.isDryRun || this.existing?.merkleHash === null;
+    const needsHashmap = isDryRun || this.existing?.merkleHash === null;
     const stored = needsHashmap ? await this.storedHashmap() : null;
-    if (stored !== null && isSameContent(stored, hashmap)) return false;
-    if (this.run.options.isDryRun) this.estimate(hashmap, stored);
+    if (stored !== null && isSameContent(stored, hashmap) && !repairs) return false;
+    if (isDryRun) this.estimate(hashmap, stored);
     else await this.commit(hashmap, (fraction) => advance(fraction / 2));
     return true;
   }
