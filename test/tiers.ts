@@ -25,7 +25,7 @@ const MAIN_JOB = files('e2e/main-job');
 export const SYSTEM_ON_CEPH = files('e2e/rados-*');
 
 const LONG_ONLY = [
-  ...files('e2e/soak-*', 'e2e/{containers,older-versions,qemu-migration}', 'chaos/fresh-seeds/*'),
+  ...files('e2e/soak-*', 'e2e/{containers,older-versions,qemu-migration,sync-delta}', 'chaos/fresh-seeds/*'),
   // They build the Debian package, or boot hosts with systemd.
   ...files('e2e/{debian-package*,host-setup*,journal,kubernetes-pods,operating,systemd}'),
   // Loops of faults, and the slowest files of features that CI also tests elsewhere. CI has no time for them.
@@ -70,7 +70,7 @@ const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) =>
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];
 
 /** Files of the system tier that run a second time, on Ceph. */
-export const LONG_ON_CEPH = files('e2e/lost-*');
+export const LONG_ON_CEPH = files('e2e/lost-*', 'e2e/sync-delta');
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(
