@@ -9,8 +9,11 @@ export interface Group {
   readonly members: readonly string[];
 }
 
+/** Fails unless the user is an owner of the account. */
 export async function listGroups(session: Session, account = session.account): Promise<Group[]> {
   const response = await session.send({ method: 'HEAD', resource: [account] });
+  if (response.status === 403 || response.headers['x-listing-filtered'] === 'true')
+    throw new ArchipelagoError('forbidden', `only an owner of the account '${account}' manages its shares and groups`);
   return Object.entries(expectStatus(`the account '${account}'`, response, 200, 204).headers)
     .filter(([header]) => header.startsWith(GROUP_HEADER))
     .map(([header, value]) => ({

@@ -98,7 +98,8 @@ export async function listShares(session: Session): Promise<ShareListing> {
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
 async function resolveGroups(session: Session, account: string, change: ShareChange): Promise<ShareChange> {
   const [read, write] = [checkGrantees(change.read), checkGrantees(change.write)];
-  const groups = hasGrantees(change) && !change.revokes ? await listGroups(session, account) : [];
+  // This also rejects a user who is no owner, to whom every path would seem unshared.
+  const groups = await listGroups(session, account);
   const resolve = (grantee: string) => {
     const qualified = `${ACCOUNT_PREFIX}${account}:${grantee.toLowerCase()}`;
     // The group may have been removed since it was named in the share.
@@ -146,9 +147,6 @@ async function getShare(session: Session, path: Path): Promise<Share> {
   const query = { shared: '', prefix: path.name, limit: '1' };
   const page = await session.list<ShareRow>(formatLocation(path), [path.account, path.container], query).next();
   const row: ShareRow | undefined = page.value?.rows[0];
-  // A grantee sees the shares that name it, but not their lists.
-  if (page.value?.isFiltered)
-    throw new ArchipelagoError('forbidden', `only an owner of the account '${path.account}' manages its shares`);
   return shareOf(path, row?.name === path.name ? row : { name: path.name });
 }
 

@@ -12,7 +12,7 @@ import type { SyncOptions } from '../../src/object-client/sync/run.ts';
 import { sync } from '../../src/object-client/sync/sync.ts';
 import { type RequestHeaders, send } from '../gateway/swift/client.ts';
 import { Users } from '../gateway/swift/users.ts';
-import { newWorld } from '../gateway/swift/world.ts';
+import { newWorld, type WorldParts } from '../gateway/swift/world.ts';
 
 /** Shortens the pauses between retries. */
 const hastyClock: Clock = {
@@ -25,7 +25,7 @@ const hastyClock: Clock = {
 type Interceptor = (request: HttpRequest, handle: () => Promise<HttpResponse>) => Promise<HttpResponse>;
 
 /** The users are `demo:anna` and `other:bob`, who own their accounts, and the member `demo:carl`. */
-export async function startGateway() {
+export async function startGateway(parts: Partial<WorldParts> = {}) {
   let skippedMs = 0;
   const users = new Users({
     ...hastyClock,
@@ -35,7 +35,7 @@ export async function startGateway() {
   users.set('other:bob', 'owner');
   users.set('demo:carl', 'member');
   const credentials = await users.add('demo:anna', 'owner');
-  const { swift } = newWorld(systemClock, { authentication: users.authentication });
+  const { swift } = newWorld(systemClock, { ...parts, authentication: users.authentication });
   const requests: string[] = [];
   let intercept: Interceptor = (_, handle) => handle();
   const handler = {

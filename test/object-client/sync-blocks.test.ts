@@ -145,6 +145,14 @@ describe('a session', () => {
     expect(requests).toEqual(['GET /auth/v1.0', 'GET /info']);
   });
 
+  it('names the upgrade below feature level 4', async () => {
+    const { sync, write, names } = await startGateway({ isUpgraded: async () => false });
+    write({ disk: image('a', 'b') });
+    const error = await sync('disk', DISK).catch((thrown) => thrown);
+    expect([error.code, await names()]).toEqual(['unsupported-version', []]);
+    expect(`${error.message} ${error.hint}`).toContain('cluster upgrade --finish');
+  });
+
   it('names what is wrong with the credentials', async () => {
     const options = (await startGateway()).sessionOf();
     for (const [change, message] of [

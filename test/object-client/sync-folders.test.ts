@@ -196,6 +196,9 @@ describe('--delete', () => {
     write({ 'in/dynamic': content, 'in/static': content });
     expect(await sync('in', BOX, DELETE)).toMatchObject({ files: 0, deleted: 1 });
     expect(await names()).toEqual(['dynamic', 'parts/dynamic/1', 'parts/static', 'static']);
+    await request('PUT', 'box/dynamic', 'a body', { 'x-object-manifest': 'box/parts/dynamic/' });
+    expect(await sync('in', BOX, DELETE)).toMatchObject({ files: 0, deleted: 0 });
+    await request('PUT', 'box/dynamic', '', { 'x-object-manifest': 'box/parts/dynamic/' });
     write({ 'in/dynamic': '' });
     expect(await sync('in', BOX, DELETE)).toMatchObject({ files: 1, deleted: 1 });
   });

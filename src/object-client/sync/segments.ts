@@ -15,7 +15,7 @@ export async function withoutSegments(
   const unneeded = new Map(candidates.map((object) => [`${container.name}/${object.name}`, object]));
   for (let manifests = kept; manifests.length > 0 && unneeded.size > 0; ) {
     const segments: RemoteObject[] = [];
-    await forEachBounded(manifests.filter(mayBeManifest), PARALLEL_REQUESTS, async ({ name }) => {
+    await forEachBounded(manifests, PARALLEL_REQUESTS, async ({ name }) => {
       for (const path of await segmentPaths(container, name, unneeded)) {
         const segment = unneeded.get(path);
         if (segment !== undefined) segments.push(segment);
@@ -26,9 +26,6 @@ export async function withoutSegments(
   }
   return [...unneeded.values()];
 }
-
-/** A listing describes the manifest of a dynamic large object, which is empty, and not its content. */
-const mayBeManifest = ({ bytes, merkleHash }: RemoteObject) => bytes === 0 || merkleHash === null;
 
 /** Returns paths of the form `CONTAINER/NAME`. */
 async function segmentPaths(container: Container, name: string, known: ReadonlyMap<string, unknown>) {

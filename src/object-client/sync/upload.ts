@@ -83,13 +83,20 @@ function findExtraneous(
   objects: ReadonlyMap<string, RemoteObject>,
   entries: readonly LocalEntry[],
 ): Promise<RemoteObject[]> {
-  const kinds = new Map(entries.map(({ name, kind }) => [name, kind]));
+  const local = new Map(entries.map((entry) => [entry.name, entry]));
+  const kindOf = (name: string) => local.get(name)?.kind;
   const hasCounterpart = (name: string, { isFolderMarker }: RemoteObject) =>
-    kinds.get(name) === 'file' ||
-    (isFolderMarker && (name === '' || kinds.get(name.replace(/\/$/, '')) === 'folder')) ||
+    kindOf(name) === 'file' ||
+    (isFolderMarker && (name === '' || kindOf(name.replace(/\/$/, '')) === 'folder')) ||
     // A skipped symbolic link may stand for a file or for a whole folder.
-    [...foldersAbove(name), name].some((each) => kinds.get(each) === 'special');
-  const [kept, extraneous]: [RemoteObject[], RemoteObject[]] = [[], []];
-  for (const [name, object] of objects) (hasCounterpart(name, object) ? kept : extraneous).push(object);
-  return withoutSegments(container, extraneous, kept);
+    [...foldersAbove(name), name].some((each) => kindOf(each) === 'special');
+  // A listing has no Merkle hash for a static large object, and the size of the manifest for a dynamic one.
+  const isPlain = (name: string, { bytes, merkleHash }: RemoteObject) =>
+    merkleHash !== null && bytes > 0 && kindOf(name) === 'file' && bytes === local.get(name)?.bytes;
+  const [manifests, extraneous]: [RemoteObject[], RemoteObject[]] = [[], []];
+  for (const [name, object] of objects) {
+    if (!hasCounterpart(name, object)) extraneous.push(object);
+    else if (!isPlain(name, object)) manifests.push(object);
+  }
+  return withoutSegments(container, extraneous, manifests);
 }
