@@ -33,9 +33,9 @@ export function changeSharing(
   const wasFolder = before !== null && before.grants.length > 0 && before.isFolder;
   const count = storePath(step, clock, key, before, { name, grants, link, isFolder: isFolder || wasFolder });
   if (count > SHARING_LIMITS.paths) return { refused: 'sharing-limit' };
-  // Revoking must work on a full store. A new share can revoke too, if it admits fewer users than the one above it.
-  const previous = before?.grants.length ? before.grants : (shareAbove(step, key)?.grants ?? []);
-  if (link.length > (before?.link.length ?? 0) || !grants.every((grant) => isCovered(grant, previous))) step.grow();
+  // Revoking must work on a full store.
+  const isRevocation = before !== null && link.length <= before.link.length && grants.length <= before.grants.length;
+  if (count > 0 && !(isRevocation && grants.every((grant) => isCovered(grant, before.grants)))) step.grow();
   return null;
 }
 
