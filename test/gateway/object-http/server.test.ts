@@ -99,7 +99,7 @@ describe('an upload', () => {
   });
 
   it('that ends early stores nothing', async () => {
-    const client = send('PUT /v1/AUTH_demo/box/x', `Content-Length: ${9 * MIB}`).write(Buffer.alloc(5 * MIB));
+    const client = send('PUT /v1/AUTH_demo/box/x', `Content-Length: ${9 * MIB}`).write(Buffer.alloc(5 * MIB, 'x'));
     // The upload is in flight: its first block is in the store.
     await expect.poll(async () => (await world.blockStore.status()).usedBytes, { timeout: 60_000 }).toBeGreaterThan(0);
     client.socket.destroy();
@@ -124,6 +124,11 @@ describe('an upload', () => {
     await send('GET /v1/AUTH_demo/box/x').answer(/ 404 /);
   });
 
+  it('with an unsupported transfer coding gets 501, whatever its body is', async () => {
+    const client = send('PUT /v1/AUTH_demo/box/x', 'Transfer-Encoding: gzip,chunked').write('no chunk');
+    expect(await client.end()).toMatch(/^HTTP\/1.1 501 /);
+  });
+
   it('is rejected if it declares two conflicting lengths', async () => {
     const client = send('PUT /v1/AUTH_demo/box/x', 'Content-Length: 3', 'Transfer-Encoding: chunked').write(
       '0\r\n\r\n',
@@ -135,11 +140,11 @@ describe('an upload', () => {
 describe('a download', () => {
   it('that fails midway aborts the connection, and never looks like a shorter object', async () => {
     await send('PUT /v1/AUTH_demo/box/x', `Content-Length: ${12 * MIB}`)
-      .write(Buffer.alloc(12 * MIB, 'x'))
+      // The blocks must differ, or they would be one block object.
+      .write(Buffer.alloc(12 * MIB, 'xyz'))
       .answer(/ 201 /);
     const { object } = await world.objects.look({ account: 'demo', container: 'box', name: 'x' });
-    const { generation, first } = object!.blocks[0]!;
-    await world.blockStore.remove('object', [{ generation, index: first + 2 }]);
+    await world.blockStore.remove('object', [object!.pieces![2]!.block!]);
     const answer = await send('GET /v1/AUTH_demo/box/x').end();
     expect(answer).toMatch(/^HTTP\/1.1 200 [\s\S]*Content-Length: 12582912\r\n/);
     expect(answer.length).toBeGreaterThan(4 * MIB);
