@@ -3,7 +3,7 @@ import { STATUS_CODES } from 'node:http';
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, text } from '../object-http/exchange.ts';
 import { bulkResponse, reportResponse } from './bulk.ts';
-import { downloadResponse } from './downloads.ts';
+import { adaptToRclone, downloadResponse } from './downloads.ts';
 import { formOf } from './listing.ts';
 import { parseManifest } from './manifest-input.ts';
 import { isTrue, type SwiftRequest } from './parsing.ts';
@@ -29,7 +29,8 @@ export async function download(request: SwiftRequest, context: core.ObjectContex
   const object = await core.getObject(context);
   const isPart = object.large?.kind === 'static' && query.has('part-number');
   const response = isPart ? await downloadPart(request, context, object) : downloadResponse(object, headers);
-  return { ...response, headers: { ...response.headers, ...pithosHeaders(context, object) } };
+  const shown = adaptToRclone(request, object, response.headers);
+  return { ...response, headers: { ...shown, ...pithosHeaders(context, object) } };
 }
 
 /**

@@ -3,6 +3,7 @@
  * has posted, or that it may read anyway.
  */
 import { hash } from 'node:crypto';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { Identity } from '../auth/authentication.ts';
 import { objectKey } from '../core/keys.ts';
 import {
@@ -84,7 +85,7 @@ export class HashmapBlocks {
     const { core, principal, resource } = this.context;
     const { uploader } = this.page;
     const usesIndex = principal.identity?.isMember === false;
-    for (const hashes of this.pages([...this.sources.keys()])) {
+    for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
       const found = await core.index.findHashes({ uploader, usesIndex, hashes });
       for (const [place, { posted, indexed, countedBytes, hasEntry }] of found.entries()) {
         Object.assign(this.sources.get(hashes[place]!)!, { posted, readable: indexed === null ? [] : [indexed] });
@@ -92,7 +93,10 @@ export class HashmapBlocks {
         if (hasEntry) this.entries.push(hashes[place]!);
       }
     }
-    await this.findInReplaced();
+    await this.findInReplaced().catch((error: unknown) => {
+      // The replaced object has lost a page of its list, or was purged meanwhile. The client posts those blocks.
+      if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
+    });
     return [...this.sources.values()].every(({ posted, readable }) => posted !== null || readable.length > 0);
   }
 
@@ -110,7 +114,7 @@ export class HashmapBlocks {
   /** Keeps the blocks that were found for the next request, and returns the other hashes. */
   async reserve(): Promise<string[]> {
     const missing: string[] = [];
-    for (const hashes of this.pages([...this.sources.keys()])) {
+    for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
       const blocks = hashes.map((sha256) => ({ sha256, found: this.sources.get(sha256)!.readable[0] ?? null }));
       missing.push(...(await this.context.core.index.reserveBlocks({ ...this.page, blocks })));
     }
@@ -119,7 +123,15 @@ export class HashmapBlocks {
 
   /** Must follow the commit. */
   async take(): Promise<void> {
-    for (const hashes of this.pages(this.entries)) await this.context.core.index.takeBlocks({ ...this.page, hashes });
+    const progress = () => {
+      try {
+        this.progress();
+      } catch {
+        // The blocks must leave the quota even if the client has disconnected.
+      }
+    };
+    for (const hashes of pagesOf(this.entries, progress))
+      await this.context.core.index.takeBlocks({ ...this.page, hashes });
   }
 
   /** Yields the verified pieces. After a damaged block it verifies the rest, so that one response names all of them. */
@@ -165,11 +177,11 @@ export class HashmapBlocks {
       sources.readable = sources.readable.filter((each) => !isSameBlock(each.block, block));
     }
   }
+}
 
-  private *pages(hashes: readonly string[]): Generator<string[]> {
-    for (let first = 0; first < hashes.length; first += PAGE_PIECES) {
-      yield hashes.slice(first, first + PAGE_PIECES);
-      this.progress();
-    }
+function* pagesOf(hashes: readonly string[], progress: () => void): Generator<string[]> {
+  for (let first = 0; first < hashes.length; first += PAGE_PIECES) {
+    yield hashes.slice(first, first + PAGE_PIECES);
+    progress();
   }
 }

@@ -149,6 +149,15 @@ describe('knowing a hash', () => {
     expect((await anonymous.post(SMALL, 'demo/box')).status).toBe(401);
   });
 
+  it('gives a sharee the blocks of the shared object that it replaces, and no others', async () => {
+    const { anna, bob } = await newPithos();
+    await anna.request('PUT', 'demo/box/private', {}, SECRET);
+    await anna.request('PUT', 'demo/box/a', { 'x-object-sharing': 'write=other' }, SMALL);
+    expect(await bob.putHashmap('demo/box/a', hashmapOf(SECRET))).toEqual(missing(SECRET));
+    expect(await bob.putHashmap('demo/box/a', hashmapOf(SMALL))).toBe(201);
+    expect((await bob.request('GET', 'demo/box/private?hashmap')).status).toBe(403);
+  });
+
   it('gives nothing to a temporary URL', async () => {
     const { anna, anonymous, signedPut } = await newPithos();
     await anna.request('PUT', 'demo/box/a', {}, SECRET);
@@ -262,6 +271,16 @@ describe('a damaged block', () => {
     expect(await core.index.findBlock({ account: 'other', sha256: hashOf(SECRET) })).toBeNull();
     expect(await bob.upload('other/box/a', SECRET)).toBe(201);
     expect(await bob.read('other/box/a')).toBe(String(SECRET));
+  });
+
+  it('or page in the replaced object does not prevent its repair', async () => {
+    const { anna, table } = await newPithos();
+    const hashmap = { bytes: 9 * BLOCK, hashes: [...Array.from({ length: 8 }, () => ZERO_HASH), hashOf(SMALL)] };
+    await anna.post(SMALL);
+    await anna.putHashmap('demo/box/a', hashmap);
+    const pages = table.entries.filter(({ key, blocks }) => String(key).startsWith('l') && blocks.length > 0);
+    await table.change([], () => ({ result: null, put: [], remove: pages.map(({ key }) => key) }));
+    expect([pages.length, await anna.putHashmap('demo/box/a', hashmap)]).toEqual([1, 201]);
   });
 
   it('of a failing store is not forgotten', async () => {

@@ -1,6 +1,8 @@
 /** The requests that kamaki 0.17 sends, with its spelling of flags, and the responses that it needs. */
 import { describe, expect, it, vi } from 'vitest';
+import type { Generation } from '../../../src/base/index.ts';
 import { ZERO_HASH } from '../../../src/objects/core/pieces.ts';
+import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { BLOCK, hashmapOf, hashOf, newPithos } from './pithos.ts';
 
 const TEXT = Buffer.from('some text');
@@ -93,6 +95,48 @@ describe('kamaki', () => {
     expect((await anna.request('POST', 'demo/box/a?update', many)).status).toBe(400);
   });
 
+  it('shares, publishes, and manages groups and limits', async () => {
+    const { anna, bob, swift } = await newPithos();
+    await anna.request('PUT', 'demo/box/a', {}, TEXT);
+    const update = async (path: string, headers: Record<string, string>) =>
+      (await anna.request('POST', `${path}?update`, headers)).status;
+    const statuses = [
+      await update('demo', { 'x-account-group-team': 'AUTH_other' }),
+      await update('demo/box', { 'x-container-policy-quota': '1000' }),
+      await update('demo/box/a', { 'x-object-sharing': 'write=AUTH_demo:team;read=AUTH_third' }),
+      await update('demo/box/a', { 'x-object-public': 'True' }),
+    ];
+    expect(statuses).toEqual([202, 202, 202, 202]);
+    expect((await anna.request('HEAD', 'demo/box/a')).headers['x-object-public']).toMatch(/^http:/);
+    expect(JSON.parse(await anna.read('demo/box?shared=None&format=json'))).toMatchObject([{ name: 'a' }]);
+    const headers = { 'x-auth-token': bob.token };
+    const sharers = await swift.handle({ method: 'GET', url: '/v1/?format=json', origin: '', headers });
+    expect(JSON.parse(String(sharers.body))).toEqual([{ name: 'AUTH_demo', last_modified: expect.any(String) }]);
+    expect(await bob.upload('demo/box/a', Buffer.from('from bob'))).toBe(201);
+    expect(await update('demo/box/a', { 'x-object-sharing': '' })).toBe(202);
+    expect((await anna.request('HEAD', 'demo/box/a')).headers).not.toHaveProperty('x-object-sharing');
+  });
+
+  it('lists, reads and copies versions, and a move keeps those of its source', async () => {
+    const { anna } = await newPithos();
+    await anna.request('POST', 'demo/box?update', { 'x-container-policy-versioning': 'auto' });
+    await anna.post(TEXT);
+    const created = await anna.request('PUT', 'demo/box/a?hashmap=True', {}, JSON.stringify(hashmapOf(TEXT)));
+    const version = String(created.headers['x-object-version']);
+    await anna.upload('demo/box/a', Buffer.from('newer'));
+    const { versions } = JSON.parse(await anna.read('demo/box/a?version=list&format=json'));
+    expect(versions).toEqual([Number(version), expect.any(Number)].map((number) => [number, expect.any(String)]));
+    expect((await anna.request('PUT', 'demo/box/b', { 'x-move-from': '/box/a' }, '')).status).toBe(201);
+    expect(JSON.parse(await anna.read(`demo/box/a?version=${version}&hashmap=True`))).toMatchObject(hashmapOf(TEXT));
+    const from = { 'x-copy-from': '/box/a', 'x-source-account': 'AUTH_demo', 'x-source-version': version };
+    expect((await anna.request('PUT', 'demo/box/c', from, '')).status).toBe(201);
+    expect(await Promise.all(['', '/b', '/c'].map((name) => anna.read(`demo/box${name}`)))).toEqual([
+      'b\nc\n',
+      'newer',
+      String(TEXT),
+    ]);
+  });
+
   it('deletes a folder, empties a container and deletes it', async () => {
     const { anna, carl, table } = await newPithos();
     for (const name of ['dir', 'dir/', 'dir/a', 'dir/b/c', 'dir2', 'loose/a'])
@@ -175,6 +219,28 @@ describe('a move', () => {
     await anna.request('DELETE', `${account}/box/b`);
     await collectNow();
     expect(blockCount()).toBe(0);
+  });
+
+  it("takes a snapshot's copy, and is applied once if its response is lost", async () => {
+    const snapshots = new SnapshotsInMemory();
+    const { anna, objects, collectNow } = await newPithos({ snapshots: snapshots.of(1) });
+    const ids = { account: 'demo', container: 'box', name: 'a', upload: 'first', generation: 1 as Generation };
+    const fields = { conditions: {}, headers: {}, deleteAt: null, contentType: 'a/b' };
+    await objects.copySnapshot({ ...ids, ...fields, snapshotId: snapshots.add(BLOCK) });
+    const copySnapshot = objects.copySnapshot.bind(objects);
+    vi.spyOn(objects, 'copySnapshot').mockImplementation(async (request) => {
+      const attempt = { id: `${objects.stamp()}gateway:0`, isRetry: false };
+      await objects['receipts'].hasExpired(attempt);
+      await copySnapshot(request, attempt);
+      await anna.request('PUT', 'demo/box/a', {}, 'newer');
+      return copySnapshot(request, { ...attempt, isRetry: true });
+    });
+    expect((await anna.request('MOVE', 'demo/box/a', { destination: 'box/b' })).status).toBe(201);
+    await collectNow();
+    expect(await anna.read('demo/box/a')).toBe('newer');
+    expect((await anna.request('HEAD', 'demo/box/b')).headers['content-length']).toBe(BLOCK);
+    // The volume's snapshot, and that of the moved object.
+    expect(snapshots.present.size).toBe(2);
   });
 
   it('takes the source that is there when it commits', async () => {
