@@ -39,6 +39,12 @@ const BULKY = Object.fromEntries(
 );
 const BULKY_OBJECTS = 10;
 
+/**
+ * The blocks of the objects `object-2` and `journaled`, by the value that fills them. The sweep damages no other block,
+ * because volumes have no checksums.
+ */
+export const isVerifiedBlock = (data: Uint8Array): boolean => data[0] === 32 || data[0] === 41;
+
 export const FEATURES: Readonly<Record<string, Feature>> = {
   'a volume with several map pages, a checkpoint and a journal': {
     async checkpointed(client) {

@@ -3,10 +3,12 @@
  * run garbage collection, and put the object back. While it is damaged, each read must be correct or fail. Afterwards
  * everything must be intact, also after another restart.
  */
+
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import type { AllowanceName } from './allowances.ts';
 import type { Contents } from './contents.ts';
 import { applyDamage, type Damage, damagesOf, describeDamage, putBack } from './damages.ts';
+import { isVerifiedBlock } from './features.ts';
 import { type Situation, situationsOf } from './situations.ts';
 import type { SweptStore } from './store.ts';
 import { type SavedCluster, Trial } from './trial.ts';
@@ -99,7 +101,7 @@ async function* runCases(
   await first.trial.cluster.killAll();
   for (const [object, content] of [...saved.image].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const kind = store.kindOf(object);
-    if (kind === 'block') continue;
+    if (kind === 'block' && !isVerifiedBlock(content.data)) continue;
     for (const damage of damagesOf(store, object, content)) {
       const name = `${situation.name}: ${describeDamage(damage)}`;
       if (!isChosen(name) || (situation.concernsOnlyLogs && (kind !== 'log' || damage.attribute !== null))) continue;

@@ -29,7 +29,7 @@ requireTools(['qemu-io', 'curl'])('a scrub', () => {
     const request = (method: string, name: string, body?: Buffer) =>
       requestObject(service, 0, `box/${name}`, { method, ...(body && { body }), timeoutMs: 60_000 });
     expect(await request('PUT', 'image', content)).toMatchObject({ status: 201 });
-    await cluster.json('volume', 'clone', '/demo/box/image', 'vm');
+    await cluster.json('volume', 'clone', 'object:/demo/box/image', 'vm');
     await damage(content, flipBit);
     await damage(written, (block) => block.subarray(0, 4096));
     expect((await scrub(cluster)).names).toEqual(['/demo/box/image', 'monday', 'vm']);

@@ -46,7 +46,7 @@ async function useAfterUpgrade(stop: (cluster: Cluster) => Promise<void>): Promi
   const request = requester(service, 0);
   const contents = { image: IMAGE, small: SMALL, empty: Buffer.alloc(0), versioned: randomBytes(MIB) };
   for (const [name, content] of Object.entries(contents)) await request('PUT', `box/${name}`, content);
-  await cluster.json('volume', 'clone', '/demo/box/image', 'before');
+  await cluster.json('volume', 'clone', 'object:/demo/box/image', 'before');
   await stop(cluster);
   cluster.launcher = LAUNCHER;
   await cluster.up();
@@ -65,7 +65,7 @@ async function useAfterUpgrade(stop: (cluster: Cluster) => Promise<void>): Promi
     for (const name of ['etag', 'x-timestamp']) expect(after.headers.get(name)).toBe(before.headers.get(name));
   }
   await cluster.json('volume', 'hash', 'monday');
-  await cluster.json('volume', 'clone', '/demo/box/image', 'after');
+  await cluster.json('volume', 'clone', 'object:/demo/box/image', 'after');
   await cluster.json('gc', 'run', '--now');
   expect(await cluster.json('account', 'ls')).toMatchObject([{ unpackedBytes: 0 }]);
   expect(await cluster.json('objects', 'check')).toMatchObject({ ok: true });

@@ -117,8 +117,8 @@ export class OwnedIndex {
     while (!this.isStopped && (await service.sweep(SWEEP_BATCH, startedMs))) await nextTurn();
     if (context.clock.nowMs() - this.checkpointedAtMs >= CHECKPOINT_MS) {
       this.checkpointedAtMs = context.clock.nowMs();
-      await this.removeOrphanedHashmaps();
       if (table.hasChanges) await table.checkpoint();
+      await this.removeOrphanedHashmaps();
     }
     if (this.isStopped || context.level() < RECEIPTS_LEVEL) return;
     const recorded = service.recordTime(startedMs);

@@ -105,7 +105,7 @@ export class ScrubSchedule {
     recorded: { progress: ScrubProgress; isPeriodic: boolean },
     signal: AbortSignal,
   ): Promise<unknown> {
-    const { config, registry, barrier, propose, clock, log, runProcess = runScrubProcess } = this.options;
+    const { config, propose, clock, log, runProcess = runScrubProcess } = this.options;
     const everyMs = recorded.isPeriodic ? RECORD_MS.periodic : RECORD_MS.requested;
     let { progress } = recorded;
     let recordAtMs = clock.nowMs() + everyMs;
@@ -121,9 +121,8 @@ export class ScrubSchedule {
     };
     const handlers = { scrubbed, volumes: ({ from }: { from: VolumeId }) => this.volumes(from) };
     for (let attempt = 1; !signal.aborted; attempt++) {
-      const outcome = await barrier()
-        .then(() => ({ config, from: progress, hasIndex: registry.table() !== null }))
-        .then((parameters) => runProcess('scrub', parameters, { handlers, clock, signal }))
+      const outcome = await this.hasIndex()
+        .then((hasIndex) => runProcess('scrub', { config, from: progress, hasIndex }, { handlers, clock, signal }))
         .catch((error: unknown) => ArchipelagoError.from(error, 'scrubbing'));
       await recording;
       if (signal.aborted) break;
@@ -138,6 +137,15 @@ export class ScrubSchedule {
       await pause(clock, ATTEMPT_PAUSE_MS, signal);
     }
     return null;
+  }
+
+  private async hasIndex(): Promise<boolean> {
+    const { registry, barrier } = this.options;
+    await barrier();
+    if (!registry.collection().suspended) return registry.table() !== null;
+    throw new ArchipelagoError('conflict', 'the registry may lack objects and snapshots after a recovery', {
+      hint: 'run `archipelago gc adopt` first',
+    });
   }
 
   private async volumes(from: VolumeId) {

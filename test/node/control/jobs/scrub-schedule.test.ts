@@ -56,6 +56,7 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
     processes,
     createIndex: () => harness.do({ type: 'createTable', createdAt: now() }),
     request: () => harness.do<'beginScrub'>({ type: 'beginScrub', startedAt: now(), isPeriodic: false }),
+    recover: () => harness.do({ type: 'recover', incarnation: 1 }),
     cancel: () => harness.do({ type: 'cancelScrub', run: registry.scrub().run, canceledAt: now() }),
     /** Returns the total number of processes that were started. */
     async pass(ms: number): Promise<number> {
@@ -127,4 +128,12 @@ it('records a lasting failure without losing the progress, and tries again later
   expect([await node.pass(299_000), await node.pass(1000)]).toEqual([3, 4]);
   await failThrice();
   expect([node.request(), await node.pass(0), node.processes[6]?.from]).toEqual([1, 7, HALFWAY]);
+});
+
+it('reports no result before the data of a recovered cluster was adopted', async () => {
+  const node = leader();
+  node.recover();
+  node.request();
+  expect([await node.pass(1000), await node.pass(1000)]).toEqual([0, 0]);
+  expect(node.registry.scrub().running?.error?.hint).toContain('gc adopt');
 });
