@@ -205,7 +205,7 @@ export class PiecesSimulation extends IndexSimulation {
       for await (const chunk of reader.read(record, 0, record.size))
         checkBlock(content.etag, place, String(content.values[place++]), String(chunk[0]));
     }).catch((error: unknown) => {
-      if (error instanceof ArchipelagoError) checkFound(error);
+      if (error instanceof ArchipelagoError) checkFound(error.cause instanceof ArchipelagoError ? error.cause : error);
       throw error;
     });
     this.counts.reads++;

@@ -13,6 +13,7 @@ const DOWNLOAD_BYTES = 256 << 20;
 const LARGEST_CHUNK_BYTES = 1 << 20;
 /** All downloads share these, so a consumer must not modify a chunk. */
 const ZEROS = Buffer.alloc(LARGEST_CHUNK_BYTES);
+const DAMAGE_HINT = '`archipelago scrub run` names the damaged objects; upload them again';
 
 export type Content = ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot'>>;
 
@@ -124,7 +125,7 @@ export class ContentReader {
     throw new ArchipelagoError(
       'corrupt',
       `block object ${block.index} of generation ${block.generation} fails its checksum at byte ${mismatch}`,
-      { hint: '`archipelago scrub run` names the damaged objects; upload them again' },
+      { hint: DAMAGE_HINT },
     );
   }
 
@@ -137,6 +138,11 @@ export class ContentReader {
     const object = this.options.blockStore.immutableObject(generation, index);
     try {
       await storeCall((waiter) => object.read(offset, into, waiter));
+    } catch (cause) {
+      if (!(cause instanceof ArchipelagoError) || cause.code !== 'not-found') throw cause;
+      // `not-found` would mean that the object itself does not exist.
+      const message = `block object ${index} of generation ${generation} is missing`;
+      throw new ArchipelagoError('corrupt', message, { cause, hint: DAMAGE_HINT });
     } finally {
       object.release();
     }

@@ -176,7 +176,7 @@ export class Verifier {
 
 function describe({ code, message, cause }: ArchipelagoError, offset: number): string {
   const what = `the block at byte ${offset}`;
-  // The reader of a snapshot reports a missing block as `corrupt`.
+  // The readers report a missing block as `corrupt`.
   if ((cause instanceof ArchipelagoError ? cause.code : code) === 'not-found') return `${what} is missing`;
   return code === 'corrupt' ? `${what} fails its checksum` : `${what} is unreadable: ${message}`;
 }
