@@ -36,6 +36,7 @@ const LONG_ONLY = [
     'e2e/{scrub-faults,upgraded-objects}',
     'e2e/pithos-cluster',
     'e2e/image-clones',
+    'e2e/versions-and-quotas',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',
@@ -70,7 +71,7 @@ const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) =>
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];
 
 /** Files of the system tier that run a second time, on Ceph. */
-export const LONG_ON_CEPH = files('e2e/lost-*', 'e2e/sync-delta');
+export const LONG_ON_CEPH = files('e2e/lost-*', 'e2e/sync-delta', 'e2e/versions-and-quotas');
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(

@@ -31,12 +31,26 @@ it('lists usage, accounts without users, and unknown counts', async () => {
   };
   vi.spyOn(node.admin, 'listAccounts').mockResolvedValue([known!, closed]);
   const { stdout } = await run('account', 'ls');
-  expect(stdout).toMatch(/ anna .* 2 +3K +0 +0\ngone +- +- +- +\? +\? +\? +2\n/);
+  expect(stdout).toMatch(/ anna .* 2 +3K +0 +0 +1K +25% of 16K\ngone +- +- +- +\? +\? +\? +2 +\? +\?\n/);
   expect((await run('account', 'ls', '--json')).json).toMatchObject([{ user: 'anna', bytes: 3072 }]);
   expect((await run('account', 'ls', '--json', '--all')).json).toMatchObject([
     { user: 'anna' },
     { account: 'gone', user: null },
   ]);
+});
+
+it('shows, sets and removes a quota', async () => {
+  const set = vi.spyOn(node.admin, 'setQuota');
+  expect((await run('account', 'quota', 'demo')).stdout).toMatch(/bytes +4K +16K +25%\ndemo +objects +3 +none +-\n/);
+  for (const option of ['--bytes=-1', '--bytes=9000000P', '--objects=1K'])
+    expect((await run('account', 'quota', 'demo', option, '--json')).json).toMatchObject({
+      error: { code: 'invalid-argument' },
+    });
+  expect(set).not.toHaveBeenCalled();
+  expect((await run('account', 'quota', 'demo', '--bytes', '100', '--objects', 'none', '--json')).json).toMatchObject({
+    quotaBytes: 100,
+    quotaObjects: null,
+  });
 });
 
 it('prints the credentials as a shell command, for any key', async () => {

@@ -1,11 +1,12 @@
 /** Object versions through the requests of Swift and Pithos. */
-import { createHmac } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { nextNumber } from '../../../src/objects/core/versions.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { INCARNATION_RANGE } from '../../../src/registry/recovery.ts';
 import { newSession, type Session, type VersionRow } from './session.ts';
+import { BOX, newSharers } from './sharers.ts';
 
 const ENABLED = { 'x-versions-enabled': 'true' };
 const SUSPENDED = { 'x-versions-enabled': 'false' };
@@ -235,6 +236,25 @@ it('gives old versions only to the owners of the account', async () => {
   expect(session.table.entries).toEqual(before);
 });
 
+it('shows old versions neither through a share nor through a public link', async () => {
+  const { must, status, share, publish, fetch } = await newSharers(['folder/a']);
+  const path = `${BOX}/folder/a`;
+  await must(`POST ${BOX}`, ENABLED);
+  const current = (await must(`PUT ${path}`, {}, 'new')).headers['x-object-version-id'];
+  await share('folder', 'write=other');
+  const link = await publish('folder/a');
+  const lines = [
+    `GET ${path}?version-id=null`,
+    `GET ${path}?version=list`,
+    `GET ${BOX}?versions`,
+    `DELETE ${path}?version-id=${current}`,
+  ];
+  expect(await Promise.all(lines.map((line) => status('bob', line)))).toEqual([403, 403, 403, 403]);
+  expect((await fetch(`${link}?version-id=null`)).text).toBe('new');
+  await must(`DELETE ${path}?version-id=${current}`);
+  expect((await fetch(link)).status).toBe(404);
+});
+
 it('stores nothing new at level 3, and keeps its objects as null versions afterwards', async () => {
   let isUpgraded = false;
   session = await newSession(SUSPENDED, { isUpgraded: async () => isUpgraded });
@@ -248,6 +268,9 @@ it('stores nothing new at level 3, and keeps its objects as null versions afterw
   await owner('POST', '/box', ENABLED);
   const one = await put('a', 'new');
   expect([await ids(), await read('a?version-id=null')]).toEqual([[one, 'null'], 'old']);
+  const hashmap = String(await read('a?version-id=null&hashmap&format=json'));
+  expect(JSON.parse(hashmap).hashes).toEqual([hash('sha256', 'old')]);
+  expect(await read('a')).toBe('new');
   await remove(`a?version-id=${one}`);
   expect(await read('a')).toBe('old');
 });
