@@ -3,15 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { type Cluster, prepareCluster } from '../../chaos/process/cluster.ts';
-import { allocatedBytes } from '../../chaos/process/store-files.ts';
 import { requireTools } from '../support/tools.ts';
-import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
+import { CEPH_TOOLS } from './support/ceph.ts';
 import { compare, qemuIo } from './support/clients.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { isGatewayUp } from './support/object-clients.ts';
-import { atTestEnd, LAUNCHER, run } from './support/processes.ts';
-import { newPlace } from './support/rados.ts';
+import { LAUNCHER, run } from './support/processes.ts';
+import { type MeasuredCluster, startMeasuredCluster } from './support/store-bytes.ts';
 import { eventually } from './support/wait.ts';
 
 const MIB = 1 << 20;
@@ -26,20 +24,6 @@ const WRITES = [
   { offset: 132 * MIB + 512, length: 512, byte: 4 },
 ];
 
-/** Prints the total size of the objects in a namespace. */
-const RADOS_BYTES = `
-import rados, sys
-conf, user, namespace, *pools = sys.argv[1:]
-total = 0
-with rados.Rados(conffile=conf, rados_id=user) as cluster:
-    for pool in pools:
-        with cluster.open_ioctx(pool) as io:
-            io.set_namespace(namespace)
-            for each in io.list_objects():
-                try: total += each.stat()[0]
-                except rados.ObjectNotFound: pass
-print(total)`;
-
 /** Three segments of 64 MiB, with holes, repeated blocks, blocks that end in zeros, and a short last block. */
 function newBlocks(): Buffer[] {
   const repeated = randomBytes(BLOCK_BYTES);
@@ -52,7 +36,7 @@ function newBlocks(): Buffer[] {
   return [...blocks, randomBytes(MIB + 1536)];
 }
 
-async function cloneEachUpload(cluster: Cluster, storeBytes: () => Promise<number>): Promise<void> {
+async function cloneEachUpload({ cluster, storeBytes }: MeasuredCluster): Promise<void> {
   const { key, authUrl } = await cluster.jsonVia<{ key: string; authUrl: string }>('n1', 'account', 'create', 'demo');
   await eventually('the object gateway is up', () => isGatewayUp(authUrl));
   const options = {
@@ -123,29 +107,10 @@ async function cloneEachUpload(cluster: Cluster, storeBytes: () => Promise<numbe
   });
 }
 
-requireTools(TOOLS)('an uploaded image in a file store', () => {
-  daemonTest('is cloned without copying, and the clone outlives it', async () => {
-    const cluster = await prepareCluster(atTestEnd);
-    await cluster.up('--store', 'file');
-    await cloneEachUpload(cluster, async () => allocatedBytes(join(cluster.directory, 'store')));
-  });
-});
-
-requireTools([...TOOLS, ...CEPH_TOOLS])('an uploaded image on Ceph', () => {
-  daemonTest('is cloned without copying, and the clone outlives it', async () => {
-    const { confFile, user, namespace, mapsPool, blocksPool } = newPlace(await sharedCeph());
-    const cluster = await prepareCluster(atTestEnd);
-    await cluster.up(
-      '--store',
-      'rados',
-      '--ceph-conf',
-      confFile,
-      '--ceph-user',
-      `client.${user}`,
-      '--ceph-namespace',
-      namespace,
+for (const store of ['file', 'rados'] as const) {
+  requireTools(store === 'file' ? TOOLS : [...TOOLS, ...CEPH_TOOLS])(`an uploaded image in a ${store} store`, () => {
+    daemonTest('is cloned without copying, and the clone outlives it', async () =>
+      cloneEachUpload(await startMeasuredCluster(store)),
     );
-    const place = [confFile, user, namespace, mapsPool, blocksPool];
-    await cloneEachUpload(cluster, async () => Number(await run('/usr/bin/python3', ['-c', RADOS_BYTES, ...place])));
   });
-});
+}

@@ -1,9 +1,12 @@
 /** The space that each account uses, read from the object index by its owner. */
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import { accountOf, diskOf } from '../codec.ts';
-import { accountKey, diskKey, next, objectKey, parseTombstoneKey, prefixEnd } from '../core/keys.ts';
+import { accountKey, diskKey, next, type ObjectKey, objectKey, parseTombstoneKey, prefixEnd } from '../core/keys.ts';
 import { quotaStatus } from '../core/quotas.ts';
+import type { ObjectRecord } from '../core/records.ts';
 import { objectOf } from '../object-codec.ts';
+import { historyKey, oldVersionOf } from '../version-codec.ts';
+import { entryPages } from './scans.ts';
 
 /** Nodes of version 0.3.0 do not implement the call `accountUsage`. */
 export const ACCOUNT_USAGE_LEVEL = 4;
@@ -61,13 +64,28 @@ async function unpackedBytesByAccount(
     for (const entry of page.entries) {
       // The key of a disk begins like the key of a tombstone.
       const { place, upload } = parseTombstoneKey(entry.key);
-      const [object, disk] = [objectOf(await table.get(objectKey(place))), diskOf(entry)!];
-      // The disk of a deleted object is garbage, and the disk of a large raw image consists of the object's own blocks.
-      if (object?.upload !== upload || object.blocks[0]?.generation === disk.blocks[0]?.generation) continue;
+      const [object, disk] = [await findUpload(table, place, upload), diskOf(entry)!];
+      // The disk of a deleted object is garbage, and that of a raw image without pieces may be the object's own blocks.
+      if (object === null || object.blocks[0]?.generation === disk.blocks[0]?.generation) continue;
       const blocks = disk.blocks.reduce((sum, { count }) => sum + count, 0);
       totals.set(place.account, (totals.get(place.account) ?? 0) + Math.min(disk.size, blocks * disk.blockBytes));
     }
     from = page.next;
   }
   return totals;
+}
+
+/** Returns the current object or the old version with this upload id. */
+async function findUpload(
+  table: Pick<Table, 'get' | 'scan'>,
+  place: ObjectKey,
+  upload: string,
+): Promise<ObjectRecord | null> {
+  const current = objectOf(await table.get(objectKey(place)));
+  if (current?.upload === upload) return current;
+  for await (const entries of entryPages(table, historyKey(place))) {
+    const version = entries.map(oldVersionOf).find((each) => each?.upload === upload);
+    if (version) return version;
+  }
+  return null;
 }

@@ -102,6 +102,25 @@ describe('at feature level 4', () => {
     }
   });
 
+  it('an unpacked image stays with an old version, and serves clones when that is current again', async () => {
+    const remove = (version: unknown) =>
+      cluster.store(anna, { method: 'DELETE', path: `demo/images/disk?version-id=${version}` });
+    const currentVersion = async () =>
+      (await cluster.request({ method: 'HEAD', path: 'demo/images/disk' }, anna)).headers['x-object-version-id'];
+    await post('images', { 'x-versions-enabled': 'true' });
+    await put('images/disk', gzipSync(TAIL));
+    expect(await cloneAndCompare(TAIL)).toBe(1);
+    const first = await currentVersion();
+    await put('images/disk', A);
+    expect([await cloneAndCompare(A), await unpackedBytes()]).toEqual([0, 1024]);
+    await remove(await currentVersion());
+    expect([await cloneAndCompare(TAIL), await unpackedBytes()]).toEqual([0, 1024]);
+    await cluster.store(anna, { method: 'DELETE', path: 'demo/images/disk' });
+    await expect(clone()).rejects.toMatchObject({ code: 'not-found' });
+    await remove(first);
+    expect(await unpackedBytes()).toBe(0);
+  });
+
   it('a segment that is a snapshot is copied', async () => {
     await put('images/disk', '', { 'x-object-manifest': 'snapshots/monday' });
     expect(await cloneAndCompare(Buffer.concat([Buffer.from('of monday')], 512))).toBe(1);

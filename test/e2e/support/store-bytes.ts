@@ -1,0 +1,49 @@
+/** A cluster of three nodes, and the space that its store uses. */
+import { join } from 'node:path';
+import { type Cluster, prepareCluster } from '../../../chaos/process/cluster.ts';
+import { allocatedBytes } from '../../../chaos/process/store-files.ts';
+import { sharedCeph } from './ceph.ts';
+import { atTestEnd, run } from './processes.ts';
+import { newPlace } from './rados.ts';
+
+/** Prints the total size of the objects in a namespace. */
+const RADOS_BYTES = `
+import rados, sys
+conf, user, namespace, *pools = sys.argv[1:]
+total = 0
+with rados.Rados(conffile=conf, rados_id=user) as cluster:
+    for pool in pools:
+        with cluster.open_ioctx(pool) as io:
+            io.set_namespace(namespace)
+            for each in io.list_objects():
+                try: total += each.stat()[0]
+                except rados.ObjectNotFound: pass
+print(total)`;
+
+export interface MeasuredCluster {
+  readonly cluster: Cluster;
+  readonly storeBytes: () => Promise<number>;
+}
+
+/** The cluster ends with the test. */
+export async function startMeasuredCluster(store: 'file' | 'rados'): Promise<MeasuredCluster> {
+  if (store === 'file') {
+    const cluster = await prepareCluster(atTestEnd);
+    await cluster.up('--store', store);
+    return { cluster, storeBytes: async () => allocatedBytes(join(cluster.directory, 'store')) };
+  }
+  const { confFile, user, namespace, mapsPool, blocksPool } = newPlace(await sharedCeph());
+  const cluster = await prepareCluster(atTestEnd);
+  await cluster.up(
+    '--store',
+    store,
+    '--ceph-conf',
+    confFile,
+    '--ceph-user',
+    `client.${user}`,
+    '--ceph-namespace',
+    namespace,
+  );
+  const place = [confFile, user, namespace, mapsPool, blocksPool];
+  return { cluster, storeBytes: async () => Number(await run('/usr/bin/python3', ['-c', RADOS_BYTES, ...place])) };
+}
