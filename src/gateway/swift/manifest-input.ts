@@ -3,6 +3,8 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteRange, parseSegmentPath, type RequestedEntry } from '../../objects/index.ts';
 
 const TOO_SMALL = 'only the last segment can be empty, and inline data cannot';
+/** Includes inline data. The gateway processes the entries of a manifest without yielding to other requests. */
+const MAX_ENTRIES = 10_000;
 /** A response names no more invalid entries than this. */
 const MAX_PROBLEMS = 100;
 
@@ -11,6 +13,7 @@ export function parseManifest(body: Buffer, self: { container: string; name: str
   const list = parseJson(body);
   if (!Array.isArray(list)) throw invalid(['The manifest must be a JSON array.']);
   if (list.length === 0) throw invalid(['The manifest must have at least one segment.']);
+  if (list.length > MAX_ENTRIES) throw invalid([`The manifest must not have more than ${MAX_ENTRIES} entries.`]);
   const entries: RequestedEntry[] = [];
   const problems: string[] = [];
   for (const [index, value] of list.entries()) {

@@ -262,6 +262,7 @@ describe('a static large object', () => {
 
   it('limits the segments and the size of a manifest', async () => {
     expect((await anna.putStatic('box/x', Array(1001).fill(ENTRIES[0]))).status).toBe(413);
+    expect((await anna.putStatic('box/x', [...ENTRIES, ...Array(9998).fill({ data: 'YQ==' })])).status).toBe(400);
     const chunked = { 'transfer-encoding': 'chunked' };
     expect(await anna.put('box/x?multipart-manifest=put', Buffer.alloc((8 << 20) + 1), chunked)).toBe(413);
   });
