@@ -391,7 +391,7 @@ export type DiskReading = 'auto' | 'raw';
 
 export interface DiskQuery extends ObjectKey {
   readonly reading: DiskReading;
-  /** Only for a manifest: the joint ETag of its segments, which the caller has authorized. */
+  /** Only for a manifest: a digest of the ETags and ranges of its segments, which the caller has authorized. */
   readonly segmentsTag?: string;
 }
 

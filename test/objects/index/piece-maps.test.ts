@@ -115,6 +115,12 @@ it('a list that is dismantled meanwhile gives an error, not a shorter disk', asy
   await expect(mapRanges(files, [image])).rejects.toMatchObject({ code: 'not-found' });
 });
 
+it('a range belongs to one upload, not to the object that replaces it', async () => {
+  const first = await store('image', [3]);
+  await store('image', [4]);
+  expect(await mapRanges(files, [first])).toBe('stale');
+});
+
 it('a map is returned only when its pages are durable', async () => {
   const image = await store('image', [3]);
   const resume = a.calls.hold('sync');
