@@ -50,6 +50,10 @@ daemonTest('a share holds at every node until it is revoked, and no later accoun
   const owners = [await cloneOwner('a/x', 'v1'), await cloneOwner('published', 'v2'), await cloneOwner('ab', 'v3')];
   expect(owners).toEqual([null, null, 'demo']);
 
+  await post('ab', { 'x-object-sharing': 'read=other:admin,other:later' });
+  await cluster.json('account', 'create', 'other', '--user', 'later');
+  expect((await anna.request('HEAD', `${BOX}/ab`)).headers.get('x-object-sharing')).toBe('read=other:admin');
+  await cluster.json('account', 'rm', 'other:later');
   await cluster.json('account', 'rm', 'other:admin');
   expect([await (await account('n2', 'other')).status(`${BOX}/a/x`), await eve.status(`${BOX}/a/x`)]).toEqual([
     403, 200,

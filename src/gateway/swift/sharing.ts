@@ -65,8 +65,8 @@ const changesAttributes = ({ headers, query }: SwiftRequest) =>
   !query.has('update') || Boolean(firstHeader(headers, 'content-type'));
 
 /**
- * rclone sends the headers of a HEAD response back with its POSTs and copies. That must not turn an inherited share into
- * one that outlives the folder's. Only responses have `X-Object-Shared-By`, or a URL in `X-Object-Public`.
+ * rclone sends the headers of a HEAD response back with its POSTs and copies. That must not turn an inherited share
+ * into one that outlives the folder's. Only responses have `X-Object-Shared-By`, or a URL in `X-Object-Public`.
  */
 function parseSharing({ headers }: SwiftRequest): core.SharingChange {
   const grants = headers['x-object-shared-by'] === undefined ? firstHeader(headers, 'x-object-sharing') : undefined;

@@ -104,7 +104,7 @@ export function exceedsGroupLimits(headers: Headers): boolean {
 }
 
 /** Returns the audiences of a group's members. */
-export const membersOf = (members: string): string[] => listOf(members, ',').map(audienceOf);
+const membersOf = (members: string): string[] => listOf(members, ',').map(audienceOf);
 
 export const allMembersOf = (headers: Headers): Set<string> =>
   new Set(groupsOf(headers).flatMap(([, members]) => membersOf(members)));

@@ -10,7 +10,7 @@ import { accessOf, allMembersOf, audiencesOf, type Grant, NO_GRANT, resolveGrant
 import { isFolderMarker, isTooDeep, nearestShare, pathsAbove, type SharedPath } from './paths.ts';
 import * as records from './records.ts';
 
-export const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
+const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
 
 const ownerHeaders = (step: Step, account: string) => accountOf(step.get(accountKey(account)))?.headers ?? {};
 

@@ -53,6 +53,32 @@ describe('a share', () => {
     expect([await put('x'), await put('y')]).toEqual([201, 413]);
   });
 
+  it('opens no older version, and neither does a link', async () => {
+    const { must, share, publish, as, status, fetch } = await newSharers([]);
+    await must(`POST ${BOX}`, { 'x-versions-enabled': 'true' });
+    const { headers } = await must(`PUT ${BOX}/a/x`, {}, 'old');
+    const [id, number] = [headers['x-object-version-id'], headers['x-object-version']];
+    await must(`PUT ${BOX}/a/x`, {}, 'new');
+    await share('a', 'write=other');
+    const link = await publish('a/x');
+    for (const query of [`version-id=${id}`, `version=${number}`]) {
+      expect(String((await must(`GET ${BOX}/a/x?${query}`)).body)).toBe('old');
+      expect([await status('bob', `GET ${BOX}/a/x?${query}`), (await fetch(`${link}?${query}`)).text]).toEqual([
+        403,
+        'new',
+      ]);
+    }
+    expect([
+      await status('bob', `GET ${BOX}?versions`),
+      await status('bob', `GET ${BOX}/a/x?version=list`),
+      await status('bob', `DELETE ${BOX}/a/x?version-id=${id}`),
+      await status('bob', `PUT ${BOX}/a/y`, { 'x-copy-from': 'box/a/x', 'x-source-version': String(number) }),
+    ]).toEqual([403, 403, 403, 403]);
+    const marker = (await as('bob', `DELETE ${BOX}/a/x`)).headers['x-object-version-id'];
+    await must(`DELETE ${BOX}/a/x?version-id=${marker}`);
+    expect([await status('anna', `GET ${BOX}/a/x`), (await fetch(link)).status]).toEqual([200, 404]);
+  });
+
   it('opens a large object only together with its segments', async () => {
     const { must, share, publish, as, status, fetch } = await newSharers(['parts/1', 'parts/2', 'parts-x', 'z']);
     const manifest = (path: string) => JSON.stringify([{ path }]);
