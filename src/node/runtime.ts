@@ -6,7 +6,11 @@ export const CONTROL_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=2']
 /** V8 also lets the old generation grow to four times its live size. */
 export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4', '--heap-growing-percent=60'];
 /** The index process retains the changes since the last checkpoint, and allocates much for each request. */
-export const INDEX_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=8', '--heap-growing-percent=60'];
+export const INDEX_NODE_FLAGS: readonly string[] = [
+  '--max-semi-space-size=16',
+  '--no-parallel-scavenge',
+  '--heap-growing-percent=60',
+];
 /**
  * The object gateway retains little and allocates much, and no VM waits for it. Non-incremental garbage collection
  * saves a sixth of its CPU time.
