@@ -123,6 +123,15 @@ export class Container {
     return { object: objectOf(name, response, bytes), hashmap: { bytes, hashes } };
   }
 
+  /** Has the server read and verify the object. Returns false if the user may not ask for that. */
+  async isDamaged(name: string): Promise<boolean> {
+    const response = await this.expect(name, { method: 'GET', query: { ...HASHMAP, verify: '' } }, 200, 403);
+    if (response.status === 403) return false;
+    const intact = (jsonOf(this.describe(name), response) as { intact?: unknown } | null)?.intact;
+    if (typeof intact !== 'boolean') throw unexpectedResponse(this.describe(name));
+    return !intact;
+  }
+
   /** Creates the object and returns null, or returns the hashes of the blocks that the server lacks. */
   async putHashmap(name: string, { bytes, hashes }: Hashmap, headers: Headers): Promise<string[] | null> {
     const body = Buffer.from(JSON.stringify({ bytes, hashes }));

@@ -86,7 +86,7 @@ export async function startGateway(parts: Partial<WorldParts> = {}) {
         ...sessionOf(user),
         deletes: false,
         isDryRun: false,
-        repairs: false,
+        verifies: false,
         onProgress() {},
         onWarning: (message) => void warnings.push(message),
         ...options,

@@ -37,7 +37,7 @@ describe('an upload', () => {
     expect((await request('GET', 'box/disk')).body.equals(changed)).toBe(true);
     requests.length = 0;
     expect(await sync('disk', DISK)).toMatchObject({ files: 0, unchanged: 1 });
-    expect(requests.filter((line) => line.includes('hashmap'))).toEqual([]);
+    expect(requests.filter((line) => line.includes('hashmap') && !line.includes('verify'))).toEqual([]);
   });
 
   it('resumes with the blocks that the server lacks', async () => {

@@ -11,7 +11,7 @@ export const CREDENTIALS =
   'The command connects to the object gateway, with the credentials in $ST_AUTH, $ST_USER and $ST_KEY.';
 
 export function addSyncCommand(program: Command, session: CliSession): void {
-  addLeaf<{ delete?: true; dryRun?: true; repair?: true; progress?: 'json' }>(program, session, {
+  addLeaf<{ delete?: true; dryRun?: true; verify?: true; progress?: 'json' }>(program, session, {
     usage: 'sync <from> <to>',
     summary: 'Upload or download only the changed blocks of a file or folder',
     details:
@@ -22,7 +22,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
     options: [
       new Option('--delete', 'finally delete what the source folder does not have, unless anything has failed'),
       new Option('--dry-run', 'list the changes without making them'),
-      new Option('--repair', 'also upload unchanged files, which replaces the damaged blocks of their objects'),
+      new Option('--verify', 'repair damaged objects of unchanged files in a folder, as for a single file'),
       progressOption(),
     ],
     local: true,
@@ -45,7 +45,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
           signal,
           deletes: options.delete === true,
           isDryRun: options.dryRun === true,
-          repairs: options.repair === true,
+          verifies: options.verify === true,
           onProgress: progress.update,
           onWarning(message) {
             if (!asJson) printDiagnostic(`warning: ${visible(message)}`, 'warn');

@@ -16,6 +16,7 @@ const MAX_LONG_HASHMAPS = 4;
 const MAX_LONG_HASHMAPS_PER_ACCOUNT = 2;
 /** Well below the idle timeouts of this server, of proxies and of clients. */
 const BLANK_EVERY_MS = 5_000;
+const VERIFIED_BYTES_PER_BLANK = 64 << 20;
 const CHUNK_BYTES = 64 << 10;
 /** These headers describe the object's content, and would be wrong for its hashmap. */
 const CONTENT_HEADERS = ['accept-ranges', 'content-encoding', 'content-length'];
@@ -33,8 +34,13 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
   const headers = Object.entries({ ...plain.headers, ...pithosHeaders(context, object) }).filter(
     ([name]) => !CONTENT_HEADERS.includes(name),
   );
-  const hashes = context.core.data.hashmaps.of(context.resource, object);
-  const body = withBlanks(hashmapText(object.bytes, hashes), context.core.clock);
+  const verifies = request.query.has('verify');
+  // Verification costs the client nothing, and serves only a client that can repair the object.
+  if (verifies) core.enforce(context, 'write');
+  const chunks = verifies
+    ? verificationText(object)
+    : hashmapText(object.bytes, context.core.data.hashmaps.of(context.resource, object));
+  const body = withBlanks(chunks, context.core.clock);
   return { status: 200, headers: { ...Object.fromEntries(headers), 'content-type': FORMS.json }, body };
 }
 
@@ -49,6 +55,24 @@ async function* hashmapText(bytes: number, hashes: AsyncIterable<string>): Async
     chunk = '';
   }
   yield Buffer.from(`${chunk}]}`);
+}
+
+/** Reads the object, which verifies its checksums. The blanks let a disconnect end the work. */
+async function* verificationText(object: core.StoredObject): AsyncGenerator<Uint8Array> {
+  let intact = true;
+  let bytes = 0;
+  try {
+    for await (const chunk of object.read(0, object.bytes)) {
+      bytes += chunk.byteLength;
+      if (bytes < VERIFIED_BYTES_PER_BLANK) continue;
+      bytes = 0;
+      yield Buffer.from(' ');
+    }
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError) || (error.code !== 'corrupt' && error.code !== 'not-found')) throw error;
+    intact = false;
+  }
+  yield Buffer.from(JSON.stringify({ intact }));
 }
 
 /** Keeps the connection busy while the next chunk is computed. JSON allows blanks between any two tokens. */

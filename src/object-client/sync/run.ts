@@ -14,8 +14,8 @@ const FATAL: readonly ErrorCode[] = ['unavailable', 'no-space', 'unsupported-ver
 export interface SyncOptions {
   readonly deletes: boolean;
   readonly isDryRun: boolean;
-  /** Uploads files whose checksum matches too, so that the server verifies its blocks and replaces damaged ones. */
-  readonly repairs: boolean;
+  /** The server verifies the objects of unchanged files, and damaged ones are uploaded again. */
+  readonly verifies: boolean;
   readonly signal: AbortSignal;
   onProgress(doneBytes: number, totalBytes: number): void;
   onWarning(message: string): void;

@@ -15,7 +15,7 @@ export async function sync(from: string, to: string, options: SyncOptions & Sess
     throw new ArchipelagoError('invalid-argument', 'one side must be a local path, and the other an object path', {
       hint: 'an object path has the form object:/ACCOUNT/CONTAINER[/NAME]',
     });
-  if (options.repairs && !isUpload) throw new ArchipelagoError('invalid-argument', '--repair applies only to uploads');
+  if (options.verifies && !isUpload) throw new ArchipelagoError('invalid-argument', '--verify applies only to uploads');
   const location = parseLocation(remote);
   const path = await resolveParents(local);
   const run = new SyncRun(options);

@@ -17,6 +17,8 @@ export interface Upload {
   readonly bytes: number;
   /** The object that has the name now. */
   readonly existing: RemoteObject | null;
+  /** See `SyncOptions`. */
+  readonly verifies: boolean;
 }
 
 export async function uploadFile(run: SyncRun, container: Container, upload: Upload, advance: Advance): Promise<void> {
@@ -39,9 +41,11 @@ class FileUploader {
   private readonly container: Container;
   private readonly file: LocalFile;
   private readonly name: string;
+  private readonly verifies: boolean;
   private existing: RemoteObject | null;
 
-  constructor(run: SyncRun, container: Container, file: LocalFile, { name, existing }: Upload) {
+  constructor(run: SyncRun, container: Container, file: LocalFile, { name, existing, verifies }: Upload) {
+    this.verifies = verifies;
     this.run = run;
     this.container = container;
     this.file = file;
@@ -53,12 +57,11 @@ class FileUploader {
   async sendWhole(): Promise<boolean> {
     const content = await this.file.readAll();
     await this.file.checkUnchanged();
-    const { repairs } = this.run.options;
-    const isStored = () => !repairs && this.existing?.isFolderMarker === false && hasContent(this.existing, content);
+    const isStored = () => this.existing?.isFolderMarker === false && hasContent(this.existing, content);
     // A listing shows a dynamic large object as empty.
-    if (content.byteLength > 0 && isStored()) return false;
+    if (content.byteLength > 0 && isStored() && !this.verifies) return false;
     await this.loadHeaders();
-    if (isStored()) return false;
+    if (isStored() && !(await this.isDamaged())) return false;
     if (!this.run.options.isDryRun) await this.container.put(this.name, content, this.headers());
     this.run.result.transferredBytes += content.byteLength;
     return true;
@@ -73,14 +76,14 @@ class FileUploader {
       });
     const hashmap = await this.file.hash(this.run, (fraction) => advance(fraction / 2));
     await this.file.checkUnchanged();
-    const { repairs, isDryRun } = this.run.options;
+    const { isDryRun } = this.run.options;
     const isStored = this.existing?.bytes === hashmap.bytes && this.existing.merkleHash === merkleHash(hashmap.hashes);
-    if (isStored && !repairs) return false;
+    if (isStored && !(await this.isDamaged())) return false;
     await this.loadHeaders();
     // A hashmap that the server has to compute also makes the object's blocks available to the upload.
-    const needsHashmap = isDryRun || this.existing?.merkleHash === null;
+    const needsHashmap = !isStored && (isDryRun || this.existing?.merkleHash === null);
     const stored = needsHashmap ? await this.storedHashmap() : null;
-    if (stored !== null && isSameContent(stored, hashmap) && !repairs) return false;
+    if (stored !== null && isSameContent(stored, hashmap) && !(await this.isDamaged())) return false;
     if (isDryRun) this.estimate(hashmap, stored);
     else await this.commit(hashmap, (fraction) => advance(fraction / 2));
     return true;
@@ -116,6 +119,10 @@ class FileUploader {
     const known = new Set(stored?.hashes);
     for (const [hash, [index]] of indexBlocks(hashmap))
       if (!known.has(hash)) this.run.result.transferredBytes += blockLength(hashmap.bytes, index!);
+  }
+
+  private async isDamaged(): Promise<boolean> {
+    return this.verifies && this.container.isDamaged(this.name);
   }
 
   private async loadHeaders(): Promise<void> {

@@ -26,7 +26,7 @@ export async function upload(run: SyncRun, source: string, container: Container,
     throw new ArchipelagoError('conflict', `${container.describe(name)} is a folder`, {
       hint: 'end the destination with a slash to put the file into a folder',
     });
-  const file = { path: await realpath(source), name, bytes: stats.size, existing };
+  const file = { path: await realpath(source), name, bytes: stats.size, existing, verifies: true };
   await run.transfer([file], (each, advance) => uploadFile(run, container, each, advance));
 }
 
@@ -43,7 +43,8 @@ async function uploadFolder(
   const files = entries
     .filter(({ kind }) => kind === 'file')
     .map(({ path, name, bytes }) => ({ path, name: prefix + name, bytes, existing: objects.get(name) ?? null }));
-  await run.transfer(files, (file, advance) => uploadFile(run, container, file, advance));
+  const { verifies } = run.options;
+  await run.transfer(files, (file, advance) => uploadFile(run, container, { ...file, verifies }, advance));
   run.checkFailures(run.options.deletes ? 'nothing was deleted' : '');
 
   const extraneous = run.options.deletes ? await findExtraneous(container, objects, entries) : [];
