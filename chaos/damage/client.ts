@@ -109,6 +109,22 @@ export class Client {
     return this.changeObject(name, [ABSENT], 'DELETE');
   }
 
+  /** Uploads a version of one name in a container with versioning, and returns its path. */
+  async addVersion(value: number): Promise<string> {
+    const body = new Uint8Array(2 * SECTOR_BYTES).fill(value);
+    expectSuccess(await this.request('PUT', '/history', { 'x-versions-enabled': 'true' }));
+    const response = await this.request('PUT', '/history/a', {}, body);
+    expectSuccess(response);
+    const path = `/history/a?version-id=${response.headers['x-object-version-id']}`;
+    this.contents.versions.set(path, fingerprint(body));
+    return path;
+  }
+
+  async deleteVersion(path: string): Promise<void> {
+    expectSuccess(await this.request('DELETE', path));
+    this.contents.versions.set(path, ABSENT);
+  }
+
   snapshotToObject(snapshot: string, name: string): Promise<void> {
     const { sizeBytes, sectors } = this.disk(snapshot);
     const bytes = new Uint8Array(sizeBytes);

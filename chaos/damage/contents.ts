@@ -14,11 +14,13 @@ export interface Contents {
   readonly disks: Map<string, Disk>;
   /** By name, the object's `fingerprint`, or `ABSENT` if it must not exist. */
   readonly objects: Map<string, string[]>;
+  /** By path with its version id, the `fingerprint` of a version, or `ABSENT` if it was deleted. */
+  readonly versions: Map<string, string>;
   readonly users: string[];
 }
 
 export const ABSENT = 'absent';
 
 export function noContents(): Contents {
-  return { disks: new Map(), objects: new Map(), users: [] };
+  return { disks: new Map(), objects: new Map(), versions: new Map(), users: [] };
 }

@@ -98,6 +98,12 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     last: (client) => client.upload('last', 43),
     damaged: (client) => client.upload('journaled', 44),
   },
+  'an old version in a page, and one that became current again in the journal': {
+    async checkpointed(client) {
+      for (const value of [71, 72]) await client.addVersion(value);
+    },
+    journaled: async (client) => client.deleteVersion(await client.addVersion(73)),
+  },
   'a clone from an object': { checkpointed: (client) => client.cloneFromObject('image', 51) },
   'an object from a snapshot that is removed since': {
     async checkpointed(client) {

@@ -43,6 +43,7 @@ export async function readAsClient(client: Client): Promise<Reading[]> {
     return [
       ...readings,
       ...(await Promise.all([...objects.keys()].map((name) => readObject(client, name)))),
+      ...(await Promise.all([...client.contents.versions.keys()].map((path) => readVersion(client, path)))),
       ...(await readContainer(client)),
     ];
   };
@@ -71,6 +72,13 @@ function readObject({ cluster }: Client, name: string): Promise<Reading> {
     .request('GET', `/${CONTAINER}/${name}`)
     .then(({ status, body }) => (status === 404 ? ABSENT : fingerprint(body)));
   return reading(`object ${name}`, found, ({ objects }) => objects.get(name) ?? [ABSENT]);
+}
+
+function readVersion({ cluster }: Client, path: string): Promise<Reading> {
+  const found = cluster.node.gateway
+    .request('GET', path)
+    .then(({ status, body }) => (status === 404 ? ABSENT : fingerprint(body)));
+  return reading(`version ${path}`, found, ({ versions }) => [versions.get(path) ?? ABSENT]);
 }
 
 async function readContainer({ cluster }: Client): Promise<Reading[]> {

@@ -232,7 +232,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'deleted-version-skips-tombstone',
     mistake: 'no tombstone keeps the data of a deleted version for downloads in flight',
-    seed: 1,
+    seed: 10,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(Tombstones.prototype, Tombstones.prototype.entryFor, (original, place, object) =>
@@ -242,7 +242,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'old-version-is-a-tombstone',
     mistake: 'an overwritten version also gets a tombstone, which takes its snapshot along when it is purged',
-    seed: 1,
+    seed: 15,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(OldVersions.prototype, OldVersions.prototype.add, function (original, record) {
@@ -256,7 +256,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'lost-response-makes-two-versions',
     mistake: 'a retried upload looks for its tombstone instead of its receipt, but has become an old version',
-    seed: 1,
+    seed: 4,
     caughtBy: 'exactly-once',
     plant: () =>
       replace(objects, objects.commit, (original, request, attempt) => {
