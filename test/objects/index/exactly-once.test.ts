@@ -74,24 +74,17 @@ const removal = ({ upload }: UploadCommit, conditions = {}) => ({ ...X, upload, 
 const removeX = () => owner.owner.handle('removeAll', { account: X.account, doomed: [X] });
 
 describe('a retry after a lost response and a takeover', () => {
+  const COMMITTED = { modifiedAtMs: expect.any(Number), version: expect.any(Number) };
   const copy = { from: { ...X, name: 'source' }, fromConditions: {}, isFresh: false, contentType: null };
   it.each<[Change, (old: UploadCommit) => Promise<object> | object, unknown]>([
-    [
-      'commit',
-      () => owner.upload('x', { conditions: { match: [OLD] } }),
-      { etag: 'ab'.repeat(16), modifiedAtMs: expect.any(Number) },
-    ],
-    [
-      'copy',
-      async () => ({ ...(await owner.upload('x')), ...copy }),
-      { etag: 'ab'.repeat(16), modifiedAtMs: expect.any(Number) },
-    ],
+    ['commit', () => owner.upload('x', { conditions: { match: [OLD] } }), { etag: 'ab'.repeat(16), ...COMMITTED }],
+    ['copy', async () => ({ ...(await owner.upload('x')), ...copy }), { etag: 'ab'.repeat(16), ...COMMITTED }],
     [
       'copySnapshot',
       async () => ({ ...(await owner.upload('x')), snapshotId: cluster.snapshot() }),
-      { etag: expect.stringMatching(/^snapshot-/), modifiedAtMs: expect.any(Number) },
+      { etag: expect.stringMatching(/^snapshot-/), ...COMMITTED },
     ],
-    ['changeObject', (old) => ({ ...removal(old), ...METADATA }), { etag: OLD, modifiedAtMs: expect.any(Number) }],
+    ['changeObject', (old) => ({ ...removal(old), ...METADATA }), { etag: OLD, ...COMMITTED }],
     ['remove', (old) => removal(old), null],
     [
       'removeAll',

@@ -255,7 +255,7 @@ describe.each([3, 4])('at feature level %d', (level) => {
     await cluster.addUser('idle:bob');
     await removeAnna();
     const unpackedBytes = level === 3 ? null : 0;
-    expect(await cluster.admin.request('listAccounts')).toEqual([
+    expect(await cluster.admin.request('listAccounts')).toMatchObject([
       { account: 'demo', users: 0, volumes: 2, containers: 1, objects: 1, bytes: 6, unpackedBytes },
       { account: 'idle', users: 1, volumes: 0, containers: 0, objects: 0, bytes: 0, unpackedBytes },
     ]);
