@@ -10,6 +10,8 @@ import type { FileRequest, ObjectResponse } from './file-service.ts';
 
 /** A container with versioning. */
 export const VERSIONED = `${CONTAINER}-versions`;
+/** A container of its own, because a listing shows the size of the content, and the counts that of the manifest. */
+export const MANIFESTS = `${CONTAINER}-manifests`;
 const SMALL_BYTES = 20_000;
 const SHARED_BLOCKS = 12;
 /** A shared block ends in zeros after this length, which saves time and still makes it a whole piece. */
@@ -81,8 +83,8 @@ export const UPLOADS: Readonly<Record<string, Method>> = {
   async slo(request, name, content) {
     const segments = await putSegments(request, name, content);
     const body = Buffer.from(JSON.stringify(segments.map((path) => ({ path }))));
-    await request('PUT', `${CONTAINER}/${name}?multipart-manifest=put`, { body }, [201]);
-    return { path: `${CONTAINER}/${name}`, segments };
+    await request('PUT', `${MANIFESTS}/${name}?multipart-manifest=put`, { body }, [201]);
+    return { path: `${MANIFESTS}/${name}`, segments };
   },
   /** The object is an older version that has become current again. */
   async restored(request, name, body) {

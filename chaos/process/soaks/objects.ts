@@ -13,7 +13,7 @@ import { CONTAINER, FileClient } from '../file-client.ts';
 import { FileFaults } from '../file-faults.ts';
 import { requestObject, serveObjects } from '../file-service.ts';
 import { countFor, type Soak, type SoakOptions, type SoakResult } from '../soak.ts';
-import { VERSIONED } from '../uploads.ts';
+import { MANIFESTS, VERSIONED } from '../uploads.ts';
 import { eventually, sleepUntilAborted } from '../wait.ts';
 
 const CLIENTS = 10;
@@ -79,6 +79,7 @@ class ObjectSoak {
     const service = await serveObjects(cluster, CONTAINER);
     const versioning = { method: 'PUT', headers: { 'x-versions-enabled': 'true' }, timeoutMs: COLLECTION_TIMEOUT_MS };
     await requestObject(service, 0, VERSIONED, versioning);
+    await requestObject(service, 0, MANIFESTS, { ...versioning, headers: {} });
     const common = () => ({ prng: this.prng.fork(), signal: this.ended.signal });
     this.clients = Array.from(
       { length: CLIENTS },
