@@ -70,8 +70,8 @@ export const SCRUB_START: ScrubProgress = {
 
 export const scrubCommands = {
   /**
-   * Returns the number of the run that serves the request. An operator's request replaces a periodic run, whose findings
-   * may be days old. It joins the run of an earlier request, and makes that continue at once if it is stalled.
+   * Returns the number of the run that serves the request. An operator's request replaces a periodic run, whose
+   * findings may be days old. It joins the run of an earlier request, which continues at once if it is stalled.
    */
   beginScrub: command(
     { startedAt: time, isPeriodic: z.boolean() },

@@ -118,7 +118,9 @@ function damageTable({ damaged, damagedCount }: Findings): string[] {
 
 function report(findings: Findings): string {
   const { ok, unhashedSnapshots } = findings;
-  const unhashed = `Not verified: ${counted(unhashedSnapshots, 'snapshot')} without hashes. \`archipelago volume hash\` stores them.`;
+  const unhashed =
+    `Not verified: ${counted(unhashedSnapshots, 'snapshot')} without hashes. ` +
+    '`archipelago volume hash` stores them.';
   const lines = [
     `${summary(findings)}.`,
     ...(unhashedSnapshots === 0 ? [] : [unhashed]),

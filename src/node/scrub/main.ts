@@ -1,6 +1,6 @@
 /**
- * The scrub process runs one scrub, or hashes one snapshot. It reads the store directly and at a low priority, away from
- * volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
+ * The scrub process runs one scrub, or hashes one snapshot. It reads the store directly and at a low priority, away
+ * from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
  */
 import { join } from 'node:path';
 import { checkFileStore } from '../../blocker/index.ts';

@@ -55,7 +55,7 @@ export class HashmapPages {
     this.options = options;
   }
 
-  /** Holes are not read, and a page of holes is not stored. `progress` receives the offset of each block that is read. */
+  /** Holes are not read, and a page of holes is not stored. `progress` receives the offset of each data block. */
   async *ofSnapshot(snapshot: SnapshotMap, progress?: (offset: number) => void): AsyncGenerator<string> {
     const { root, sizeBytes, blockSizeBytes } = snapshot;
     const map = { root, sizeBytes, blockSizeBytes };

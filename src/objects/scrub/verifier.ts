@@ -23,7 +23,7 @@ export interface VerifierOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
   readonly index: Pick<PieceCalls, 'pieces' | 'forgetBlock'> & Pick<HashmapCalls, 'hashmapPage'>;
-  /** Rejects if the store as a whole is unreachable, such as an unmounted directory, in which every block is missing. */
+  /** Rejects if the whole store is unreachable. In an unmounted directory, every block would seem to be missing. */
   readonly expectStore: () => Promise<void>;
   readonly bytesPerSecond: number;
   readonly clock: Clock;

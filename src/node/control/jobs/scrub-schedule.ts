@@ -1,6 +1,6 @@
 /**
- * Runs the scrub that the registry records, and starts the periodic ones. Only the Raft leader does this. It records the
- * progress of a run, from which the next leader continues.
+ * Runs the scrub that the registry records, and starts the periodic ones. Only the Raft leader does this. It records
+ * the progress of a run, from which the next leader continues.
  */
 import { type Job, startJob } from '../../../api/job.ts';
 import type { VolumeId } from '../../../base/index.ts';
