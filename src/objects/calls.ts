@@ -121,7 +121,7 @@ export interface NewContent extends PieceContent<NewPiece> {
 }
 
 export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo'> {
-  /** The account's posted bytes that this object takes. They are released after the commit, but must not count twice. */
+  /** The account's posted bytes that this object takes. They must not count twice until they are released. */
   readonly takenPostedBytes?: number;
   readonly headers: Headers;
   readonly deleteAt: number | null;
