@@ -28,8 +28,8 @@ const statusAt = (cluster: Cluster, node: string) => cluster.jsonVia<ScrubView>(
 
 /** Restarts the cluster with more lines in each node.toml. */
 async function configure(cluster: Cluster, lines: string): Promise<void> {
-  await cluster.down();
   for (const node of cluster.names) appendFileSync(nodePaths(cluster.directory, node).config, `\n${lines}\n`);
+  await cluster.down();
   await cluster.up();
 }
 

@@ -31,6 +31,10 @@ function requester(service: FileService, node: number) {
     });
 }
 
+/** A new owner of the index refuses this for a minute. */
+const collectGarbage = (cluster: Cluster) =>
+  eventually('garbage collection succeeds', async () => (await cluster.cli(['gc', 'run', '--now'])).status === 0);
+
 async function startPrevious(nodes: number) {
   const previous = join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
   const cluster = await startCluster({ nodes, launcher: previous, store: 'file' });
@@ -66,7 +70,7 @@ async function useAfterUpgrade(stop: (cluster: Cluster) => Promise<void>): Promi
   }
   await cluster.json('volume', 'hash', 'monday');
   await cluster.json('volume', 'clone', 'object:/demo/box/image', 'after');
-  await cluster.json('gc', 'run', '--now');
+  await collectGarbage(cluster);
   expect(await cluster.json('account', 'ls')).toMatchObject([{ unpackedBytes: 0 }]);
   expect(await cluster.json('objects', 'check')).toMatchObject({ ok: true });
   expect(await scrub(cluster)).toMatchObject({ ok: true, objects: 5, snapshots: 1, unhashedSnapshots: 0 });
@@ -121,7 +125,7 @@ requireTools(['qemu-io', 'nbdcopy'])('data of version 0.3.0', () => {
     await cluster.down();
     cluster.launcher = previous;
     await cluster.up();
-    await cluster.json('gc', 'run', '--now');
+    await collectGarbage(cluster);
     for (const round of [0, 1, 2]) expect((await atNew('GET', `box/image${round}`)).body.equals(IMAGE)).toBe(true);
     await cluster.down();
     cluster.launcher = LAUNCHER;
