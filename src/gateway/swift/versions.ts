@@ -112,7 +112,9 @@ export async function versionListing(
 
 function versionFields(row: core.ListedVersion) {
   const listed = row.isMarker ? { ...row, etag: MD5_OF_NOTHING, contentType: MARKER_TYPE } : row;
-  return { ...objectFields(listed, 'json'), version_id: String(core.idOf(row)), is_latest: row.isLatest };
+  // Only Swift has this listing, so it has none of Pithos' fields.
+  const { x_object_hash: _, ...fields } = objectFields(listed, 'json');
+  return { ...fields, version_id: String(core.idOf(row)), is_latest: row.isLatest };
 }
 
 async function versionList(context: core.ObjectContext): Promise<HttpResponse> {
