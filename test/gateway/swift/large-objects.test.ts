@@ -108,6 +108,17 @@ describe.each(BOTH)('%s', (path) => {
     expect(await carl.read(path)).toBe(CONTENT);
   });
 
+  it('stays a manifest as an old version, and when that is restored', async () => {
+    await anna.request('POST', 'box', { 'x-versions-enabled': 'true' });
+    const { headers } = await anna.request('COPY', `${path}?multipart-manifest=get`, { destination: 'box/x' });
+    const version = `box/x?version-id=${headers['x-object-version-id']}`;
+    await anna.put('box/x', 'new');
+    expect([await anna.read('box/x'), await anna.read(version)]).toEqual(['new', CONTENT]);
+    expect(String(await anna.read('box?versions'))).not.toContain('x_object_hash');
+    await anna.put(version, '');
+    expect((await anna.request('HEAD', 'box/x')).headers.etag).toBe(JOINT_ETAG);
+  });
+
   it('is moved as a manifest', async () => {
     expect(await anna.put('box/moved', '', { 'x-move-from': `/${path}` })).toBe(201);
     expect([await anna.read(path), await anna.read('box/moved')]).toEqual([404, CONTENT]);
