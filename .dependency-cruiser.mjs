@@ -80,10 +80,11 @@ export default {
     },
     {
       name: 'core-is-pure',
-      comment: 'A core imports its own files and base: no Node module, no package, no shell. It may import any type.',
+      comment:
+        'A core imports its own files and base: no package, no shell, and of Node only hashes and buffers. It may import any type.',
       severity: 'error',
       from: { path: '^src/(.+)/core/' },
-      to: { pathNot: ['^src/$1/core/', '^src/base/'], dependencyTypesNot: ['type-only'] },
+      to: { pathNot: ['^src/$1/core/', '^src/base/', '^(crypto|buffer)$'], dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'no-circles',

@@ -257,6 +257,8 @@ export interface PieceCalls {
   pieces(request: { readonly list: string; readonly offset: number }): Promise<PiecePage>;
   /** Finds a block of any account. Only a caller that has the content itself may use the result. */
   findBlock(request: { readonly account: string; readonly sha256: string }): Promise<HeldBlock | null>;
+  /** Like `findBlock`, for the hashes that the caller is about to record. See `HashClaims`. */
+  claimBlocks(request: { readonly account: string; readonly hashes: readonly string[] }): Promise<(HeldBlock | null)[]>;
   /** Removes a damaged block from the hash index of every account. */
   forgetBlock(request: { readonly sha256: string; readonly block: ObjectName }): Promise<null>;
 }
@@ -448,6 +450,7 @@ const REPEATABLE = [
   'appendPieces',
   'pieces',
   'findBlock',
+  'claimBlocks',
   'forgetBlock',
   ...REPEATABLE_SHARE_CALLS,
   'findHashes',

@@ -136,7 +136,9 @@ export class PiecesSimulation extends IndexSimulation {
     const index = objectCalls(this.callerOf(gateway));
     const reader = new ContentReader({ blockStore: gateway.store, pageCache: new PageCache(), index });
     const writer = new PieceWriter({ blockStore: gateway.store, index }, reader);
-    const draft = new PieceDraft(index, { account: object.key.account, list: upload, generation });
+    const { account } = object.key;
+    const review = (pieces: NewPiece[]) => writer.deduplicateRest(pieces, account);
+    const draft = new PieceDraft(index, { account, list: upload, generation }, review);
     const built = build({ reader, writer, ids }, draft)
       .then((): Promise<NewContent | Refused> => draft.finish())
       .catch(refusalOf);

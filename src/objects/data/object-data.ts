@@ -147,7 +147,8 @@ export class ObjectData {
     { account, tenancy, isDeduplicated }: UploadTarget,
     { upload, generation }: CommitIds,
   ): Promise<NewContent> {
-    const draft = new PieceDraft(this.options.index, { account, tenancy, list: upload, generation });
+    const ids = { account, tenancy, list: upload, generation };
+    const draft = new PieceDraft(this.options.index, ids, (pieces) => this.writer.deduplicateRest(pieces, account));
     await storeAll(async (block, bytes, release) => {
       const piece = await this.writer.write(block, bytes, isDeduplicated).finally(release);
       await draft.add(await this.writer.deduplicate(piece, account, draft));

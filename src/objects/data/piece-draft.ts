@@ -21,16 +21,21 @@ export interface DraftIds {
   readonly generation: Generation;
 }
 
+/** Has the last word on the pieces of a request, just before they are sent. */
+type Review = (pieces: NewPiece[]) => Promise<NewPiece[]>;
+
 export class PieceDraft {
   private readonly index: Pick<PieceCalls, 'appendPieces'>;
   private readonly ids: DraftIds;
+  private readonly review: Review;
   private pending: NewPiece[] = [];
   private size = 0;
   private appendedBytes = 0;
   /** Null once the pieces cannot form a hashmap. */
   private merkle: MerkleHash | null = new MerkleHash();
 
-  constructor(index: Pick<PieceCalls, 'appendPieces'>, ids: DraftIds) {
+  constructor(index: Pick<PieceCalls, 'appendPieces'>, ids: DraftIds, review: Review = async (pieces) => pieces) {
+    this.review = review;
     this.index = index;
     this.ids = ids;
   }
@@ -52,13 +57,15 @@ export class PieceDraft {
   async finish(): Promise<NewContent> {
     const { size, merkle, pending } = this;
     const content = { size, blockBytes: BLOCK_BYTES, blocks: [], ...(merkle && { merkle: merkle.digest() }) };
-    if (this.appendedBytes === 0 && pending.length <= INLINE_PIECES) return { ...content, pieces: pending };
+    if (this.appendedBytes === 0 && pending.length <= INLINE_PIECES)
+      return { ...content, pieces: await this.review(pending) };
     if (pending.length > 0) await this.append();
     return { ...content, list: this.ids.list };
   }
 
   private async append(): Promise<void> {
-    const refusal = await this.index.appendPieces({ ...this.ids, offset: this.appendedBytes, pieces: this.pending });
+    const pieces = await this.review(this.pending);
+    const refusal = await this.index.appendPieces({ ...this.ids, offset: this.appendedBytes, pieces });
     if (refusal !== null) throw new DraftRefused(refusal);
     this.appendedBytes = this.size;
     this.pending = [];

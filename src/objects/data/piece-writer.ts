@@ -6,13 +6,20 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { PieceCalls } from '../calls.ts';
 import { type BlockDigest, digestOf, withoutTrailingZeros } from '../core/hashes.ts';
-import { type HashedPiece, isDeduplicated, type NewPiece, type Piece, zeroPiece } from '../core/pieces.ts';
+import {
+  type HashedPiece,
+  type HeldBlock,
+  isDeduplicated,
+  type NewPiece,
+  type Piece,
+  zeroPiece,
+} from '../core/pieces.ts';
 import type { ContentReader } from './content-reader.ts';
 import type { PieceDraft } from './piece-draft.ts';
 
 export interface PieceWriterOptions {
   readonly blockStore: Pick<BlockStore, 'writeBlock'>;
-  readonly index: Pick<PieceCalls, 'findBlock' | 'forgetBlock'>;
+  readonly index: Pick<PieceCalls, 'findBlock' | 'claimBlocks' | 'forgetBlock'>;
   /** Replaces `digestOf`. It must not use `bytes` after it has returned. */
   readonly digest?: (bytes: Uint8Array, isHashed: boolean) => BlockDigest | Promise<BlockDigest>;
 }
@@ -44,6 +51,23 @@ export class PieceWriter {
     if (twin !== undefined) return { ...twin, length: piece.length, checksums: piece.checksums };
     const shared = await this.options.index.findBlock({ account, sha256: piece.sha256 });
     return shared !== null && (await this.isIntact({ ...piece, block: shared.block })) ? { ...piece, shared } : piece;
+  }
+
+  /** Looks again for the pieces that share no block yet, because a concurrent upload may have the same content. */
+  async deduplicateRest(pieces: NewPiece[], account: string): Promise<NewPiece[]> {
+    const rest = pieces.filter(({ shared }) => shared === undefined).filter(isDeduplicated);
+    if (rest.length === 0) return pieces;
+    const distinct = [...new Map(rest.toReversed().map((piece) => [piece.sha256, piece])).values()];
+    const found = await this.options.index.claimBlocks({ account, hashes: distinct.map(({ sha256 }) => sha256) });
+    const verified = new Map<string | null, HeldBlock>();
+    for (const [place, piece] of distinct.entries()) {
+      const shared = found[place];
+      if (shared && (await this.isIntact({ ...piece, block: shared.block }))) verified.set(piece.sha256, shared);
+    }
+    return pieces.map((piece) => {
+      const shared = piece.shared ?? verified.get(piece.sha256);
+      return shared === undefined ? piece : { ...piece, shared };
+    });
   }
 
   /** A block that fails leaves the hash index, so that the next upload's block takes its place. */

@@ -46,6 +46,7 @@ import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { convertObject } from './conversion.ts';
 import { dueExpiries, unexpired } from './expiry.ts';
+import { HashClaims } from './hash-claims.ts';
 import { HashIndex, newPieceKeys } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
@@ -86,6 +87,7 @@ export class ObjectService implements ObjectCalls {
   readonly tombstones: Tombstones;
   private readonly shares: ShareIndex;
   readonly posted: PostedBlocks;
+  private readonly claims: HashClaims;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
   private recordedMs: number;
@@ -98,6 +100,7 @@ export class ObjectService implements ObjectCalls {
     this.receipts = new Receipts(table, this.indexClock);
     this.steps = new Steps(this.receipts, options);
     this.hashes = new HashIndex(table, this.steps);
+    this.claims = new HashClaims(this.hashes, this.clock);
     this.hashmaps = new StoredHashmaps(table, this.steps);
     this.lists = new PieceLists(table, this.steps, this.hashes);
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
@@ -150,9 +153,11 @@ export class ObjectService implements ObjectCalls {
     return packList(listing.found);
   }
 
-  appendPieces = (request: Request<'appendPieces'>) => this.lists.append(request);
+  appendPieces = (request: Request<'appendPieces'>) =>
+    this.lists.append(request).finally(() => this.claims.release(request.pieces));
   pieces = (request: Request<'pieces'>) => this.lists.page(request);
   findBlock = (request: Request<'findBlock'>) => this.hashes.find(request);
+  claimBlocks = (request: Request<'claimBlocks'>) => this.claims.claim(request);
   forgetBlock = (request: Request<'forgetBlock'>) => this.hashes.forget(request);
   postBlock = (request: Request<'postBlock'>, attempt: Attempt | null = null) => this.posted.post(request, attempt);
   findHashes = (request: Request<'findHashes'>) => this.posted.find(request);
@@ -212,7 +217,7 @@ export class ObjectService implements ObjectCalls {
       step.takenPostedBytes = request.takenPostedBytes ?? 0;
       const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
       return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
-    });
+    }).finally(() => this.claims.release(pieces));
   }
 
   /** Returns the content as a record stores it. The step must have checked that the generation is open. */

@@ -1,9 +1,9 @@
 /** Objects as pieces, through the Swift handler: zeros, shared blocks, piece lists and damaged blocks. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Generation } from '../../../src/base/index.ts';
+import { type Generation, nextTurn } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
 import { BLOCK_BYTES, CHECKSUM_BYTES, PAGE_PIECES, zeroPiece } from '../../../src/objects/core/pieces.ts';
-import { TestClock } from '../../objects/support.ts';
+import { stateOf, TestClock } from '../../objects/support.ts';
 import { type RequestHeaders, send } from './client.ts';
 import { newWorld, signedIn, type World } from './world.ts';
 
@@ -94,6 +94,24 @@ describe('deduplication', () => {
     for (const account of ['demo', 'other']) await request('DELETE', `${account}/box/copy`);
     await purgeTombstones();
     expect([keptBlocks(), keysOf('hlt')]).toEqual([[], []]);
+  });
+
+  it.each([
+    ['an object', DATA, 1],
+    ['a list', LISTED, 3],
+  ])('stores concurrent first uploads of %s once', async (_, content, blocks) => {
+    world.table.delay = nextTurn;
+    await Promise.all(['demo/box/a', 'demo/box/b', 'other/box/c'].map((path) => put(path, content)));
+    expect(keptBlocks()).toHaveLength(blocks);
+    await expectContent('other/box/c', content);
+  });
+
+  it('waits only briefly for an upload of the same content that has failed', async () => {
+    expect((await request('PUT', 'demo/box/a', DATA, { etag: '0'.repeat(32) })).status).toBe(422);
+    const second = put('demo/box/a', DATA);
+    expect(await stateOf(second)).toBe('pending');
+    clock.advance(2000);
+    await second;
   });
 
   it('keeps its own block if the stored one loses its holder before the commit', async () => {
