@@ -18,7 +18,7 @@ export function convertObject(service: ObjectService, request: Request<'convertO
     // An earlier attempt or another gateway has converted the object.
     if (object.merkle !== undefined) return null;
     if (!step.isOpen(generation)) return { refused: 'closed' };
-    const content = service.acceptContent(step, request);
+    const content = service.commits.acceptContent(step, request);
     if ('refused' in content) return content;
     step.grow();
     // Downloads and clones in flight still use the previous content, whose blocks of zeros the pieces omit.

@@ -3,9 +3,9 @@
  * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
 
-import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
-import { type Table, type TableEntry, toText } from '../../mapper/index.ts';
-import type { Commit, NewContent, ObjectCalls, PackedList, Refusal } from '../calls.ts';
+import { assert, type Clock } from '../../base/index.ts';
+import { type Table, toText } from '../../mapper/index.ts';
+import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
   type Attempt,
   type Committed,
@@ -16,14 +16,13 @@ import {
   type Request,
 } from '../calls.ts';
 import { accountOf, containerOf } from '../codec.ts';
-import { type Conditions, evaluateConditions } from '../core/conditions.ts';
+import { evaluateConditions } from '../core/conditions.ts';
 import { mergeMetadata } from '../core/copies.ts';
-import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
+import { hasGrown, headersProblem } from '../core/headers.ts';
 import {
   accountKey,
   containerKey,
   containersOf,
-  listKey,
   type ObjectKey,
   objectKey,
   objectsOf,
@@ -32,33 +31,33 @@ import {
   RECEIPTS,
   stampOf,
   TOMBSTONES,
-  tombstoneKey,
 } from '../core/keys.ts';
 import { Listing, type ListQuery } from '../core/listing.ts';
-import { changesSegments, isManifest } from '../core/manifests.ts';
-import { hasPieces, lengthOf } from '../core/pieces.ts';
-import type { ObjectBlocks, ObjectRecord, Tombstone } from '../core/records.ts';
+import { changesSegments } from '../core/manifests.ts';
+import type { ObjectRecord } from '../core/records.ts';
 import { idOf, type VersionId } from '../core/versions.ts';
-import { objectOf, snapshotTag, tombstoneOf, versionFieldsOf } from '../object-codec.ts';
+import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
 import { ShareIndex } from '../sharing/share-index.ts';
-import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { convertObject } from './conversion.ts';
 import { dueExpiries, unexpired } from './expiry.ts';
 import { HashClaims } from './hash-claims.ts';
-import { HashIndex, newPieceKeys } from './hash-index.ts';
+import { HashIndex } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
+import { ObjectCommits } from './object-commits.ts';
 import { readVersion, versionKeys } from './old-versions.ts';
 import { PieceLists } from './piece-lists.ts';
 import { PostedBlocks } from './posted-blocks.ts';
 import { isFull } from './quotas.ts';
 import { Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
+import { committed, refusal } from './results.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
 import { StoredHashmaps } from './stored-hashmaps.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
+import { matchingTombstone, mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
 import { listVersions } from './version-listing.ts';
 import { removeVersion } from './version-removal.ts';
@@ -87,6 +86,7 @@ export class ObjectService implements ObjectCalls {
   readonly tombstones: Tombstones;
   private readonly shares: ShareIndex;
   readonly posted: PostedBlocks;
+  readonly commits = new ObjectCommits(this);
   private readonly claims: HashClaims;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
@@ -207,130 +207,15 @@ export class ObjectService implements ObjectCalls {
   }
 
   commit(request: Request<'commit'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
-    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle, slo } = request;
-    const keys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
-    return this.commitObject(request, attempt, keys, (step) => {
-      const content = this.acceptContent(step, request);
-      if ('refused' in content) return content;
-      // The blocks of a hashmap were admitted when they were posted.
-      step.grow(request.takenPostedBytes === undefined ? content.size : 0);
-      step.takenPostedBytes = request.takenPostedBytes ?? 0;
-      const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
-      return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
-    }).finally(() => this.claims.release(pieces));
-  }
-
-  /** Returns the content as a record stores it. The step must have checked that the generation is open. */
-  acceptContent(step: Step, request: NewContent & Pick<Commit, 'account' | 'generation'>): ObjectBlocks | Refused {
-    const { size, blockBytes, blocks, list, generation } = request;
-    const content = { size, blockBytes, blocks };
-    assert(
-      blocks.every((run) => run.generation === generation),
-      'all blocks of an upload are in one generation',
-    );
-    if (list !== undefined)
-      return this.lists.isComplete(step, list, request) ? { ...content, list } : refusal('closed');
-    if (request.pieces === undefined) return content;
-    assert(lengthOf(request.pieces) === size, 'the pieces of an object add up to its size');
-    const pieces = this.hashes.resolve(step, request.pieces, generation);
-    return 'refused' in pieces ? pieces : { ...content, pieces };
+    return this.commits.upload(request, attempt).finally(() => this.claims.release(request.pieces));
   }
 
   copy(request: Request<'copy'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
-    const { from, fromVersion, fromConditions } = request;
-    const keys = fromVersion === undefined ? [objectKey(from)] : versionKeys(from, fromVersion);
-    return this.commitObject(request, attempt, keys, (step) => {
-      const source =
-        fromVersion === undefined
-          ? this.unlessExpired(objectOf(step.get(objectKey(from))))
-          : readVersion(step, from, fromVersion, this.clock.wallMs());
-      if (source === null || source.isMarker) return refusal('no-object');
-      if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
-      // Each object must have its own snapshot, and each account its own lists. A manifest can only be moved.
-      if (
-        source.snapshot !== null ||
-        (isManifest(source) && request.moved === undefined) ||
-        (source.list !== undefined && from.account !== request.account)
-      )
-        throw new ArchipelagoError('conflict', 'the source object was replaced by one that cannot be shared', {
-          hint: 'copy it again',
-        });
-      const metadata = mergeMetadata(request, source);
-      if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
-      step.grow();
-      const { writer: _writer, firstUpload: _firstUpload, ...content } = source;
-      return { ...content, ...metadata };
-    });
+    return this.commits.copy(request, attempt);
   }
 
-  async copySnapshot(request: Request<'copySnapshot'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
-    const { snapshotId, headers, contentType, deleteAt } = request;
-    const { snapshots } = this.options;
-    // The snapshot may have been removed after an earlier attempt succeeded.
-    const kept = await snapshots.keep(snapshotId).catch((error: unknown) => {
-      if (ArchipelagoError.from(error, 'copying a snapshot').code !== 'not-found') throw error;
-      return null;
-    });
-    let naming: Step | null = null;
-    // A step that a receipt or a refusal has ended does not name the snapshot.
-    const dropUnlessNamed = () => (kept === null || naming?.hasChanged ? undefined : snapshots.drop([kept.id]));
-    const result = await this.commitObject(request, attempt, [], (step) => {
-      if (kept === null) return refusal('no-object');
-      step.grow();
-      naming = step;
-      const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = kept;
-      const data = { size, blockBytes, blocks: [], snapshot: { id, root }, etag: snapshotTag(id) };
-      return { ...data, contentType, headers: mergeHeaders({}, headers), deleteAt };
-    }).catch(async (error: unknown) => {
-      // After another failure the outcome is unknown, and the next owner cleans up.
-      if (ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space') await dropUnlessNamed();
-      throw error;
-    });
-    await dropUnlessNamed();
-    return result;
-  }
-
-  /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
-  private commitObject(
-    { account, container, name, upload, generation, conditions, inPlace, moved, writer, needsShare, sharing }: Commit,
-    attempt: Attempt | null,
-    keys: readonly Uint8Array[],
-    recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
-  ): Promise<Refused | Committed> {
-    const key = { account, container, name };
-    const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
-    return this.onObject<Refused | Committed>(key, attempt, allKeys, (step, state) => {
-      const { before, object } = state;
-      // A retry without an id: only this request can have stored its upload.
-      const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
-      if (done !== null) return committed(done);
-      if (!step.isOpen(generation) || this.mayRepeat(attempt, state)) return refusal('closed');
-      if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
-      if (state.container === null) return refusal('no-container');
-      if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
-      if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
-      const metadata = inPlace && mergeMetadata(inPlace, object!);
-      if (metadata && headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
-      const source = moved && readObject(step, moved, this.clock).object;
-      if (moved && (source?.upload !== moved.upload || source.modifiedAtMs !== moved.modifiedAtMs))
-        return refusal('stale-source');
-      const record = recordOf(step);
-      if ('refused' in record) return record;
-      // Only requests of feature level 4 have an id or pieces.
-      const predecessor = source ?? (attempt !== null || hasPieces(record) ? object : null);
-      const identity = predecessor && { firstUpload: predecessor.firstUpload ?? predecessor.upload };
-      const after = {
-        ...record,
-        ...metadata,
-        ...identity,
-        upload,
-        modifiedAtMs: this.clock.wallMs(),
-        ...(writer && { writer }),
-      };
-      const stored = replaceObject(this, step, state, after)!;
-      if (moved) replaceObject(this, step, readObject(step, moved, this.clock), null);
-      return (sharing && changeSharing(step, this.clock, key, after, sharing)) ?? committed(stored);
-    });
+  copySnapshot(request: Request<'copySnapshot'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
+    return this.commits.copySnapshot(request, attempt);
   }
 
   changeObject(
@@ -341,7 +226,7 @@ export class ObjectService implements ObjectCalls {
       const { object } = state;
       const tombstone = matchingTombstone(retryProof(step, key, upload, attempt), conditions);
       if (tombstone !== null) return committed(tombstone);
-      if (this.mayRepeat(attempt, state)) return refusal('closed');
+      if (mayRepeat(this.options, attempt, state)) return refusal('closed');
       if (object === null) return refusal('no-object');
       if (evaluateConditions(conditions, object) !== 'met') return refusal('unmet');
       const changed = mergeMetadata({ headers, contentType, deleteAt, isFresh: !isMerge }, object);
@@ -364,7 +249,7 @@ export class ObjectService implements ObjectCalls {
     return this.onObject(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
       const isDone = matchingTombstone(retryProof(step, key, upload, attempt), conditions) !== null;
       if (isDone) return null;
-      if (this.mayRepeat(attempt, state)) return refusal('closed');
+      if (mayRepeat(this.options, attempt, state)) return refusal('closed');
       const wasAbsent = state.object === null;
       if (wasAbsent && (state.container?.versioning !== 'enabled' || isFull(step, key))) return refusal('no-object');
       if (evaluateConditions(conditions, state.object) !== 'met') return refusal(wasAbsent ? 'no-object' : 'unmet');
@@ -372,14 +257,6 @@ export class ObjectService implements ObjectCalls {
       const marker = replaceObject(this, step, state, null);
       return marker && { version: idOf(marker), ...(wasAbsent && { wasAbsent }) };
     });
-  }
-
-  /**
-   * A request that began below feature level 4 has no receipt, and is recognized by a tombstone. With versions there may
-   * be none, so the request is refused: its client sends a new one.
-   */
-  private mayRepeat(attempt: Attempt | null, { container }: ObjectState): boolean {
-    return attempt === null && this.options.expectsIds === true && container?.versioning !== undefined;
   }
 
   private async removeTarget(
@@ -463,33 +340,10 @@ export class ObjectService implements ObjectCalls {
   }
 
   private unlessExpired(object: ObjectRecord | null): ObjectRecord | null {
-    return unexpired(object, this.options.clock.wallMs());
+    return unexpired(object, this.clock.wallMs());
   }
 }
 
 function containerKeys({ account, container }: Omit<ObjectKey, 'name'>): Uint8Array[] {
   return [accountKey(account), containerKey(account, container)];
-}
-
-/** A request without an id is recognized by a tombstone instead of a receipt. */
-function tombstoneKeys(place: ObjectKey, upload: string, attempt: Attempt | null): Uint8Array[] {
-  return attempt === null ? [tombstoneKey(place, upload)] : [];
-}
-
-function retryProof(step: Step, place: ObjectKey, upload: string, attempt: Attempt | null): TableEntry | null {
-  return attempt === null ? step.get(tombstoneKey(place, upload)) : null;
-}
-
-/** Returns the tombstone only if a request with these conditions could have been applied to its object. */
-function matchingTombstone(entry: TableEntry | null, { match }: Conditions): Tombstone | null {
-  const tombstone = tombstoneOf(entry);
-  return match === undefined || evaluateConditions({ match }, tombstone) === 'met' ? tombstone : null;
-}
-
-function refusal(refused: Refusal): Refused {
-  return { refused };
-}
-
-function committed(record: Committed): Committed {
-  return { etag: record.etag, modifiedAtMs: record.modifiedAtMs, ...versionFieldsOf(record) };
 }

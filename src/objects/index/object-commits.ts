@@ -1,0 +1,155 @@
+/** The steps that create an object: uploads, copies and moves. */
+import { ArchipelagoError, assert } from '../../base/index.ts';
+import type { Attempt, Commit, Committed, NewContent, Refused, Request } from '../calls.ts';
+import { evaluateConditions } from '../core/conditions.ts';
+import { mergeMetadata } from '../core/copies.ts';
+import { headersProblem, mergeHeaders } from '../core/headers.ts';
+import { listKey, objectKey } from '../core/keys.ts';
+import { isManifest } from '../core/manifests.ts';
+import { hasPieces, lengthOf } from '../core/pieces.ts';
+import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
+import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
+import { unexpired } from './expiry.ts';
+import { newPieceKeys } from './hash-index.ts';
+import type { ObjectService } from './object-service.ts';
+import { readVersion, versionKeys } from './old-versions.ts';
+import { objectKeys, readObject, replaceObject } from './replace-object.ts';
+import { committed, refusal } from './results.ts';
+import type { Step } from './step.ts';
+import { mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
+
+export class ObjectCommits {
+  private readonly service: ObjectService;
+
+  constructor(service: ObjectService) {
+    this.service = service;
+  }
+
+  upload(request: Request<'commit'>, attempt: Attempt | null): Promise<Refused | Committed> {
+    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle, slo } = request;
+    const keys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
+    return this.commitObject(request, attempt, keys, (step) => {
+      const content = this.acceptContent(step, request);
+      if ('refused' in content) return content;
+      // The blocks of a hashmap were admitted when they were posted.
+      step.grow(request.takenPostedBytes === undefined ? content.size : 0);
+      step.takenPostedBytes = request.takenPostedBytes ?? 0;
+      const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
+      return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
+    });
+  }
+
+  /** Returns the content as a record stores it. The step must have checked that the generation is open. */
+  acceptContent(step: Step, request: NewContent & Pick<Commit, 'account' | 'generation'>): ObjectBlocks | Refused {
+    const { size, blockBytes, blocks, list, generation } = request;
+    const content = { size, blockBytes, blocks };
+    assert(
+      blocks.every((run) => run.generation === generation),
+      'all blocks of an upload are in one generation',
+    );
+    if (list !== undefined)
+      return this.service.lists.isComplete(step, list, request) ? { ...content, list } : refusal('closed');
+    if (request.pieces === undefined) return content;
+    assert(lengthOf(request.pieces) === size, 'the pieces of an object add up to its size');
+    const pieces = this.service.hashes.resolve(step, request.pieces, generation);
+    return 'refused' in pieces ? pieces : { ...content, pieces };
+  }
+
+  copy(request: Request<'copy'>, attempt: Attempt | null): Promise<Refused | Committed> {
+    const { from, fromVersion, fromConditions } = request;
+    const keys = fromVersion === undefined ? [objectKey(from)] : versionKeys(from, fromVersion);
+    return this.commitObject(request, attempt, keys, (step) => {
+      const source =
+        fromVersion === undefined
+          ? unexpired(objectOf(step.get(objectKey(from))), this.service.clock.wallMs())
+          : readVersion(step, from, fromVersion, this.service.clock.wallMs());
+      if (source === null || source.isMarker) return refusal('no-object');
+      if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
+      // Each object must have its own snapshot, and each account its own lists. A manifest can only be moved.
+      if (
+        source.snapshot !== null ||
+        (isManifest(source) && request.moved === undefined) ||
+        (source.list !== undefined && from.account !== request.account)
+      )
+        throw new ArchipelagoError('conflict', 'the source object was replaced by one that cannot be shared', {
+          hint: 'copy it again',
+        });
+      const metadata = mergeMetadata(request, source);
+      if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
+      step.grow();
+      const { writer: _writer, firstUpload: _firstUpload, ...content } = source;
+      return { ...content, ...metadata };
+    });
+  }
+
+  async copySnapshot(request: Request<'copySnapshot'>, attempt: Attempt | null): Promise<Refused | Committed> {
+    const { snapshotId, headers, contentType, deleteAt } = request;
+    const { snapshots } = this.service.options;
+    // The snapshot may have been removed after an earlier attempt succeeded.
+    const kept = await snapshots.keep(snapshotId).catch((error: unknown) => {
+      if (ArchipelagoError.from(error, 'copying a snapshot').code !== 'not-found') throw error;
+      return null;
+    });
+    let naming: Step | null = null;
+    // A step that a receipt or a refusal has ended does not name the snapshot.
+    const dropUnlessNamed = () => (kept === null || naming?.hasChanged ? undefined : snapshots.drop([kept.id]));
+    const result = await this.commitObject(request, attempt, [], (step) => {
+      if (kept === null) return refusal('no-object');
+      step.grow();
+      naming = step;
+      const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = kept;
+      const data = { size, blockBytes, blocks: [], snapshot: { id, root }, etag: snapshotTag(id) };
+      return { ...data, contentType, headers: mergeHeaders({}, headers), deleteAt };
+    }).catch(async (error: unknown) => {
+      // After another failure the outcome is unknown, and the next owner cleans up.
+      if (ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space') await dropUnlessNamed();
+      throw error;
+    });
+    await dropUnlessNamed();
+    return result;
+  }
+
+  /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
+  private commitObject(
+    { account, container, name, upload, generation, conditions, inPlace, moved, writer, needsShare, sharing }: Commit,
+    attempt: Attempt | null,
+    keys: readonly Uint8Array[],
+    recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
+  ): Promise<Refused | Committed> {
+    const key = { account, container, name };
+    const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
+    return this.service.onObject<Refused | Committed>(key, attempt, allKeys, (step, state) => {
+      const { before, object } = state;
+      // A retry without an id: only this request can have stored its upload.
+      const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
+      if (done !== null) return committed(done);
+      if (!step.isOpen(generation) || mayRepeat(this.service.options, attempt, state)) return refusal('closed');
+      if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
+      if (state.container === null) return refusal('no-container');
+      if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
+      if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
+      const metadata = inPlace && mergeMetadata(inPlace, object!);
+      if (metadata && headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
+      const source = moved && readObject(step, moved, this.service.clock).object;
+      if (moved && (source?.upload !== moved.upload || source.modifiedAtMs !== moved.modifiedAtMs))
+        return refusal('stale-source');
+      const record = recordOf(step);
+      if ('refused' in record) return record;
+      // Only requests of feature level 4 have an id or pieces.
+      const predecessor = source ?? (attempt !== null || hasPieces(record) ? object : null);
+      const identity = predecessor && { firstUpload: predecessor.firstUpload ?? predecessor.upload };
+      const after = {
+        ...record,
+        ...metadata,
+        ...identity,
+        upload,
+        modifiedAtMs: this.service.clock.wallMs(),
+        ...(writer && { writer }),
+      };
+      const stored = replaceObject(this.service, step, state, after)!;
+      if (moved) replaceObject(this.service, step, readObject(step, moved, this.service.clock), null);
+      return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? committed(stored);
+    });
+  }
+}
