@@ -26,7 +26,7 @@ export interface HttpRequest {
   /** Can be read once. The first read sends `100 Continue` if the client expects it. */
   readonly body?: AsyncIterable<Uint8Array>;
   /** For long work before the response: prevents the idle timeout, and throws if the client has disconnected. */
-  readonly keepAlive?: () => void;
+  readonly keepAlive?: (nowMs: number) => void;
 }
 
 export interface HttpResponse {

@@ -141,13 +141,13 @@ function logFailure(log: Log, { method, url = '/' }: IncomingMessage, { error, r
 }
 
 /** Only a client that asks for it gets `102 Processing`: Python's HTTP client takes it for the final response. */
-function keepAliveOf({ socket, headers }: IncomingMessage, response: ServerResponse): () => void {
+function keepAliveOf({ socket, headers }: IncomingMessage, response: ServerResponse): (nowMs: number) => void {
   let lastMs: number | undefined;
-  return () => {
+  return (nowMs) => {
     if (socket.destroyed) throw new ArchipelagoError('unavailable', 'the client has disconnected');
-    lastMs ??= performance.now();
-    if (performance.now() - lastMs < KEEP_ALIVE_MS) return;
-    lastMs = performance.now();
+    lastMs ??= nowMs;
+    if (nowMs - lastMs < KEEP_ALIVE_MS) return;
+    lastMs = nowMs;
     socket.setTimeout(IDLE_TIMEOUT_MS);
     if (/\bprocessing\b/i.test(String(headers.prefer))) response.writeProcessing();
   };
@@ -213,7 +213,7 @@ async function stream(
   record: RequestRecord,
 ): Promise<void> {
   let wake: ((error?: Error | null) => void) | null = null;
-  response.once('close', () => wake?.(disconnected()));
+  response.once('close', () => wake?.(response.writableFinished ? null : disconnected()));
   let rest = length;
   for await (const piece of body) {
     rest -= piece.byteLength;

@@ -23,11 +23,11 @@ export const isFolderDelete = ({ method, query }: SwiftRequest): boolean =>
   method === 'DELETE' && Boolean(query.get('delimiter'));
 
 export async function handleFolderDelete(request: SwiftRequest, context: core.ContainerContext): Promise<HttpResponse> {
-  const { headers, query, keepAlive = () => undefined } = request;
+  const { headers, query, keepAlive } = request;
   const isNarrowed = Object.keys(headers).some((name) => /^(x-)?if-/.test(name));
   if (isNarrowed || [...query.keys()].some((name) => name !== 'delimiter' && name !== 'format'))
     return text(400, 'A DELETE with ?delimiter takes no conditions and no other parameters.');
-  await core.deleteFolder(context, query.get('delimiter')!, keepAlive);
+  await core.deleteFolder(context, query.get('delimiter')!, () => keepAlive?.(context.core.clock.nowMs()));
   return empty(204);
 }
 

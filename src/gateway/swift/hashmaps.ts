@@ -113,7 +113,7 @@ export async function putHashmap(
       conditions: conditionsOf(headers),
       etag: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
       readHashmap: async () => parseHashmap(await readBody(request, admitLong)),
-      progress: request.keepAlive ?? (() => undefined),
+      progress: () => request.keepAlive?.(context.core.clock.nowMs()),
     });
   } finally {
     if (isLong) longHashmaps.splice(longHashmaps.indexOf(account), 1);

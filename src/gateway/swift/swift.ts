@@ -155,7 +155,7 @@ export class Swift implements http.ProtocolHandler {
         mayDefer: resource.name !== null && isSmallUpload(request),
       },
     );
-    const response = refuseUnsupported(request, resource) ?? withSharing(request, context, dispatch);
+    const response = refuseUnsupported(request, resource, context.wallMs) ?? withSharing(request, context, dispatch);
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);
   }
 }

@@ -29,16 +29,16 @@ const HEADERS = new Map([
 type Unsupported = readonly [cause: string, feature: string];
 
 /** Returns null for a request that the server implements. */
-export function refuseUnsupported(request: SwiftRequest, resource: Resource): HttpResponse | null {
-  const found = inQuery(request, resource) ?? inHeaders(request) ?? inBody(request, resource);
+export function refuseUnsupported(request: SwiftRequest, resource: Resource, wallMs: number): HttpResponse | null {
+  const found = inQuery(request, resource, wallMs) ?? inHeaders(request) ?? inBody(request, resource);
   return found === null ? null : text(400, `${found[0]}: this server does not support ${found[1]}.`);
 }
 
-function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): Unsupported | null {
+function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource, wallMs: number): Unsupported | null {
   if (query.size === 0) return null;
   if (query.has('extract-archive')) return ['?extract-archive', 'unpacking archives'];
   // kamaki deletes a container with `until` set to the present. Only an empty one can be deleted, so nothing is lost.
-  if (query.has('until') && !(method === 'DELETE' && name === null && isPresent(query.get('until'))))
+  if (query.has('until') && !(method === 'DELETE' && name === null && isNear(query.get('until'), wallMs)))
     return ['?until', VERSIONS];
   if (query.get('delimiter') && !isReading(method) && method !== 'DELETE')
     return ['?delimiter', 'recursive copies and moves'];
@@ -60,7 +60,7 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
   return null;
 }
 
-const isPresent = (seconds: string | null): boolean => Math.abs(Number(seconds) * 1000 - Date.now()) <= MAX_SKEW_MS;
+const isNear = (seconds: string | null, wallMs: number) => Math.abs(Number(seconds) * 1000 - wallMs) <= MAX_SKEW_MS;
 
 function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
   if (!WRITING.includes(method)) return null;

@@ -45,8 +45,8 @@ export const OBJECT_GATEWAY = {
     /** Fails with `unavailable` until the gateway listens. */
     statistics: method<None, GatewayStatistics>({ timeoutMs: 1000, idempotent: true }),
     /**
-     * Returns the map of the disk in an object, or null if the caller must try `mapDisk` again. Unpacking an image takes
-     * time in proportion to it.
+     * Returns the map of the disk in an object, or null if the caller must try `mapDisk` again. Unpacking an image
+     * takes time in proportion to it.
      */
     layOut: method<LayoutRequest, ObjectDisk | null>({ timeoutMs: Number.POSITIVE_INFINITY }),
   },

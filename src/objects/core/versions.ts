@@ -1,6 +1,6 @@
 /**
- * Object versions, with the rules of S3. Every version has a number, which orders the versions of a name. A version that
- * is written while versioning is not enabled is the `null` version, and replaces the previous `null` version.
+ * Object versions, with the rules of S3. Every version has a number, which orders the versions of a name. A version
+ * that is written while versioning is not enabled is the `null` version, and replaces the previous `null` version.
  */
 import type { ContainerRecord, VersionFields } from './records.ts';
 

@@ -38,7 +38,7 @@ async function replacedVersion({ core, resource, found }: RequestContext): Promi
   return core.index.findVersion({ account, container, name, version: 'null' });
 }
 
-/** Passes a body through, and fails once it exceeds `maxBytes`. Otherwise a body without a length could fill the store. */
+/** Fails once a body exceeds `maxBytes`. Otherwise a body without a length could fill the store. */
 export async function* withinQuota(body: AsyncIterable<Uint8Array>, maxBytes: number) {
   let bytes = 0;
   for await (const chunk of body) {

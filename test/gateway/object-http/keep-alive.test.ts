@@ -1,7 +1,7 @@
 /** Long work between a request and its response. */
 import { connect } from 'node:net';
 import { text as readText } from 'node:stream/consumers';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { type HttpRequest, text } from '../../../src/gateway/object-http/exchange.ts';
 import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
@@ -10,13 +10,10 @@ it.each([
   ['processing', [102, 102, 201]],
   ['respond-async', [201]],
 ])('with the preference %s, a client gets the statuses %j', async (preference, statuses) => {
-  let nowMs = 0;
-  const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  onTestFinished(() => now.mockRestore());
   const handler = {
     classify: () => ({ account: null, operation: 'other' }),
     async handle({ keepAlive }: HttpRequest) {
-      for (; nowMs <= 25_000; nowMs += 1000) keepAlive!();
+      for (let nowMs = 0; nowMs <= 25_000; nowMs += 1000) keepAlive!(nowMs);
       return text(201, '');
     },
   };

@@ -22,7 +22,7 @@ export const blocksOf = (content: Buffer): Buffer[] =>
 
 export const hashmapOf = (content: Buffer) => ({ bytes: content.byteLength, hashes: blocksOf(content).map(hashOf) });
 
-export function pithosClient(swift: Swift, token: string | undefined) {
+function pithosClient(swift: Swift, token: string | undefined) {
   const request = (method: string, path: string, headers: RequestHeaders = {}, body?: string | Uint8Array) =>
     send(
       swift,

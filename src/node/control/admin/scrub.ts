@@ -85,9 +85,10 @@ class SnapshotHashes {
         hint: `create one with \`archipelago volume snapshot ${record.name} SNAPSHOT\`, and hash that`,
       });
     refuseDoubtful(record);
-    // The request that has started a hash reports its failure.
-    while (!this.running.has(id) && this.running.size >= MAX_HASHES)
+    while (!this.running.has(id) && this.running.size >= MAX_HASHES) {
+      // The request that has started a hash reports its failure.
       await Promise.race(this.running.values()).catch(() => undefined);
+    }
     if (!this.running.has(id)) this.running.set(id, this.compute(record, signal));
     const { hash, isStored } = await this.running.get(id)!.catch(async (error: unknown) => {
       // The blocks are missing if the snapshot was removed meanwhile. Otherwise they are damaged.
