@@ -85,6 +85,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       const user = registry.user(account, name);
       return user === null || registry.tokenSecret === null ? null : { user, tokenSecret: registry.tokenSecret };
     },
+    level: () => this.options.registry.level,
     hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
     tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account }) => {

@@ -15,6 +15,7 @@ import {
   GatewayGenerations,
   ObjectData,
   objectCalls,
+  RECEIPTS_LEVEL,
   upgradeCheck,
 } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
@@ -97,7 +98,8 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const authentication = new Authentication(users, systemClock);
   const core = { authentication, index, data, virtual, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
-  const handler = new Swift(core, VERSION);
+  const isUpgraded = async () => (await send('level', {})) >= RECEIPTS_LEVEL;
+  const handler = new Swift(core, VERSION, isUpgraded);
   const objects = config.objects!;
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);

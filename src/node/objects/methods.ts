@@ -17,6 +17,8 @@ export const GATEWAY_CONTROL = {
   name: 'the control process of this node',
   methods: {
     user: method<{ account: string; name: string }, { user: User; tokenSecret: string } | null>(LOOKUP),
+    /** The feature level that this node has applied. It needs no quorum. */
+    level: method<None, number>(LOOKUP),
     hasUsers: method<{ account: string }, boolean>(LOOKUP),
     /** Returns null while the cluster has no user. */
     tokenSecret: method<None, string | null>(LOOKUP),
