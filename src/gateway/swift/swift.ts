@@ -46,7 +46,7 @@ export class Swift implements http.ProtocolHandler {
     if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
     // An invalid container or object name must not exempt the request from the account's limit.
     const account = decodePath(split(path.slice('/v1/'.length), '/')[0])?.split('/')[0] ?? null;
-    if (isBulkDelete(method, new URLSearchParams(query))) return { account, operation: 'bulk_delete' };
+    if (query !== '' && isBulkDelete(method, new URLSearchParams(query))) return { account, operation: 'bulk_delete' };
     if (!METHODS.includes(method)) return { account, operation: 'other' };
     const [, , , container, ...name] = path.split(/\/|%2f/i);
     const verb = isCopy(method, headers) ? 'copy' : method.toLowerCase();

@@ -1,9 +1,12 @@
 /** Block hashes and Merkle hashes as Pithos defines them, and the checksums that verify reads. */
-import { createHash, hash } from 'node:crypto';
-import { crc32, isZero } from '../../base/index.ts';
+import { createCipheriv, createHash, createSecretKey, hash } from 'node:crypto';
+import { isZero } from '../../base/index.ts';
 import { CHECKSUM_BYTES, type Piece, ZERO_HASH } from './pieces.ts';
 
-const CRC_BYTES = 4;
+/** The stored part of a GMAC. Its key and nonce are constants, because it detects damage and authenticates nothing. */
+const TAG_BYTES = 8;
+const TAG_KEY = createSecretKey(Buffer.alloc(16));
+const TAG_NONCE = Buffer.alloc(12);
 /** Zeros are skipped in steps of this size, then byte by byte. */
 const ZERO_STEP_BYTES = 4096;
 
@@ -18,15 +21,18 @@ export function withoutTrailingZeros(bytes: Uint8Array): Uint8Array {
 /** Returns the SHA-256 of a block without its trailing zeros, in hex. */
 export const blockHash = (bytes: Uint8Array): string => hash('sha256', withoutTrailingZeros(bytes));
 
+/** Node computes a GMAC several times faster than a CRC-32, which would bound the throughput of downloads. */
+function checksumAt(bytes: Uint8Array, at: number): Buffer {
+  const gmac = createCipheriv('aes-128-gcm', TAG_KEY, TAG_NONCE, { authTagLength: TAG_BYTES });
+  gmac.setAAD(bytes.subarray(at, at + CHECKSUM_BYTES)).final();
+  return gmac.getAuthTag();
+}
+
 /** Returns the value of `Piece.checksums`. */
 export function checksumsOf(bytes: Uint8Array): string {
-  const checksums = Buffer.allocUnsafe(CRC_BYTES * Math.ceil(bytes.byteLength / CHECKSUM_BYTES));
-  for (let unit = 0; unit * CHECKSUM_BYTES < bytes.byteLength; unit++)
-    checksums.writeUInt32BE(
-      crc32(bytes.subarray(unit * CHECKSUM_BYTES, (unit + 1) * CHECKSUM_BYTES)),
-      unit * CRC_BYTES,
-    );
-  return checksums.toString('base64');
+  const checksums: Buffer[] = [];
+  for (let at = 0; at < bytes.byteLength; at += CHECKSUM_BYTES) checksums.push(checksumAt(bytes, at));
+  return Buffer.concat(checksums).toString('base64');
 }
 
 export type BlockDigest = Pick<Piece, 'sha256' | 'checksums'>;
@@ -36,7 +42,7 @@ export function digestOf(bytes: Uint8Array, isHashed: boolean): BlockDigest {
 }
 
 /** The number of bytes in the checksums of a piece with data. */
-export const checksumsLength = (pieceLength: number): number => CRC_BYTES * Math.ceil(pieceLength / CHECKSUM_BYTES);
+export const checksumsLength = (pieceLength: number): number => TAG_BYTES * Math.ceil(pieceLength / CHECKSUM_BYTES);
 
 /**
  * `bytes` are whole checksum units of a piece, from `offset` on. Returns the offset of the first unit that differs from
@@ -45,8 +51,8 @@ export const checksumsLength = (pieceLength: number): number => CRC_BYTES * Math
 export function findMismatch(checksums: string, offset: number, bytes: Uint8Array): number | null {
   const expected = Buffer.from(checksums, 'base64');
   for (let at = 0; at < bytes.byteLength; at += CHECKSUM_BYTES) {
-    const checksum = expected.readUInt32BE(((offset + at) / CHECKSUM_BYTES) * CRC_BYTES);
-    if (crc32(bytes.subarray(at, at + CHECKSUM_BYTES)) !== checksum) return offset + at;
+    const start = checksumsLength(offset + at);
+    if (checksumAt(bytes, at).compare(expected, start, start + TAG_BYTES) !== 0) return offset + at;
   }
   return null;
 }

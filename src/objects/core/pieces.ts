@@ -24,7 +24,7 @@ export interface Piece {
   readonly block: ObjectName | null;
   /** The SHA-256 of the content without trailing zeros, in hex. Null if deduplication was off. */
   readonly sha256: string | null;
-  /** The CRC-32 of each `CHECKSUM_BYTES` of the content, big-endian and in base64. Empty for zeros. */
+  /** The checksum of each `CHECKSUM_BYTES` of the content, in base64; see `hashes.ts`. Empty for zeros. */
   readonly checksums: string;
 }
 

@@ -32,3 +32,7 @@ it('checksums locate a flipped bit in any unit, the short last one too', () => {
     expect(findMismatch(checksums, CHECKSUM_BYTES, bytes.subarray(CHECKSUM_BYTES))).toBe(unit * CHECKSUM_BYTES);
   }
 });
+
+it('the stored checksums never change', () => {
+  expect(checksumsOf(Buffer.alloc(CHECKSUM_BYTES + 3, 'abc'))).toBe('/pzl1REvjFWHJ5XKkGQxKg==');
+});

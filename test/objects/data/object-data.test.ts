@@ -238,7 +238,7 @@ describe('a download', () => {
     };
     expect(await pieceBytesAmong(128)).toBe(MIB);
     expect(await pieceBytesAmong(129)).toBe(512 * KIB);
-    expect(await pieceBytesAmong(2049)).toBe(64 * KIB);
+    expect(await pieceBytesAmong(2049)).toBe(128 * KIB);
     expect(await pieceBytesAmong(1)).toBe(MIB);
   });
 });

@@ -24,7 +24,7 @@ async function withList() {
       length: LENGTH,
       block: { generation, index: place },
       sha256: hashFor(place),
-      checksums: 'AAAAAA==',
+      checksums: 'AAAAAAAAAAA=',
     };
     await owner.handle('appendPieces', {
       account: 'demo',
