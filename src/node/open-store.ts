@@ -8,6 +8,7 @@ import type { NodeConfig } from './config.ts';
 export interface StoreRole {
   readonly reserve: 'maintain' | 'use';
   readonly takeovers?: Turns;
+  readonly servesGuests?: false;
 }
 
 /** With `exists`, a missing store is not created. */

@@ -32,7 +32,7 @@ import type {
 import { UploadGate } from '../upload-gate.ts';
 import { DescriptorCache, defaultDescriptorLimit } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
-import { type FileSystem, systemFiles } from './file-system.ts';
+import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
 import { LogThread } from './log-thread.ts';
@@ -91,6 +91,8 @@ export interface FileStoreOptions {
    * Both refuse uploads early.
    */
   readonly reserve?: 'maintain' | 'use';
+  /** False for a process that no guest waits for, and that may therefore block briefly. */
+  readonly servesGuests?: boolean;
   /** Overrides for tests. */
   readonly bootId?: string;
   readonly files?: FileSystem;
@@ -107,8 +109,9 @@ export interface StoreHost {
 
 export async function openFileStore(options: FileStoreOptions, reserve: Reserve | null = null): Promise<BlockStore> {
   const { directory, sharedDirectory } = options;
+  const system = options.servesGuests === false && !sharedDirectory ? closingAtOnce : systemFiles;
   const filesFor = (release: () => boolean): FileSystem => {
-    const files = usingReserve(systemFiles, release);
+    const files = usingReserve(system, release);
     return options.files ?? (sharedDirectory ? onServer(files) : files);
   };
   const files = filesFor(() => reserve?.release('log') === true);

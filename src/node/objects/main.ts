@@ -72,7 +72,7 @@ process.on('SIGHUP', reload);
 async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
   dieOnBugs(log);
-  const blockStore = await openStore(config, true, log);
+  const blockStore = await openStore(config, true, log, { reserve: 'use', servesGuests: false });
   const send = channel.request;
   const users = {
     user: (account: string, name: string) => send('user', { account, name }),
