@@ -26,9 +26,13 @@ export class HashClaims {
     if (earlier.length > 0) await Promise.all(earlier);
     // The claim must precede the lookup, or two requests could both find nothing.
     const end = this.begin(hashes.filter((sha256) => !this.claims.has(sha256)));
-    const found = await Promise.all(hashes.map((sha256) => this.hashes.find({ account, sha256 })));
-    if (!found.includes(null)) end();
-    return found;
+    let found: (HeldBlock | null)[] = [];
+    try {
+      found = await Promise.all(hashes.map((sha256) => this.hashes.find({ account, sha256 })));
+      return found;
+    } finally {
+      if (!found.includes(null)) end();
+    }
   }
 
   /** Must be called when the step that records the pieces has ended, whatever its result. */
