@@ -138,7 +138,7 @@ describe('kamaki', () => {
   });
 
   it('deletes a folder, empties a container and deletes it', async () => {
-    const { anna, carl, table } = await newPithos();
+    const { anna, carl, table, clock } = await newPithos();
     for (const name of ['dir', 'dir/', 'dir/a', 'dir/b/c', 'dir2', 'loose/a'])
       await anna.request('PUT', `demo/box/${name}`, {}, '');
     await anna.request('PUT', 'demo/box', { 'x-container-write': 'demo:carl' });
@@ -152,7 +152,7 @@ describe('kamaki', () => {
       204, 204,
     ]);
     expect(await anna.read('demo/box')).toBe('dir2\n');
-    const purge = `demo/box?until=${Date.now() / 1000}&format=json`;
+    const purge = `demo/box?until=${clock.wallMs() / 1000}&format=json`;
     expect([await remove(purge), await remove('demo/box?delimiter=/'), await remove(purge)]).toEqual([409, 204, 204]);
   });
 });
