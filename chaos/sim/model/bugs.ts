@@ -51,7 +51,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-damaged-log',
     mistake: "garbage collection takes the journal records that parse, without an owner's checks",
-    seed: 11,
+    seed: 32,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -61,7 +61,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-missing-log',
     mistake: 'garbage collection takes a missing log for an empty one',
-    seed: 1,
+    seed: 4,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -72,7 +72,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'owner-trusts-missing-log',
     mistake: 'an owner serves a volume whose log is missing as a new one',
-    seed: 7,
+    seed: 13,
     caughtBy: 'correct-or-error',
     plant: () => replace(OpenMap, OpenMap.open, (original, options) => original({ ...options, expected: null })),
   },

@@ -180,7 +180,8 @@ export abstract class IndexSimulation {
   private replace(place: number): void {
     const { prng, stale } = this;
     const process = this.processes[place] as OwnerProcess;
-    if (stale.length < 2 && prng.chance(0.4)) {
+    // By the process's clock a pause outlasts every tombstone, which would end a download in flight.
+    if (stale.length < 2 && prng.chance(0.4) && this.readers.size === 0) {
       this.faults.pauses++;
       process.expire();
       stale.push(process);

@@ -2,6 +2,7 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import { PageCache, PagedTree } from '../../../src/mapper/index.ts';
 import type { DiskMap, IndexCaller } from '../../../src/objects/calls.ts';
+import { checksumsLength } from '../../../src/objects/core/hashes.ts';
 import { BLOCK_BYTES, PAGE_PIECES, type Piece, zeroPiece } from '../../../src/objects/core/pieces.ts';
 import { PieceLists } from '../../../src/objects/index/piece-lists.ts';
 import { mapRanges, type ObjectRange } from '../../../src/objects/index.ts';
@@ -26,7 +27,7 @@ async function store(name: string, indexes: readonly (number | null)[], lastByte
   const { upload, generation } = commit;
   const pieces = indexes.map((index, place): Piece => {
     const length = place === indexes.length - 1 ? lastBytes : BLOCK_BYTES;
-    const checksums = Buffer.alloc(4 * Math.ceil(length / 2 ** 17)).toString('base64');
+    const checksums = Buffer.alloc(checksumsLength(length)).toString('base64');
     return index === null ? zeroPiece(length) : { length, block: { generation, index }, sha256: null, checksums };
   });
   const size = (pieces.length - 1) * BLOCK_BYTES + lastBytes;
