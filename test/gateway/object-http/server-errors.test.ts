@@ -24,8 +24,7 @@ async function withObject(body: string | Uint8Array = 'content') {
   };
   const removeBlock = async (offset: number) => {
     const { object } = await world.objects.look({ account: 'demo', container: 'box', name: 'report' });
-    const { generation, first } = object!.blocks[0]!;
-    await world.blockStore.remove('object', [{ generation, index: first + offset }]);
+    await world.blockStore.remove('object', [object!.pieces![offset]!.block!]);
   };
   return { world, token, request, failIndex, removeBlock };
 }
@@ -104,7 +103,7 @@ describe('a missing block', () => {
     expect(String((await request({ method: 'GET', path: OBJECT, headers: { range: 'bytes=0-2' } })).body)).toBe('xxx');
     expect((await request({ method: 'GET', path: OBJECT, headers: { range: 'bytes=-1' } })).status).toBe(500);
     await expect(request({ method: 'GET', path: OBJECT }), 'the download has begun').rejects.toMatchObject({
-      code: 'not-found',
+      code: 'corrupt',
     });
   });
 });
