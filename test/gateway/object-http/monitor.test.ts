@@ -59,7 +59,7 @@ it.each([
   ['GET /info?x', 'info', null],
   ['GET /healthcheck', 'healthcheck', null],
   ['GET /any/other/path', 'other', null],
-  ['GET /v1/', 'other', null],
+  ['GET /v1/', 'other', '/v1/'],
   ['HEAD /v1/AUTH_a/', 'head_account', 'AUTH_a'],
   ['PUT /v1/AUTH_%61/box/', 'put_container', 'AUTH_a'],
   ['DELETE /v1/AUTH_a%2Fbox%2fx', 'delete_object', 'AUTH_a'],
