@@ -89,7 +89,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-applies-older-backup',
     mistake: '`gc adopt` uses the outdated backup of an earlier leader',
-    seed: 10,
+    seed: 8,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(node, node.requestForAdoption, async function (original, method, parameters) {
@@ -114,7 +114,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-keeps-old-secret',
     mistake: '`gc adopt` does not take the token signing secret from a newer backup',
-    seed: 161,
+    seed: 128,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
@@ -129,7 +129,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     name: 'adoption-removes-unattached-clones',
     mistake:
       'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
-    seed: 27,
+    seed: 12,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(planner, planner['planBackedUp'], async function (original, copied, mayBeOutdated) {
@@ -143,7 +143,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-revert',
     mistake: '`gc adopt` leaves a volume with the log that it had before a revert',
-    seed: 78,
+    seed: 20,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(COMMANDS.adopt, COMMANDS.adopt.execute, (original, state, { volume }, term) => {
@@ -154,14 +154,14 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-snapshot-objects',
     mistake: '`gc adopt` does not search the object index for copies of snapshots that no registry backup has',
-    seed: 15,
+    seed: 1,
     caughtBy: 'nothing-removed',
     plant: () => replace(planner, planner['referencesOfIndex'], async () => null),
   },
   {
     name: 'dry-run-inspects-nothing',
     mistake: '`gc adopt --dry-run` skips the inspection of maps that the real run makes',
-    seed: 30,
+    seed: 7,
     caughtBy: 'dry-run-is-the-plan',
     plant: () =>
       replace(node, node.adopt, (original, request) => {
@@ -186,7 +186,7 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
     mistake:
       'a DELETE takes the tombstone that another request has left for proof of its own ' +
       'success, although it has a request id',
-    seed: 12,
+    seed: 15,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),
   },
@@ -203,7 +203,7 @@ const HASHMAP_BUGS: readonly ModelBug[] = [
   {
     name: 'hashmap-trusts-its-lookup',
     mistake: 'the commit of a hashmap takes a block from an earlier lookup, without reading the entry that held it',
-    seed: 4,
+    seed: 5,
     caughtBy: 'nothing-removed',
     plant() {
       // The assertion of the step would stop the mistake before it loses data.
@@ -219,7 +219,7 @@ const HASHMAP_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-drops-posted-blocks',
     mistake: '`gc run --now` drops the posted blocks that an upload still waits for',
-    seed: 2,
+    seed: 5,
     caughtBy: 'available',
     plant: () =>
       replace(PostedBlocks.prototype, PostedBlocks.prototype['drop'], (original, entries) =>
@@ -270,7 +270,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'repair-hides-lost-range',
     mistake: '`objects repair` drops a page without printing its key range',
-    seed: 1,
+    seed: 4,
     caughtBy: 'correct-or-error',
     plant: () =>
       replace(Findings.prototype, Findings.prototype.losePage, function (_original, { reason }) {
@@ -280,7 +280,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'purge-keeps-users-lost-label',
     mistake: 'a purge leaves the label by which `account create` takes an account without `--reuse`',
-    seed: 15,
+    seed: 7,
     caughtBy: 'closed-account-stays-closed',
     plant: () =>
       replace(AccountRemoval.prototype, AccountRemoval.prototype.purge, function (original, account, request) {

@@ -21,7 +21,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-trust-an-earlier-lookup',
     mistake: 'a step records a block that a gateway found earlier, although its holder is gone',
-    seed: 1,
+    seed: 3,
     caughtBy: 'assertion: a step refers only to blocks that GC must keep',
     hooks: whenOpen(({ service }) => trustLookups(service)),
   },
@@ -67,7 +67,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-copy-does-not-hold-its-list',
     mistake: 'a copy names the list of its source without being counted',
-    seed: 5,
+    seed: 7,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service: { lists } }) => {
       const hold = lists.hold.bind(lists);
@@ -80,7 +80,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-drafts-are-never-removed',
     mistake: 'the draft of an upload that failed stays for ever',
-    seed: 1,
+    seed: 3,
     caughtBy: 'index-is-consistent',
     hooks: whenOpen(({ service: { lists, options } }) => {
       const inside = lists as unknown as { abandon(list: string): Promise<string | null> };

@@ -127,7 +127,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-go-on-from-what-failed',
     mistake: 'later changes build on a change whose journal append failed',
-    seed: 13,
+    seed: 16,
     caughtBy: 'files-are-whole',
     hooks: whenOpen((owned) => {
       insideTable(owned).decided.clear = () => undefined;
@@ -145,7 +145,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-answer-without-a-lease',
     mistake: 'an owner that was paused serves requests from stale state',
-    seed: 13,
+    seed: 150,
     caughtBy: 'files-are-whole',
     hooks: {
       owner(owner) {
@@ -156,7 +156,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-clone-late',
     mistake: 'a volume is cloned from an object with a map whose generation is closed',
-    seed: 3,
+    seed: 4,
     caughtBy: 'corrupt',
     hooks: {
       clone(clone, registry) {
@@ -168,7 +168,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-keep-maps-for-ever',
     mistake: "a volume can be cloned from a map that has outlived the object's tombstone",
-    seed: 4,
+    seed: 2,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       const { neededAtMs } = generations as unknown as { neededAtMs: Map<Generation, number> };
@@ -183,7 +183,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-give-up-what-maps-need',
     mistake: 'tombstones are purged on a full disk while the deleted objects can still be cloned',
-    seed: 122,
+    seed: 242,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       generations.closeMaps = () => generations.closeUnneeded();
@@ -192,7 +192,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-borrow-snapshots',
     mistake: 'an object copied from a snapshot depends on the original snapshot',
-    seed: 3,
+    seed: 6,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
       const { snapshots } = service.options;
@@ -222,7 +222,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-leave-snapshots-behind',
     mistake: 'the hidden snapshot for a copy leaks if the owner crashes',
-    seed: 16,
+    seed: 10,
     caughtBy: 'files-are-whole',
     hooks: whenOpen((owned) => {
       owned.hasDroppedUnnamed = true;
@@ -231,7 +231,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-maps-are-not-synced',
     mistake: 'a volume is cloned from an object with a map that is not durable',
-    seed: 27,
+    seed: 20,
     caughtBy: 'corrupt',
     hooks: whenOpen((owned) => {
       const { table, service, generations, calls } = owned;
@@ -269,7 +269,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-apply-expired-requests',
     mistake: 'an attempt that arrives after its receipt was removed is applied again',
-    seed: 23,
+    seed: 10,
     caughtBy: 'files-are-whole',
     hooks: whenOpen(({ service }) => {
       const { receipts, indexClock } = service as unknown as { receipts: Receipts; indexClock: IndexClock };
