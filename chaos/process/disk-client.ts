@@ -277,7 +277,8 @@ export class DiskClient {
       } catch (error) {
         const { code, message } = ArchipelagoError.from(error, what);
         if (code === 'not-found') throw new Violation('files-are-whole', `${what}: ${message}`);
-        if (!PASSING.includes(code)) throw error;
+        // A node that was killed during a sync makes the next opening of the object index fail once.
+        if (!PASSING.includes(code) && !message.includes('durability is unknown')) throw error;
         return null;
       }
     });
