@@ -55,7 +55,12 @@ export const SYSTEM = [
     'registry/released',
   ),
   // These need no tool, but are too slow for the fast tier.
-  ...files('chaos/fleet', 'gateway/cli/transfer', 'node/local/{commands,slow-up}'),
+  ...files(
+    'chaos/{file-client,fleet,ownership-randomized,replay}',
+    'gateway/cli/{commands,surroundings,transfer}',
+    'mapper/core/id-set',
+    'node/local/{commands,new-cluster,slow-up,up}',
+  ),
 ];
 
 export const FAST = without(files('**/*'), SYSTEM, SYSTEM_ON_CEPH, LONG_ONLY);
