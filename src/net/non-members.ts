@@ -145,7 +145,7 @@ export async function sendOneShot(
   request: OneShotRequest,
   clock: Clock,
 ): Promise<Uint8Array> {
-  const { peerId, addresses, body: body, timeoutMs } = request;
+  const { peerId, addresses, body, timeoutMs } = request;
   const attempt = new AbortController();
   const where = `${peerId} at ${addresses.join(', ')}`;
   const timer = clock.setTimer(timeoutMs, () =>

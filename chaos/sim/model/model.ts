@@ -2,7 +2,7 @@
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import type { Cells } from './cells.ts';
-import { VersionsModel } from './versions.ts';
+import type { History } from './versions.ts';
 
 /**
  * The content of a snapshot, or of a volume from its creation or last revert on. It lives in the store, so no loss of
@@ -52,6 +52,15 @@ interface Account {
   readonly createdAt: number;
   /** A recovery went back to before that, so `account create` must take the name without `--reuse`. */
   readonly isLost: boolean;
+}
+
+class VersionsModel {
+  /** Null until the container exists with versioning. */
+  isEnabled: boolean | null = null;
+  /** Several while the outcome of a failed request is unknown. */
+  histories: readonly History[] = [[]];
+  /** Every id that a listing has shown, which no later version may have. */
+  readonly usedIds = new Set<string>();
 }
 
 export class Model {

@@ -24,15 +24,6 @@ export interface Version {
 /** Newest first. */
 export type History = readonly Version[];
 
-export class VersionsModel {
-  /** Null until the container exists with versioning. */
-  isEnabled: boolean | null = null;
-  /** Several while the outcome of a failed request is unknown. */
-  histories: readonly History[] = [[]];
-  /** Every id that a listing has shown, which no later version may have. */
-  readonly usedIds = new Set<string>();
-}
-
 /** Returns the history after an upload, or with null after a deletion. */
 export function written(history: History, content: VersionContent | null, isEnabled: boolean): History {
   if (isEnabled) return [{ content, id: undefined }, ...history];
