@@ -3,8 +3,12 @@ import { expect, it } from 'vitest';
 import { TABLE } from '../../../chaos/sim/table/scenario.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
-it('40 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
-  const counts = await sumCleanRuns(TABLE, seedRange(1, 40), ({ totals, counts }) => ({ ...totals, ...counts }));
+it('41 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
+  // Few runs have a request whose receipt expires.
+  const counts = await sumCleanRuns(TABLE, [...seedRange(1, 40), 150], ({ totals, counts }) => ({
+    ...totals,
+    ...counts,
+  }));
   for (const [name, count] of counts) expect(count, name).toBeGreaterThan(0);
 });
 
