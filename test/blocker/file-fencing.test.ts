@@ -222,7 +222,9 @@ describe("an owner's process", () => {
   });
 
   it('counts as alive while it is a zombie', async () => {
-    const shell = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 60'], { stdio: ['ignore', 'pipe', 'inherit'] });
+    // The child must not end before the `exec`, or the shell could reap it.
+    const script = 'until grep -qx sleep /proc/$$/comm || ! kill -0 $$; do :; done & echo $!; exec sleep 60';
+    const shell = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {
       const [line] = (await once(shell.stdout, 'data')) as [Buffer];
       const pid = Number(line.toString());
