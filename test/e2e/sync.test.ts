@@ -39,7 +39,7 @@ requireTools(['swift', 'setpriv'])('sync and share', () => {
     writeFileSync(block, 'damage', { flag: 'r+' });
     const damaged = await cli(['sync', 'object:/demo/box/in/disk', 'disk'], { cwd: directory, env: demo });
     expect([damaged.status, existsSync(join(directory, 'disk'))]).toEqual([1, false]);
-    expect(await output(demo, 'sync in object:/demo/box/in --verify')).toContain('transferring 1M.');
+    expect(await output(demo, 'sync in object:/demo/box/in --verify')).toContain('transferring 1M;');
     await tool('swift', 'download', 'box', '--output-dir', 'swift');
     await tool('diff', '-r', 'in', 'swift/in');
     expect(statSync(join(directory, 'swift/in/note')).mtimeMs).toBe(1e12);
