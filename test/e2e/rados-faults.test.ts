@@ -184,6 +184,13 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     await done((waiter) => volume.appendJournal(1, 0, pattern(2, 10), waiter));
     for (const pool of [mapsPool, blocksPool])
       await ceph(shared.confFile, 'osd', 'pool', 'delete', pool, pool, '--yes-i-really-really-mean-it');
+    // The OSD serves both pools until it receives the map without them. The pool of blocks was deleted last.
+    await eventually('the OSD has dropped the pools', () =>
+      readOf(object, 0, 512).then(
+        () => false,
+        () => true,
+      ),
+    );
     for (const ask of [
       () => readOf(object, 0, 512),
       () => done((waiter) => object.write(0, pattern(2, 512), waiter)),
