@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { type Cluster, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { allocatedBytes } from '../../../chaos/process/store-files.ts';
+import { RESERVE } from '../../../src/blocker/file/layout.ts';
 import { sharedCeph } from './ceph.ts';
 import { atTestEnd, run } from './processes.ts';
 import { newPlace } from './rados.ts';
@@ -30,7 +31,9 @@ export async function startMeasuredCluster(store: 'file' | 'rados'): Promise<Mea
   if (store === 'file') {
     const cluster = await prepareCluster(atTestEnd);
     await cluster.up('--store', store);
-    return { cluster, storeBytes: async () => allocatedBytes(join(cluster.directory, 'store')) };
+    const directory = join(cluster.directory, 'store');
+    // The reserve holds no data, and its size does not depend on the files that exist.
+    return { cluster, storeBytes: async () => allocatedBytes(directory) - allocatedBytes(join(directory, RESERVE)) };
   }
   const { confFile, user, namespace, mapsPool, blocksPool } = newPlace(await sharedCeph());
   const cluster = await prepareCluster(atTestEnd);
