@@ -81,10 +81,17 @@ export default {
     {
       name: 'core-is-pure',
       comment:
-        'A core imports its own files and base: no package, no shell, and of Node only hashes and buffers. It may import any type.',
+        'A core imports its own files and base: no package, no shell and nothing of Node. It may import any type.',
       severity: 'error',
-      from: { path: '^src/(.+)/core/' },
-      to: { pathNot: ['^src/$1/core/', '^src/base/', '^(crypto|buffer)$'], dependencyTypesNot: ['type-only'] },
+      from: { path: '^src/(.+)/core/', pathNot: '^src/objects/core/' },
+      to: { pathNot: ['^src/$1/core/', '^src/base/'], dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'object-core-is-pure',
+      comment: 'The core of objects is pure too, but needs hashes and UTF-8 validation from Node.',
+      severity: 'error',
+      from: { path: '^src/objects/core/' },
+      to: { pathNot: ['^src/objects/core/', '^src/base/', '^(crypto|buffer)$'], dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'no-circles',
