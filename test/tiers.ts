@@ -73,7 +73,7 @@ const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) =>
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];
 
 /** Files of the system tier that run a second time, on Ceph. */
-export const LONG_ON_CEPH = files('e2e/lost-*', 'e2e/sync-delta', 'e2e/versions-and-quotas');
+export const LONG_ON_CEPH = files('e2e/lost-*', 'e2e/{pithos-cluster,sharing,sync-delta,versions-and-quotas}');
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(
