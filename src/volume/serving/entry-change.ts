@@ -4,26 +4,13 @@
  * append the journal record, acknowledge. A crash of this process therefore loses no acknowledged write, and an
  * unacknowledged one leaves a block object that no map references.
  */
-import { ArchipelagoError, assert, concatBytes, EMPTY, isZero } from '../../base/index.ts';
+import { assert, concatBytes, EMPTY, isZero } from '../../base/index.ts';
 import { type BlockObject, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { type MapChange, type OpenMap, type PartialEntry, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
-import {
-  hasSubBlock,
-  isComplete,
-  NO_SUB_BLOCKS,
-  type Presence,
-  readComposed,
-  withSubBlocks,
-} from './partial-blocks.ts';
-
-/** A change to a range of one block, in bytes from the start of the block. */
-export interface BlockChange {
-  readonly start: number;
-  readonly length: number;
-  /** Null means zeros. */
-  readonly data: Uint8Array | null;
-}
+import { copyWhole } from './copy-whole.ts';
+import { type BlockChange, createObject, setPlain } from './own-object.ts';
+import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, withSubBlocks } from './partial-blocks.ts';
 
 /** The part of the volume that a change uses. */
 export interface ChangingVolume {
@@ -50,52 +37,6 @@ export async function changeEntry(volume: ChangingVolume, block: Block, change: 
   } else {
     await copyOnWrite(map, block, change, volume.blockSizeBytes);
   }
-}
-
-/** Creates the block's object in the current naming generation, with its initial data. */
-async function createObject(
-  map: OpenMap,
-  index: number,
-  start: number,
-  data: Uint8Array,
-  blockSizeBytes: number,
-): Promise<WritableBlockObject> {
-  const object = map.store.object(map.naming, index);
-  try {
-    await createOrReuse(object, start, data, blockSizeBytes);
-  } catch (error) {
-    object.release();
-    throw error;
-  }
-  return object;
-}
-
-async function createOrReuse(
-  object: WritableBlockObject,
-  start: number,
-  data: Uint8Array,
-  blockSizeBytes: number,
-): Promise<void> {
-  try {
-    await storeCall((waiter) => object.create(start, data, waiter));
-  } catch (error) {
-    if (!(error instanceof ArchipelagoError) || error.code !== 'exists') throw error;
-    // The object is left from a failed first write, or from a block that was dropped since. Only this owner uses the
-    // id, and nothing references the content.
-    await storeCall((waiter) => object.zero(0, blockSizeBytes, waiter));
-    await storeCall((waiter) => object.write(start, data, waiter));
-  }
-}
-
-export function setPlain(block: Block, object: WritableBlockObject | null): void {
-  if (block.object !== object) block.object?.release();
-  block.base?.release();
-  block.base = null;
-  block.partial = null;
-  block.zeroed = null;
-  block.merge = null;
-  block.object = object;
-  block.writable = object;
 }
 
 async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockObject): Promise<void> {
@@ -130,50 +71,6 @@ async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Pr
   }
   await map.recordChange({ kind: 'absent', index: block.index });
   setPlain(block, null);
-}
-
-/**
- * Copies the whole of a partial block that is shared again, so that the copy-on-write depth never exceeds one. Skips
- * sub-blocks of zeros.
- */
-async function copyWhole(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
-  const { object, base, partial } = block;
-  assert(object !== null && base !== null && partial !== null, 'a partial block has both objects');
-  const bytes = new Uint8Array(blockSizeBytes);
-  await readComposed(object, base, partial, 0, bytes, blockSizeBytes);
-  if (change.data) bytes.set(change.data, change.start);
-  else bytes.fill(0, change.start, change.start + change.length);
-  const [first, ...others] = dataRuns(bytes, blockSizeBytes / SUB_BLOCKS);
-  if (first === undefined) {
-    await map.recordChange({ kind: 'absent', index: block.index });
-    setPlain(block, null);
-    return;
-  }
-  const created = await createObject(map, block.index, first.start, first.data, blockSizeBytes);
-  try {
-    for (const { start, data } of others) await storeCall((waiter) => created.write(start, data, waiter));
-    await map.recordChange({ kind: 'plain', index: block.index, generation: created.generation });
-  } catch (error) {
-    created.release();
-    throw error;
-  }
-  setPlain(block, created);
-}
-
-/** Returns the runs of pieces that are not all zeros. */
-export function dataRuns(bytes: Uint8Array, pieceBytes: number): { start: number; data: Uint8Array }[] {
-  const runs: { start: number; data: Uint8Array }[] = [];
-  let start = -1;
-  for (let at = 0; at < bytes.byteLength; at += pieceBytes) {
-    const zero = isZero(bytes.subarray(at, at + pieceBytes));
-    if (!zero && start < 0) start = at;
-    if (zero && start >= 0) {
-      runs.push({ start, data: bytes.subarray(start, at) });
-      start = -1;
-    }
-  }
-  if (start >= 0) runs.push({ start, data: bytes.subarray(start) });
-  return runs;
 }
 
 /**

@@ -13,7 +13,8 @@ import { AssertionFailure, assert } from '../../base/index.ts';
 import { storeCall } from '../../blocker/index.ts';
 import { END, MISSING, type OpenMap, PARTIAL, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
-import { dataRuns, setPlain } from './entry-change.ts';
+import { dataRuns } from './copy-whole.ts';
+import { setPlain } from './own-object.ts';
 import { hasSubBlock, isComplete, NO_SUB_BLOCKS, type Presence, withSubBlocks } from './partial-blocks.ts';
 
 /** Sub-blocks copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
