@@ -2,6 +2,7 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
+import { systemFiles } from '../../src/blocker/file/file-system.ts';
 import { Residency } from '../../src/blocker/file/residency.ts';
 import { StallDetector } from '../../src/blocker/file/stall-backoff.ts';
 import type {
@@ -142,8 +143,8 @@ describe('descriptors', () => {
 });
 
 describe('small transfers', () => {
-  it('are synchronous when the pages are known to be cached', async () => {
-    await open();
+  it('are synchronous when the pages are cached', async () => {
+    await open({ clock: slowClock().clock, files: systemFiles });
     const object = await created(1, 256 * KIB);
     expect(await reads(object, 0, 4 * KIB)).toBe(true);
     expect(await reads(object, 100 * KIB + 7, 60 * KIB)).toBe(true);
@@ -158,12 +159,12 @@ describe('small transfers', () => {
   });
 
   it('use the thread pool if they may block, and then count as cached', async () => {
-    await open();
+    await open({ clock: slowClock().clock, files: systemFiles });
     (await created(1, 256 * KIB)).release();
     const object = store.immutableObject(generation, 1);
-    expect(await reads(object, 0, 4 * KIB)).toBe(false);
-    expect(await reads(object, 0, 4 * KIB)).toBe(true);
-    expect(await reads(object, 2 * KIB, 4 * KIB)).toBe(false);
+    await reads(object, 0, 4 * KIB);
+    // The first read of a page is synchronous too, as after a snapshot.
+    expect(await reads(object, 100 * KIB, 4 * KIB)).toBe(true);
     await volume.close();
     volume = await owner(store, 1, 2);
     const again = volume.object(generation, 1);
@@ -175,16 +176,15 @@ describe('small transfers', () => {
     expect(await writes(again, 256 * KIB, 512)).toBe(true);
   });
 
-  it('no longer count as cached once reads are slow', async () => {
+  it('use the thread pool for a while once reads are slow', async () => {
     const slow = slowClock();
-    await open({ clock: slow.clock });
+    await open({ clock: slow.clock, files: systemFiles });
     const object = await created(1, 256 * KIB);
     slow.stepMs = 2;
     expect(await reads(object, 0, 4 * KIB)).toBe(true);
-    // A single slow read may be a coincidence.
-    expect(await reads(object, 0, 4 * KIB)).toBe(true);
     slow.stepMs = 0;
     expect(await reads(object, 8 * KIB, 4 * KIB)).toBe(false);
+    slow.nowMs += 100;
     expect(await reads(object, 8 * KIB, 4 * KIB)).toBe(true);
   });
 

@@ -2,8 +2,8 @@
  * One block object as a file. All handles of one owner to an object share an `ObjectFile`, and with it the file
  * descriptor, the cached file size and the estimate of which pages are in the page cache.
  *
- * Small transfers are synchronous and allocate nothing if they will not block on the disk: writes, and reads of pages
- * that are known to be cached. Everything else goes through libuv's thread pool.
+ * Small transfers are synchronous and allocate nothing if they will not block on the disk: writes, and reads from
+ * the page cache (`small-reads.ts`). Everything else is asynchronous.
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
@@ -18,12 +18,18 @@ import { type ParkedOperation, performParked } from './parked.ts';
 import type { FileStoreParts } from './parts.ts';
 import type { Reserve } from './reserve.ts';
 import { PAGE_MASK, Residency } from './residency.ts';
-import { StallDetector } from './stall-backoff.ts';
-import { isAllocated, readWhole, type TransferDone, writeWhole, writeWholeSync, ZEROS, zeroData } from './transfer.ts';
+import type { ReadHistory } from './small-reads.ts';
+import {
+  isAllocated,
+  type Reader,
+  readWhole,
+  type TransferDone,
+  writeWhole,
+  writeWholeSync,
+  ZEROS,
+  zeroData,
+} from './transfer.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
-
-/** A synchronous read that takes longer than this has blocked on the disk. */
-const SLOW_READ_MS = 1;
 
 /** The owner of an object file: a volume's owner, or the store itself for immutable objects. */
 export interface ObjectOwner {
@@ -64,7 +70,7 @@ export interface ObjectOwner {
   unused(file: ObjectFile): void;
 }
 
-export class ObjectFile implements WritableBlockObject, DescriptorHolder, UnsyncedFile {
+export class ObjectFile implements WritableBlockObject, DescriptorHolder, UnsyncedFile, ReadHistory {
   readonly generation: Generation;
   readonly index: number;
   readonly owner: ObjectOwner;
@@ -72,9 +78,9 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   /** True if the object was modified since its last sync started. */
   dirty = false;
   handles = 0;
+  cachedReads = 0;
   private readonly parts: FileStoreParts;
   private readonly residency = new Residency();
-  private readonly slowReads = new StallDetector(SLOW_READ_MS, 32);
   private descriptor: Descriptor | null = null;
   /**
    * The file size, valid while the descriptor is open. It grows when a write *starts*, so that zeroing by truncation
@@ -157,17 +163,16 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       into.fill(0);
       return true;
     }
-    if (present > this.parts.smallBytes || !this.residency.covers(offset, present))
-      return this.readLater(descriptor, offset, into, present, waiter);
-    const startedMs = this.parts.clock.nowMs();
+    const { files, smallBytes, smallReads } = this.parts;
+    if (present > smallBytes) return this.readLater(files, descriptor, offset, into, present, waiter);
     let count: number;
     try {
-      count = this.parts.files.readSync(descriptor.fd, into, 0, present, offset);
+      count = smallReads.tryRead(this, descriptor.fd, into, present, offset);
     } catch (error) {
       return refuse(waiter, this.failed('reading', error));
     }
-    if (this.slowReads.detectsStall(this.parts.clock.nowMs() - startedMs)) this.residency.clear();
-    if (count < present) return this.readLater(descriptor, offset, into, present, waiter);
+    if (count !== present) return this.readLater(smallReads, descriptor, offset, into, present, waiter);
+    this.residency.mark(offset, present);
     if (present < length) into.fill(0, present);
     return true;
   }
@@ -384,6 +389,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   private readLater(
+    reader: Reader,
     descriptor: Descriptor,
     offset: number,
     into: Uint8Array,
@@ -391,7 +397,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     waiter: StoreWaiter,
   ): boolean {
     this.begin(descriptor);
-    readWhole(this.parts.files, descriptor.fd, into, present, offset, (error) => {
+    readWhole(reader, descriptor.fd, into, present, offset, (error) => {
       this.end(descriptor);
       if (error !== null) return waiter.storeDone(this.failed('reading', error));
       into.fill(0, present);

@@ -4,6 +4,7 @@ import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
 import type { Reserve } from './reserve.ts';
+import type { SmallReads } from './small-reads.ts';
 import type { StallBackoff } from './stall-backoff.ts';
 import type { FileSystemSyncs } from './syncfs.ts';
 import type { UnsyncedFiles } from './unsynced-files.ts';
@@ -43,6 +44,7 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly log: Log;
   /** The largest transfer that may be synchronous. It is 0 if a remote server must acknowledge writes. */
   readonly smallBytes: number;
+  readonly smallReads: SmallReads;
   readonly descriptors: DescriptorCache;
   readonly unsynced: UnsyncedFiles;
   /** Syncs the data that dead owners left in the page cache. */

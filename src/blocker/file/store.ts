@@ -46,6 +46,7 @@ import type { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
 import { readLogDurably } from './settling.ts';
 import { onServer } from './shared-files.ts';
+import { type SmallReads, TimedReads } from './small-reads.ts';
 import { StallBackoff } from './stall-backoff.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
@@ -105,6 +106,7 @@ export interface StoreHost {
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
   readonly space?: SpaceParts;
+  readonly smallReads?: SmallReads;
 }
 
 export async function openFileStore(options: FileStoreOptions, reserve: Reserve | null = null): Promise<BlockStore> {
@@ -150,6 +152,7 @@ export function storeIn(
     isShared,
     isAlone: sharedDirectory === false,
     smallBytes: isShared ? 0 : SMALL_BYTES,
+    smallReads: host.smallReads ?? new TimedReads(files, clock),
     log: options.log ?? silentLog,
     descriptors,
     unsynced: new UnsyncedFiles(Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 4), syncParallelism),

@@ -5,9 +5,11 @@ import { PAGE_MASK } from './residency.ts';
 
 export type TransferDone = (error: NodeJS.ErrnoException | null) => void;
 
+export type Reader = Pick<FileSystem, 'read'>;
+
 /** Fills the first `length` bytes of `into`. Bytes beyond the end of the file read as zeros. */
 export function readWhole(
-  files: FileSystem,
+  files: Reader,
   fd: number,
   into: Uint8Array,
   length: number,
