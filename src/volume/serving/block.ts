@@ -7,10 +7,11 @@ import type { BlockObject, WritableBlockObject } from '../../blocker/index.ts';
 import type { PartialEntry } from '../../mapper/index.ts';
 import { IO_READ, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
+import type { GrowingObject } from './growing-object.ts';
 import type { BlockMerge } from './merge.ts';
 import type { Presence } from './partial-blocks.ts';
 
-/** An operation on one block that the store has not completed yet. */
+/** An operation in flight on one block, and the range that it locks. */
 export interface BlockTask {
   readonly startBytes: number;
   readonly endBytes: number;
@@ -32,9 +33,11 @@ export class Block {
   recentlyCopied = false;
   /** The progress of a merge. Discarded when a change fails, because that change may have overwritten copied data. */
   merge: BlockMerge | null = null;
+  /** Set while a copy-on-write is in flight. */
+  growing: GrowingObject | null = null;
   /** The error that prevented fencing. The block is then evicted. */
   fenceError: ArchipelagoError | null = null;
-  /** The entry is being loaded or changed, or the block object is being fenced. All other I/O waits. */
+  /** The entry is being loaded or replaced, or the block object is being fenced. All other I/O waits. */
   exclusive = false;
   /** Queued I/O is being started. */
   running = false;
@@ -76,7 +79,7 @@ export class Block {
     return false;
   }
 
-  /** True if no operation is in flight, so the entry may change. */
+  /** True if no operation is in flight, so the entry may be replaced. */
   get quiet(): boolean {
     return !this.exclusive && this.tasks.length === 0;
   }

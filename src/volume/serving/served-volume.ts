@@ -14,9 +14,11 @@ import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import { findExtents } from './allocation.ts';
 import { Block } from './block.ts';
-import { changeEntry } from './entry-change.ts';
+import { needsCopy } from './copy-on-write.ts';
+import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
 import { type MergeRateLimiter, Merger } from './merge.ts';
+import type { BlockChange } from './own-object.ts';
 import { isComplete, isPresent, readComposed, withoutWritten, withZeroed } from './partial-blocks.ts';
 import { Responses } from './responses.ts';
 import { Split, type SplitOwner } from './split.ts';
@@ -164,19 +166,13 @@ export class ServedVolume implements SplitOwner {
   /** Starts an I/O that conflicts with no earlier one. */
   private startOn(block: Block, io: VolumeIo, start: number): void {
     if (this.changesEntry(block, io, start)) {
-      if (!block.quiet) {
-        block.queue.push(io);
-        return;
-      }
-      block.exclusive = true;
-      changeEntry(this, block, { start, length: io.length, data: io.kind === IO_WRITE ? io.data : null }).then(
-        () => this.entryChanged(block, io, null),
-        (error: unknown) => this.entryChanged(block, io, ArchipelagoError.from(error, `block ${block.index}`)),
-      );
+      if (mayChangeEntry(this, block, changeOf(io, start))) this.startEntryChange(block, io, start);
+      else block.queue.push(io);
       return;
     }
     const { object, writable } = block;
-    if (object === null) {
+    // A zero-length read only waits for the fence. It locks no range, so it must not use an object.
+    if (object === null || io.length === 0) {
       if (io.kind === IO_READ) readHole(io);
       this.complete(io, null);
       return;
@@ -203,8 +199,7 @@ export class ServedVolume implements SplitOwner {
   private changesEntry(block: Block, io: VolumeIo, start: number): boolean {
     if (io.kind === IO_READ) return false;
     if (block.object === null) return io.kind === IO_WRITE;
-    if (block.writable === null) return true;
-    if (block.partial !== null && !isPresent(block.partial, start, io.length, this.blockSizeBytes)) return true;
+    if (block.writable === null || needsCopy(block, start, io.length, this.blockSizeBytes)) return true;
     return io.kind !== IO_WRITE && this.emptiesBlock(block, start, io.length);
   }
 
@@ -229,14 +224,21 @@ export class ServedVolume implements SplitOwner {
     );
   }
 
-  private entryChanged(block: Block, io: VolumeIo, error: ArchipelagoError | null): void {
-    block.exclusive = false;
-    if (error) block.merge = null;
+  private startEntryChange(block: Block, io: VolumeIo, start: number): void {
+    const joined: VolumeIo[] = [];
+    changeEntry(this, block, changeOf(io, start), joined).then(
+      () => this.entryChanged(block, [io, ...joined], null),
+      (error: unknown) =>
+        this.entryChanged(block, [io, ...joined], ArchipelagoError.from(error, `block ${block.index}`)),
+    );
+  }
+
+  private entryChanged(block: Block, ios: readonly VolumeIo[], error: ArchipelagoError | null): void {
     if (block.partial !== null) {
       block.recentlyCopied = true;
       this.merger?.wanted();
     }
-    this.complete(io, block.describe(error));
+    for (const io of ios) this.complete(io, block.describe(error));
     this.runQueue(block);
   }
 
@@ -267,7 +269,7 @@ export class ServedVolume implements SplitOwner {
     if (!block.queue.empty) this.runQueue(block);
   }
 
-  private runQueue(block: Block): void {
+  runQueue(block: Block): void {
     // A reentrant call from an I/O that completed synchronously. The outer loop continues, so a long queue causes no
     // deep recursion.
     if (block.running) return;
@@ -280,8 +282,8 @@ export class ServedVolume implements SplitOwner {
     for (let io = block.queue.first; io !== null && !block.exclusive; io = block.queue.first) {
       const start = io.offset - block.index * this.blockSizeBytes;
       if (block.conflicts(start, start + io.length, io.kind !== IO_READ)) return;
-      // An entry change needs exclusive access, so it stays at the head until the other operations have ended.
-      if (this.changesEntry(block, io, start) && !block.quiet) return;
+      // An entry change locks more than its own range, so it stays at the head until that is free.
+      if (this.changesEntry(block, io, start) && !mayChangeEntry(this, block, changeOf(io, start))) return;
       block.queue.shift();
       this.startOn(block, io, start);
     }
@@ -423,7 +425,7 @@ export class ServedVolume implements SplitOwner {
   // ---- merging of partial blocks ----
 
   get map(): OpenMap {
-    assert(this.owned !== null, 'a snapshot is not merged');
+    assert(this.owned !== null, 'a snapshot has no map to change');
     return this.owned.map;
   }
 
@@ -503,11 +505,12 @@ export class ServedVolume implements SplitOwner {
     const length = this.blockSizeBytes - start;
     const { writable } = block;
     if (writable !== null && block.partial === null) return storeCall((waiter) => writable.zero(start, length, waiter));
-    block.exclusive = true;
-    await changeEntry(this, block, { start, length, data: null }).finally(() => {
-      block.exclusive = false;
-    });
+    await changeEntry(this, block, { start, length, data: null });
   }
+}
+
+function changeOf(io: VolumeIo, start: number): BlockChange {
+  return { start, length: io.length, data: io.kind === IO_WRITE ? io.data : null };
 }
 
 function readHole(io: VolumeIo): void {
