@@ -1,18 +1,17 @@
 /**
- * Maps: snapshot and clone latency, first writes to clones, deep chains, opening, removal, and bytes per block.
+ * Maps: snapshot and clone latency, deep chains, opening, removal, and bytes per block.
  *
  * Cases with daemons use a local three-node cluster, through the admin socket and NBD of the volume's owner. Cases of
  * the map itself run in this process, on the file store. Each figure is printed with its target. The peers are qcow2
  * files under qemu-nbd, with a backing file in place of a clone. A ratio is that of the median pair, and the two runs
  * of a pair are consecutive. The whole benchmark takes less than ten minutes on an idle machine.
  *
- * Arguments: `--only a,b` (snapshot, first-write, depth, open, remove, bytes); `--depth N` of the clone chain (default
+ * Arguments: `--only a,b` (snapshot, depth, open, remove, bytes); `--depth N` of the clone chain (default
  * 1000); `--blocks N` of the removed volume (default 100000).
  */
 import { parseArgs } from 'node:util';
 import type { BenchResult } from './main.ts';
 import { measureDepth } from './maps/depth.ts';
-import { measureFirstWrites } from './maps/first-write.ts';
 import { measureOpening, measureSize } from './maps/in-process.ts';
 import { measureRemoval } from './maps/removal.ts';
 import { measureSnapshots } from './maps/snapshots.ts';
@@ -28,7 +27,6 @@ type Case = (directory: string, sizes: Sizes) => Promise<BenchResult[]>;
 
 const CASES: Record<string, Case> = {
   snapshot: (directory) => withCluster(directory, (cluster) => measureSnapshots(cluster)),
-  'first-write': (directory) => withCluster(directory, (cluster) => measureFirstWrites(directory, cluster)),
   depth: (directory, { depth }) => withCluster(directory, (cluster) => measureDepth(directory, cluster, depth)),
   open: (directory) => measureOpening(directory),
   remove: (directory, { blocks }) => withCluster(directory, (cluster) => measureRemoval(cluster, blocks)),

@@ -4,7 +4,6 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA } from '../support/nbd.ts';
-import type { Turns } from './turns.ts';
 import { HOME, type World } from './world.ts';
 
 const VOLUME = 'taken';
@@ -55,7 +54,7 @@ class Writer {
   }
 }
 
-export async function measureTakeover(world: World, { runs }: Turns): Promise<BenchResult[]> {
+export async function measureTakeover(world: World, runs: number): Promise<BenchResult[]> {
   const waits: number[] = [];
   await world.volume(VOLUME, SIZE);
   const client = await NbdClient.connect(world.cluster.uri(VOLUME, ELSEWHERE), { signal: world.signal });

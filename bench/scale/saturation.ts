@@ -1,4 +1,4 @@
-import { runFio } from '../rados/fio.ts';
+import { runFio } from '../support/fio.ts';
 import { type BenchCluster, sleep } from '../support/processes.ts';
 
 const GUESTS = 12;

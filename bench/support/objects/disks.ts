@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { BenchResult } from '../../main.ts';
-import { runFio } from '../../rados/fio.ts';
 import { figure, middlePair, note, type Pair } from '../figures.ts';
+import { runFio } from '../fio.ts';
 import type { BenchCluster } from '../processes.ts';
 import { type Door, USER } from './peers.ts';
 

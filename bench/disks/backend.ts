@@ -1,0 +1,38 @@
+/** The interface that Archipelago and its peers implement for `bench/disks.ts`. */
+import type { Target } from '../support/fio.ts';
+
+export interface Backend {
+  /** The directory that holds the data of all disks. Null on Ceph. */
+  readonly directory: string | null;
+  create(sizeBytes: number): Promise<Disk>;
+}
+
+export interface Disk {
+  /** The volume name, image name or socket path by which an `Access` reaches the disk. */
+  readonly name: string;
+  snapshot(): Promise<Snapshot>;
+  /** Ends all background work for the disk. */
+  discard(): Promise<void>;
+}
+
+export interface Snapshot {
+  clone(): Promise<Disk>;
+}
+
+/** One way to reach the disks of a backend. */
+export interface Access {
+  readonly backend: Backend;
+  /** True if fio itself serves the disks, through a library. */
+  readonly isInClient?: true;
+  target(disk: Disk): Target;
+  /** The NBD URI of the disk, unless fio serves it. */
+  uri?(disk: Disk): string;
+  /** The processes that serve the disk. */
+  pids(disk: Disk): readonly number[];
+  /** Wraps each measured run. */
+  around?<Result>(disk: Disk, body: () => Promise<Result>): Promise<Result>;
+}
+
+export function nbdTarget(uri: string): Target {
+  return { name: uri, engine: ['--ioengine=nbd', `--uri=${uri}`] };
+}
