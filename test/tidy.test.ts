@@ -29,7 +29,7 @@ const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; rea
     may: ['turns'],
     because: 'keeps long work from blocking the event loop; no decision depends on the timing',
   },
-  'src/net/outbox.ts': {
+  'src/net/channel.ts': {
     may: ['turns'],
     because: 'batches the frames of one iteration; no decision depends on the timing',
   },

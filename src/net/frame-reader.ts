@@ -1,14 +1,25 @@
-/** Splits the byte stream of one connection into frames. It does no I/O: bytes go in, calls of `onFrame` come out. */
-import { assert, EMPTY } from '../base/index.ts';
+/**
+ * Splits the byte stream of one connection into frames. It does no I/O: bytes go in, calls of `onFrame` come out. It
+ * neither keeps its input nor delivers views of it.
+ */
+import { EMPTY } from '../base/index.ts';
 import { emptyHeader, type FrameHeader, HEADER_BYTES, readHeader } from './frame.ts';
+import type { PayloadSink } from './types.ts';
 
 /** `header` is reused for the next frame. The callee owns the two arrays. */
 export type OnFrame = (header: FrameHeader, metadata: Uint8Array, payload: Uint8Array) => void;
+
+/**
+ * Chooses the destination of a frame's payload: a buffer of exactly its size, a sink, or null for a new buffer. If it
+ * is a sink, the frame is delivered with an empty payload.
+ */
+export type PlacePayload = (header: FrameHeader) => Uint8Array | PayloadSink | null;
 
 export class FrameReader {
   /** Raised after the handshake. Until then a peer gets only the memory that a hello needs. */
   maxMetadataBytes: number;
   maxPayloadBytes: number;
+  placePayload: PlacePayload = () => null;
   private onFrame: OnFrame;
   private readonly header: FrameHeader = emptyHeader();
   private readonly headerBytes = new Uint8Array(HEADER_BYTES);
@@ -18,6 +29,7 @@ export class FrameReader {
   private bodyBytes = -1;
   private metadata: Uint8Array = EMPTY;
   private payload: Uint8Array = EMPTY;
+  private sink: PayloadSink | null = null;
   private stopped = false;
 
   constructor(maxMetadataBytes: number, maxPayloadBytes: number, onFrame: OnFrame) {
@@ -31,83 +43,82 @@ export class FrameReader {
     this.onFrame = onFrame;
   }
 
-  /** Stops delivering frames, including those in the rest of the current chunk. */
+  /** Stops delivering frames and payload bytes, including those in the rest of the current chunk. */
   stop(): void {
     this.stopped = true;
-    this.metadata = EMPTY;
-    this.payload = EMPTY;
+    this.forgetBody();
   }
 
   /**
-   * Consumes the next chunk of the stream and takes ownership of `piece`. Throws for a malformed or oversized header,
-   * after which the stream is unusable.
+   * Consumes the next chunk of the stream. Throws for a malformed or oversized header, after which the stream is
+   * unusable.
    */
   push(piece: Uint8Array): void {
     let at = 0;
     while (!this.stopped && at < piece.byteLength) {
       at = this.bodyBytes < 0 ? this.takeHeader(piece, at) : this.takeBody(piece, at);
+      if (this.filled === this.bodyBytes) this.finishBody();
     }
   }
 
   private takeHeader(piece: Uint8Array, at: number): number {
-    const have = piece.byteLength - at;
-    if (this.filled === 0 && have >= HEADER_BYTES) {
-      readHeader(piece, at, this.header, this.maxMetadataBytes, this.maxPayloadBytes);
-      return this.startBody(piece, at + HEADER_BYTES);
+    const take = Math.min(piece.byteLength - at, HEADER_BYTES - this.filled);
+    if (take === HEADER_BYTES) {
+      this.startBody(piece, at);
+      return at + take;
     }
-    const take = Math.min(have, HEADER_BYTES - this.filled);
     this.headerBytes.set(piece.subarray(at, at + take), this.filled);
     this.filled += take;
-    if (this.filled < HEADER_BYTES) return at + take;
-    this.filled = 0;
-    readHeader(this.headerBytes, 0, this.header, this.maxMetadataBytes, this.maxPayloadBytes);
-    return this.startBody(piece, at + take);
+    if (this.filled === HEADER_BYTES) this.startBody(this.headerBytes, 0);
+    return at + take;
   }
 
-  /**
-   * Delivers the frame as views if the chunk contains all of it. Otherwise allocates the declared size and starts to
-   * assemble the frame.
-   */
-  private startBody(piece: Uint8Array, at: number): number {
-    assert(this.filled === 0, 'a body starts empty');
+  private startBody(source: Uint8Array, headerAt: number): void {
+    readHeader(source, headerAt, this.header, this.maxMetadataBytes, this.maxPayloadBytes);
     const { metadataBytes, payloadBytes } = this.header;
-    const split = at + metadataBytes;
-    const end = split + payloadBytes;
-    if (end <= piece.byteLength) {
-      this.onFrame(this.header, viewOf(piece, at, metadataBytes), viewOf(piece, split, payloadBytes));
-      return end;
-    }
+    this.filled = 0;
     this.bodyBytes = metadataBytes + payloadBytes;
-    this.metadata = metadataBytes === 0 ? EMPTY : new Uint8Array(metadataBytes);
-    // Not zeroed, because the frame is delivered only once every byte has been overwritten. Not pooled, because the
-    // receiver may keep it for a long time.
-    this.payload = payloadBytes === 0 ? EMPTY : new Uint8Array(Buffer.allocUnsafeSlow(payloadBytes).buffer);
-    return at;
+    if (metadataBytes > 0) this.metadata = allocate(metadataBytes);
+    if (payloadBytes === 0) return;
+    const place = this.placePayload(this.header) ?? allocate(payloadBytes);
+    if (place instanceof Uint8Array) this.payload = place;
+    else this.sink = place;
   }
 
+  /** Consumes bytes of the metadata or, once that is complete, of the payload. */
   private takeBody(piece: Uint8Array, at: number): number {
-    const take = Math.min(piece.byteLength - at, this.bodyBytes - this.filled);
+    const { filled } = this;
     const { metadataBytes } = this.header;
-    const toMetadata = Math.max(0, Math.min(take, metadataBytes - this.filled));
-    if (toMetadata > 0) this.metadata.set(piece.subarray(at, at + toMetadata), this.filled);
-    if (take > toMetadata)
-      this.payload.set(piece.subarray(at + toMetadata, at + take), this.filled + toMetadata - metadataBytes);
+    const inMetadata = filled < metadataBytes;
+    const take = Math.min(piece.byteLength - at, (inMetadata ? metadataBytes : this.bodyBytes) - filled);
+    const part = piece.subarray(at, at + take);
+    if (inMetadata) this.metadata.set(part, filled);
+    else if (this.sink === null) this.payload.set(part, filled - metadataBytes);
+    else this.sink.write(part, filled - metadataBytes);
     this.filled += take;
-    if (this.filled === this.bodyBytes) this.finishBody();
     return at + take;
   }
 
   private finishBody(): void {
     const { metadata, payload } = this;
+    this.forgetBody();
+    this.onFrame(this.header, metadata, payload);
+  }
+
+  private forgetBody(): void {
     this.filled = 0;
     this.bodyBytes = -1;
     this.metadata = EMPTY;
     this.payload = EMPTY;
-    this.onFrame(this.header, metadata, payload);
+    this.sink = null;
   }
 }
 
-/** Returns a plain Uint8Array, because a Buffer's `slice` would share bytes where callers expect a copy. */
-function viewOf(piece: Uint8Array, at: number, length: number): Uint8Array {
-  return length === 0 ? EMPTY : new Uint8Array(piece.buffer, piece.byteOffset + at, length);
+/**
+ * The bytes are not zeroed, because a frame is delivered only once each has been overwritten. The result is a plain
+ * Uint8Array, because a Buffer's `slice` would share bytes where callers expect a copy.
+ */
+function allocate(length: number): Uint8Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(length);
+  return new Uint8Array(buffer, byteOffset, length);
 }

@@ -94,13 +94,13 @@ export function readHeader(
   into.replyBytes = get32(source, at + 16);
 }
 
-function put32(target: Uint8Array, at: number, value: number): void {
+export function put32(target: Uint8Array, at: number, value: number): void {
   target[at] = value >>> 24;
   target[at + 1] = value >>> 16;
   target[at + 2] = value >>> 8;
   target[at + 3] = value;
 }
 
-function get32(source: Uint8Array, at: number): number {
+export function get32(source: Uint8Array, at: number): number {
   return ((source[at]! << 24) | (source[at + 1]! << 16) | (source[at + 2]! << 8) | source[at + 3]!) >>> 0;
 }

@@ -13,6 +13,7 @@ export {
   type Link,
   type LinkState,
   type NetOptions,
+  type PayloadSink,
   type Peer,
   type Reply,
   type Responder,

@@ -14,14 +14,12 @@ import { abortConnection } from './abort.ts';
 import type { Identity } from './identity.ts';
 import { guardFirstBytes } from './inbound-guard.ts';
 import { noiseCrypto } from './noise-crypto.ts';
-import { coalesceWrites, WINDOW_BYTES } from './write-coalescing.ts';
+import { WINDOW_BYTES } from './yamux-stream.ts';
 
 /** Our streams are never paused, so this is only a safety limit. It must exceed the window. */
 const MAX_READ_BUFFER_BYTES = 4 * 1024 * 1024;
-/** A stream that exceeds this is reset. The outbox never passes it more than it accepts at once. */
+/** A stream that exceeds this is reset. libp2p itself sends only the protocol negotiation. */
 const MAX_WRITE_BUFFER_BYTES = 4 * 1024 * 1024;
-/** The high-water mark at which a socket signals backpressure. */
-const SOCKET_BUFFER_BYTES = 512 * 1024;
 /** An inbound connection that sends nothing is dropped after this time. */
 const INBOUND_UPGRADE_TIMEOUT_MS = 3000;
 /** All nodes of an embedded cluster connect from one address, and all reconnect at once. */
@@ -68,8 +66,8 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     privateKey: options.identity.privateKey,
     logger: { forComponent: () => silentLogger },
     addresses: { listen: options.listen },
-    transports: [tcp({ dialOpts: socketOptions(), listenOpts: socketOptions() })],
-    connectionEncrypters: [(components) => coalesceWrites(noise({ crypto: noiseCrypto })(components))],
+    transports: [tcp({ dialOpts: { noDelay: true }, listenOpts: { noDelay: true } })],
+    connectionEncrypters: [noise({ crypto: noiseCrypto })],
     streamMuxers: [
       yamux({
         enableKeepAlive: false,
@@ -192,12 +190,6 @@ function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): N
       await libp2p.stop();
     },
   };
-}
-
-/** libp2p passes these to node:net, although its types do not list them all. */
-function socketOptions(): { noDelay: boolean } {
-  const options = { noDelay: true, highWaterMark: SOCKET_BUFFER_BYTES, writableHighWaterMark: SOCKET_BUFFER_BYTES };
-  return options;
 }
 
 function closeIfUnused(connection: Connection, clock: Clock): void {

@@ -7,16 +7,12 @@ import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } fro
 import type { ICryptoInterface } from '@chainsafe/libp2p-noise';
 import { asCrypto, defaultCrypto } from '@chainsafe/libp2p-noise/crypto';
 import { assert } from '../base/index.ts';
+import { freeCipherOutput, InPlacePlaintext, TAG_BYTES } from './noise-socket.ts';
 
 const CIPHER = 'chacha20-poly1305';
-const TAG_BYTES = 16;
 const OPTIONS = { authTagLength: TAG_BYTES };
 /** Below this size the WebAssembly cipher is faster than a call into OpenSSL. */
 const SMALL_BYTES = 512;
-/** Up to this size parts are concatenated first, to make one cipher call instead of two or three. */
-const GATHER_BYTES = 8192;
-
-type Bytes = Parameters<ICryptoInterface['chaCha20Poly1305Encrypt']>[0];
 
 /** A connection uses one array per direction as its key for its whole lifetime. */
 const keys = new WeakMap<Uint8Array, KeyObject>();
@@ -34,41 +30,35 @@ export const noiseCrypto: ICryptoInterface = {
   ...defaultCrypto,
 
   chaCha20Poly1305Encrypt(plaintext, nonce, associated, key) {
-    if (plaintext.byteLength < SMALL_BYTES) return asCrypto.chaCha20Poly1305Encrypt(plaintext, nonce, associated, key);
+    if (!(plaintext instanceof InPlacePlaintext))
+      return defaultCrypto.chaCha20Poly1305Encrypt(plaintext, nonce, associated, key);
+    assert(associated.byteLength === 0, 'only the handshake has associated data');
+    const length = plaintext.byteLength;
+    const message = new Uint8Array(plaintext.buffer, plaintext.byteOffset, length + TAG_BYTES);
+    if (length < SMALL_BYTES) {
+      const sealed = asCrypto.chaCha20Poly1305Encrypt(message.subarray(0, length), nonce, associated, key);
+      message.set(sealed.subarray());
+      return message;
+    }
     const cipher = createCipheriv(CIPHER, keyOf(key), nonce, OPTIONS);
-    if (associated.byteLength > 0) cipher.setAAD(associated, { plaintextLength: plaintext.byteLength });
-    const parts: Uint8Array[] = [];
-    if (plaintext instanceof Uint8Array) parts.push(cipher.update(plaintext));
-    else if (plaintext.byteLength <= GATHER_BYTES) parts.push(cipher.update(plaintext.subarray()));
-    else for (const part of plaintext) parts.push(cipher.update(part));
-    assert(cipher.final().byteLength === 0, 'a stream cipher buffers no data');
-    parts.push(cipher.getAuthTag());
-    return listLike(plaintext, parts);
+    const ciphertext = cipher.update(plaintext);
+    assert(ciphertext.byteLength === length, 'a stream cipher buffers no data');
+    message.set(ciphertext);
+    freeCipherOutput(ciphertext);
+    cipher.final();
+    message.set(cipher.getAuthTag(), length);
+    return message;
   },
 
-  /**
-   * `inPlace` is a buffer that may receive the plaintext. It already holds the contiguous ciphertext without its tag,
-   * as a comment at Noise's call site states.
-   */
-  chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, inPlace) {
-    if (ciphertext.byteLength < SMALL_BYTES)
-      return asCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, inPlace);
+  /** Always returns a new buffer, although Noise may offer one. */
+  chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key) {
+    if (ciphertext.byteLength < SMALL_BYTES || associated.byteLength > 0)
+      return defaultCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key);
     const textBytes = ciphertext.byteLength - TAG_BYTES;
     const decipher = createDecipheriv(CIPHER, keyOf(key), nonce, OPTIONS);
-    if (associated.byteLength > 0) decipher.setAAD(associated, { plaintextLength: textBytes });
     decipher.setAuthTag(ciphertext.subarray(textBytes));
-    const text = inPlace ?? ciphertext.subarray(0, textBytes);
-    assert(text.byteLength === textBytes, 'the whole ciphertext is decrypted');
-    const plaintext = decipher.update(text);
+    const plaintext = decipher.update(ciphertext.subarray(0, textBytes));
     decipher.final();
     return plaintext;
   },
 };
-
-/** Returns the parts as one value of the same type as `like`: a list, or a concatenated array. */
-function listLike(like: Bytes, parts: Uint8Array[]): Bytes {
-  if (like instanceof Uint8Array) return Buffer.concat(parts);
-  const list = like.sublist(0, 0);
-  for (const part of parts) list.append(part);
-  return list;
-}

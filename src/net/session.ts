@@ -18,7 +18,7 @@ import {
   ProtocolError,
 } from './frame.ts';
 import { type Agreement, decodeError, encodeError } from './handshake.ts';
-import type { Completion, Handler, Limits, Link, Responder, Timing } from './types.ts';
+import type { Completion, Handler, Limits, Link, PayloadSink, Release, Responder, Timing } from './types.ts';
 
 const MAX_REQUEST_ID = 0xffff_ffff;
 
@@ -71,7 +71,7 @@ export class Session {
     this.maxMetadataBytes = Math.min(owner.limits.maxMetadataBytes, peerLimits.maxMetadataBytes);
     this.maxRequests = Math.min(owner.limits.maxOutstandingRequests, peerLimits.maxOutstandingRequests);
     this.maxBytes = Math.min(owner.limits.maxOutstandingBytes, peerLimits.maxOutstandingBytes);
-    channel.admit(owner.limits.maxMetadataBytes, owner.limits.maxPayloadBytes);
+    channel.admit(owner.limits.maxMetadataBytes, owner.limits.maxPayloadBytes, this.placePayload);
     channel.listen(this.onFrame, this.onEnd, () => owner.progressed());
   }
 
@@ -155,12 +155,20 @@ export class Session {
   }
 
   /** Sends a response to the peer. `bytes` is the credit that its request consumed. */
-  respond(kind: number, id: number, status: number, metadata: Uint8Array, payload: Uint8Array, bytes: number): void {
+  respond(
+    kind: number,
+    id: number,
+    status: number,
+    metadata: Uint8Array,
+    payload: Uint8Array,
+    bytes: number,
+    release: Release | null,
+  ): void {
     if (this.ended) return;
     this.inboundRequests -= 1;
     this.inboundBytes -= bytes;
     assert(this.inboundRequests >= 0 && this.inboundBytes >= 0, 'only counted requests get a response');
-    this.channel.send(kind, id, status, metadata, payload);
+    this.channel.send(kind, id, status, metadata, payload, 0, release);
   }
 
   private checkSizes(metadata: Uint8Array, payload: Uint8Array): void {
@@ -179,6 +187,12 @@ export class Session {
     this.nextRequestId = id === MAX_REQUEST_ID ? 1 : id + 1;
     return id;
   }
+
+  private readonly placePayload = (header: FrameHeader): Uint8Array | PayloadSink | null => {
+    if (header.kind === KIND_REPLY) return this.pending.get(header.requestId)?.completion.sink ?? null;
+    if (header.kind !== KIND_REQUEST) return null;
+    return this.owner.handler()?.payloadBuffer?.(header.type, header.payloadBytes) ?? null;
+  };
 
   private readonly onFrame = (header: FrameHeader, metadata: Uint8Array, payload: Uint8Array): void => {
     switch (header.kind) {
@@ -256,7 +270,7 @@ class SessionResponder implements Responder {
     this.bytes = bytes;
   }
 
-  reply(status: number, metadata: Uint8Array, payload: Uint8Array = EMPTY): void {
+  reply(status: number, metadata: Uint8Array, payload: Uint8Array = EMPTY, release: Release | null = null): void {
     if (payload.byteLength > this.replyBytes || payload.byteLength > this.session.maxPayloadBytes) {
       this.fail(
         new ArchipelagoError(
@@ -267,17 +281,17 @@ class SessionResponder implements Responder {
     } else if (metadata.byteLength > this.session.maxMetadataBytes) {
       this.fail(new ArchipelagoError('internal', `reply with ${metadata.byteLength} bytes of metadata is too large`));
     } else {
-      this.send(KIND_REPLY, status, metadata, payload);
+      this.send(KIND_REPLY, status, metadata, payload, release);
     }
   }
 
   fail(error: ArchipelagoError): void {
-    this.send(KIND_FAILURE, 0, encodeError(error, this.session.maxMetadataBytes), EMPTY);
+    this.send(KIND_FAILURE, 0, encodeError(error, this.session.maxMetadataBytes), EMPTY, null);
   }
 
-  private send(kind: number, status: number, metadata: Uint8Array, payload: Uint8Array): void {
+  private send(kind: number, status: number, metadata: Uint8Array, payload: Uint8Array, release: Release | null): void {
     assert(!this.responded, 'a request gets one response');
     this.responded = true;
-    this.session.respond(kind, this.id, status, metadata, payload, this.bytes);
+    this.session.respond(kind, this.id, status, metadata, payload, this.bytes, release);
   }
 }

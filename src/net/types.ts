@@ -105,11 +105,25 @@ export interface WireVersions {
   newest: number;
 }
 
+/** Receives a payload in consecutive parts. */
+export interface PayloadSink {
+  /** `part` is valid only during the call. */
+  write(part: Uint8Array, offset: number): void;
+}
+
+/** Returns a payload to its sender after the link has copied its last byte. */
+export type Release = (payload: Uint8Array) => void;
+
 /**
  * Receives the response to one request. Exactly one of its methods is called, once, and never before `request` has
  * returned.
  */
 export interface Completion {
+  /**
+   * If present, a link may write the reply's payload here as it arrives, and then calls `replied` with an empty one.
+   * The request can still fail after a part has been written.
+   */
+  readonly sink?: PayloadSink;
   /** The peer replied. The callee owns both arrays, as described for `Handler`. */
   replied(status: number, metadata: Uint8Array, payload: Uint8Array): void;
   /**
@@ -124,10 +138,11 @@ export interface Responder {
   /** The maximum payload size that the requester allows. */
   readonly replyBytes: number;
   /**
-   * `metadata` is copied. Ownership of `payload` passes to the link, so the caller must not modify it afterwards. A
-   * payload above `replyBytes` reaches the requester as an `internal` error.
+   * `metadata` is copied. Ownership of `payload` passes to the link, so the caller must not modify it until `release`
+   * is called. That can happen during this call, or never if the payload is not sent. A payload above `replyBytes`
+   * reaches the requester as an `internal` error.
    */
-  reply(status: number, metadata: Uint8Array, payload?: Uint8Array): void;
+  reply(status: number, metadata: Uint8Array, payload?: Uint8Array, release?: Release): void;
   /** The requester's `failed` gets an error with the same code, message and hint. */
   fail(error: ArchipelagoError): void;
 }
@@ -137,15 +152,19 @@ export interface Responder {
  * the call returns.
  *
  * Ownership: the handler owns `metadata` and `payload`, and may keep and modify them without a copy; `src/net` never
- * touches their bytes again. Small ones are views into a received chunk of at most 64 KiB, which stays in memory as
- * long as any view does, so a handler that keeps many small payloads for long should copy them. A payload that arrived
- * in several chunks has its own buffer.
+ * touches their bytes again. Small ones are views into a slab of Node's buffer pool, which stays in memory as long as
+ * any view does, so a handler that keeps many small payloads for long should copy them.
  *
  * If `request` throws an ArchipelagoError, the peer receives it as the failure. Any other exception stops the process.
  */
 export interface Handler {
   message(link: Link, type: number, metadata: Uint8Array, payload: Uint8Array): void;
   request(link: Link, type: number, metadata: Uint8Array, payload: Uint8Array, responder: Responder): void;
+  /**
+   * Returns a buffer of exactly `length` bytes for the payload of a request that has started to arrive, or null for a
+   * new one. `request` gets it back, unless the connection ends first.
+   */
+  payloadBuffer?(type: number, length: number): Uint8Array | null;
 }
 
 export interface Reply {

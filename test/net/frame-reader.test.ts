@@ -38,8 +38,8 @@ function collector(frames: Frame[], maxMetadataBytes = 1000, maxPayloadBytes = 5
         requestId,
         type,
         replyBytes,
-        metadata: Uint8Array.from(metadata),
-        payload: Uint8Array.from(payload),
+        metadata,
+        payload,
       });
     },
   );
@@ -61,7 +61,7 @@ it('reads the same frames however the stream is split', () => {
     const reader = collector(got);
     for (let at = 0; at < stream.byteLength; ) {
       const take = 1 + random.below(random.chance(0.5) ? 12 : 300);
-      // Pass a copy, so that a reader that accessed the chunk later would see garbage.
+      // Pass a copy, so that a reader that kept the chunk or delivered views of it would see garbage.
       const piece = Uint8Array.from(stream.subarray(at, at + take));
       reader.push(piece);
       piece.fill(0xff);

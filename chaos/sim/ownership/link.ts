@@ -98,13 +98,19 @@ export class SimLink implements Link {
     };
     const responder: Responder = {
       replyBytes: 1 << 25,
-      reply: (status, replyMetadata, replyPayload = NOTHING) =>
-        answer((to) => to.replied(status, replyMetadata.slice(), replyPayload.slice())),
+      reply: (status, replyMetadata, replyPayload = NOTHING, release) =>
+        answer((to) => {
+          const received = replyPayload.slice();
+          release?.(replyPayload);
+          to.replied(status, replyMetadata.slice(), received);
+        }),
       fail: (error) => answer((to) => to.failed(error)),
     };
     this.carry(() => {
       try {
-        peer?.handler?.request(peer, type, metadata.slice(), copy, responder);
+        const buffer = copy.byteLength > 0 ? peer?.handler?.payloadBuffer?.(type, copy.byteLength) : null;
+        buffer?.set(copy);
+        peer?.handler?.request(peer, type, metadata.slice(), buffer ?? copy, responder);
       } catch (error) {
         responder.fail(ArchipelagoError.from(error, 'handler'));
       }

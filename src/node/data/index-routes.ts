@@ -177,6 +177,7 @@ export class IndexRoutes {
   withFallback(others: Handler): Handler {
     return {
       message: (link, type, metadata, payload) => others.message(link, type, metadata, payload),
+      payloadBuffer: (type, length) => others.payloadBuffer?.(type, length) ?? null,
       request: (link, type, metadata, payload, responder) => {
         if (type === INDEX_FRAMES.frameType) {
           this.serveLocally(payload).then(

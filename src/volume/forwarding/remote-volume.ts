@@ -6,7 +6,7 @@
  * a completed change is acknowledged instead of executed again.
  */
 import { ArchipelagoError, assert, type Epoch, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
-import type { Completion, Link } from '../../net/index.ts';
+import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import type { SentSequences } from './sequences.ts';
@@ -33,17 +33,29 @@ const ATTACH_TIMEOUT_MS = 1000;
 /** Timeout of an extents request. The owner waits for its store, and may have to wait for its lease. */
 const EXTENTS_TIMEOUT_MS = 30_000;
 
-class RemoteIo implements Completion {
+class RemoteIo implements Completion, PayloadSink {
   io: VolumeIo | null = null;
   order = 0;
+  /** The bytes of a read that have been copied into `io.data`. */
+  receivedBytes = 0;
+  readonly sink: PayloadSink = this;
   private readonly session: RemoteVolume;
 
   constructor(session: RemoteVolume) {
     this.session = session;
   }
 
+  write(part: Uint8Array, offset: number): void {
+    // An abandoned session has returned the I/O, whose buffer may already belong to another request.
+    if (this.session.ended) return;
+    assert(this.io?.kind === IO_READ, 'only the response to a read has a payload');
+    this.io.data.set(part, offset);
+    this.receivedBytes += part.byteLength;
+  }
+
   replied(status: number, metadata: Uint8Array, payload: Uint8Array): void {
-    this.session.replied(this, status, metadata, payload);
+    if (payload.byteLength > 0) this.write(payload, 0);
+    this.session.replied(this, status, metadata);
   }
 
   failed(error: ArchipelagoError): void {
@@ -94,6 +106,10 @@ export class RemoteVolume {
     this.clients = options.clients;
     this.request.session = options.session;
     this.unsubscribe = [this.link.onWritable(() => this.sendWaiting()), this.link.onDown(() => this.end())];
+  }
+
+  get ended(): boolean {
+    return this.state === 'ended';
   }
 
   /** Opens the session. If the owner is unreachable or does not accept it now, rejects and ends the session. */
@@ -175,6 +191,7 @@ export class RemoteVolume {
     request.fua = io.fua;
     const remote = this.idle.pop() ?? this.newIo();
     remote.io = io;
+    remote.receivedBytes = 0;
     remote.order = this.nextOrder++;
     this.outstanding++;
     this.link.request(
@@ -205,7 +222,7 @@ export class RemoteVolume {
   }
 
   /** Called by a `RemoteIo` when the owner has responded. */
-  replied(remote: RemoteIo, status: number, metadata: Uint8Array, payload: Uint8Array): void {
+  replied(remote: RemoteIo, status: number, metadata: Uint8Array): void {
     const { io } = remote;
     if (this.state === 'ended') return;
     assert(io !== null, 'a response belongs to an I/O in flight');
@@ -218,10 +235,8 @@ export class RemoteVolume {
     this.idle.push(remote);
     this.sequences.retire(io);
     if (status === DONE) {
-      if (io.kind === IO_READ) {
-        assert(payload.byteLength === io.length, 'the response to a read has the requested length');
-        io.data.set(payload);
-      }
+      if (io.kind === IO_READ)
+        assert(remote.receivedBytes === io.length, 'the response to a read has the requested length');
       io.done(null);
     } else {
       io.done(ArchipelagoError.fromBody(errorCodec.decode(metadata)));

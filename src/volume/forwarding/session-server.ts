@@ -17,6 +17,7 @@ import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS
 import type { AttemptMessage } from '../preparation.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import type { Volume } from '../volume.ts';
+import { BufferPool } from './buffer-pool.ts';
 import type { DedupWindow } from './sequences.ts';
 import {
   ATTACH,
@@ -130,6 +131,7 @@ export class SessionServer implements Handler {
   /** Attach requests that are waiting in `attach`. */
   private readonly attaching = new Map<AttachMessage, Link>();
   private readonly idle: ForwardedIo[] = [];
+  private readonly buffers = new BufferPool();
 
   constructor(lookup: VolumeLookup, log: Log) {
     this.lookup = lookup;
@@ -156,6 +158,10 @@ export class SessionServer implements Handler {
 
   message(_link: Link, type: number): void {
     this.log.warn({ type }, 'ignoring a message of an unknown type');
+  }
+
+  payloadBuffer(type: number, length: number): Uint8Array | null {
+    return type === IO ? this.buffers.take(length) : null;
   }
 
   request(link: Link, type: number, metadata: Uint8Array, payload: Uint8Array, responder: Responder): void {
@@ -366,9 +372,7 @@ export class SessionServer implements Handler {
       io.sequence = message.sequence;
       window.begin(message.sequence);
     }
-    // The link takes ownership of read data, so a read needs its own buffer. For a write, `net` has allocated one.
-    if (io.kind === IO_READ) io.data = Buffer.allocUnsafeSlow(io.length);
-    else io.data = payload;
+    io.data = io.kind === IO_READ ? this.buffers.take(io.length) : payload;
     session.inFlight++;
     served.submit(io);
   }
@@ -379,9 +383,15 @@ export class SessionServer implements Handler {
     assert(session !== null && responder !== null, 'a completed I/O was forwarded');
     if (error === null) io.window?.done(io.sequence);
     else io.window?.forget(io.sequence);
-    if (error === null) responder.reply(DONE, EMPTY, io.kind === IO_READ ? io.data : undefined);
-    else
+    if (error !== null) {
+      // The buffer of an I/O that has failed or moved is not reused, in case a store operation still has it.
       responder.reply(FAILED, errorCodec.encode({ code: error.code, message: error.message, hint: error.hint ?? '' }));
+    } else if (io.kind === IO_READ) {
+      responder.reply(DONE, EMPTY, io.data, this.buffers.release);
+    } else {
+      responder.reply(DONE, EMPTY);
+      this.buffers.release(io.data);
+    }
     this.release(io, session);
   }
 

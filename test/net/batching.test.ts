@@ -1,18 +1,23 @@
-/** Checks that our patches of libp2p internals still take effect, because a later version may move them. */
+/** Counts the system calls and the memory that a link uses. */
 import type { Socket } from 'node:net';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { bytes, connectAll, echo, linkBetween, type Member, startMembers, stopAll, until } from './hosts.ts';
 
 const NONE = new Uint8Array(0);
+const MIB = 1024 * 1024;
 
 afterEach(stopAll);
 
-/** Counts the write system calls on a link's connection. */
-function countWrites(from: Member, to: Member): { calls: number } {
+function socketOf(from: Member, to: Member): Socket {
   const link = linkBetween(from, to) as unknown as {
     session: { channel: { connection: { maConn: { socket: Socket } } } };
   };
-  const { _handle: handle } = link.session.channel.connection.maConn.socket as unknown as {
+  return link.session.channel.connection.maConn.socket;
+}
+
+/** Counts the write system calls on a link's connection. */
+function countWrites(from: Member, to: Member): { calls: number } {
+  const { _handle: handle } = socketOf(from, to) as unknown as {
     _handle: Record<string, (...args: unknown[]) => unknown>;
   };
   const counter = { calls: 0 };
@@ -37,7 +42,7 @@ it('sends many small frames and a large one from one iteration in few system cal
   expect(ofSender.calls).toBeLessThanOrEqual(4);
   linkBetween(a, b).send(1, NONE, bytes(1024 * 1024));
   await until('the large one', () => received === 301);
-  expect(ofSender.calls).toBeLessThanOrEqual(30);
+  expect(ofSender.calls).toBeLessThanOrEqual(15);
 });
 
 it('writes flushed frames immediately, and the rest at the end of the iteration', async () => {
@@ -73,37 +78,27 @@ it('batches window updates instead of sending one per frame', async () => {
   expect(ofReceiver.calls).toBeLessThanOrEqual(20);
 });
 
-it('throws no exception per message, and dispatches no event without a listener', async () => {
+it('moves large replies into a sink with no new buffers except those of the cipher, which it frees', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
-  let received = 0;
-  b.host.handle('bulk', { ...echo, message: () => (received += 1) });
+  const [source, target] = [bytes(MIB), new Uint8Array(MIB)];
+  b.host.handle('bulk', { ...echo, request: (_link, _type, _metadata, _payload, to) => to.reply(0, NONE, source) });
   await connectAll([a, b]);
-  type Decoder = { lengthDecoder(): number; decode(piece: Uint8Array): Iterable<{ subarray(): Uint8Array }> };
-  type Layer = EventTarget & { decoder: Decoder };
-  const secured = ({ host }: Member, peer: Member) => {
-    const link = linkBetween({ host } as Member, peer) as unknown as {
-      session: { channel: { connection: { muxer: { maConn: Layer } } } };
-    };
-    return link.session.channel.connection.muxer.maConn;
-  };
-  const idle: string[] = [];
-  const sending = secured(a, b);
-  const { dispatchEvent } = sending;
-  sending.dispatchEvent = (event) => {
-    idle.push(event.type);
-    return dispatchEvent.call(sending, event);
-  };
-  linkBetween(a, b).send(1, NONE, bytes(100));
-  await until('the message', () => received === 1);
-  expect(idle.filter((type) => type === 'idle')).toEqual([]);
-
-  // The decoder needs no exception, wherever the chunks are split.
-  const { decoder } = secured(b, a);
-  decoder.lengthDecoder = () => expect.unreachable('Noise cuts its input by itself again');
-  const input = Uint8Array.of(0, 1, 7, 0, 0, 0, 2, 8, 9, 0);
-  const messages: number[][] = [];
-  for (const byte of input)
-    for (const message of decoder.decode(Uint8Array.of(byte))) messages.push([...message.subarray()]);
-  for (const message of decoder.decode(Uint8Array.of(1, 3, 0, 1, 4))) messages.push([...message.subarray()]);
-  expect(messages).toEqual([[7], [8, 9], [3], [4]]);
+  const sink = { write: (part: Uint8Array, offset: number) => target.set(part, offset) };
+  const read = () =>
+    new Promise((replied, failed) => linkBetween(a, b).request(1, NONE, null, { sink, replied, failed }, MIB));
+  await read();
+  let dataEvents = 0;
+  socketOf(a, b).on('data', () => (dataEvents += 1));
+  const allocations = (['allocUnsafe', 'allocUnsafeSlow'] as const).map((name) => vi.spyOn(Buffer, name));
+  const frees = vi.spyOn(ArrayBuffer.prototype, 'transfer');
+  for (let i = 0; i < 8; i++) await read();
+  const allocatedBytes = allocations.flatMap((spy) => spy.mock.calls).reduce((sum, [size]) => sum + size, 0);
+  const freed = frees.mock.calls.length;
+  vi.restoreAllMocks();
+  expect(Buffer.compare(target, source)).toBe(0);
+  // A write that the kernel does not accept at once keeps its buffer of 256 KiB.
+  expect(allocatedBytes).toBeLessThan(4 * MIB);
+  // Each MiB is at least 16 messages, at each end.
+  expect(freed).toBeGreaterThanOrEqual(8 * 16 * 2);
+  expect(dataEvents, 'chunks that Node allocated').toBe(0);
 });
