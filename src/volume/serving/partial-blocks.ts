@@ -101,5 +101,6 @@ export async function readComposed(
     reads.push(storeCall((waiter) => (present ? own : base).read(from, piece, waiter)));
     at = to;
   }
-  await Promise.all(reads);
+  // The store owns `into` until every read has completed, even if one has failed.
+  for (const result of await Promise.allSettled(reads)) if (result.status === 'rejected') throw result.reason;
 }
