@@ -1,205 +1,211 @@
 /**
- * An LRU cache of parts of immutable block objects. All volumes of a process share it, so the clones of one base image
- * read it once. Concurrent reads of a missing part share one fetch. The cache is for drivers of network stores; a local
- * store has the kernel's page cache.
+ * A cache of immutable block objects. All volumes of a process share it, so the clones of one base image read it once.
+ * The cache is for drivers of network stores; a local store has the kernel's page cache.
+ *
+ * A snapshot makes every block of a volume immutable, so a miss must cost no more than an uncached read. It is one
+ * fetch of the requested chunks, directly into the caller's buffer. Concurrent reads of a chunk share that fetch.
  */
 import type { ArchipelagoError, Generation } from '../base/index.ts';
+import { CHUNK_BYTES, ChunkTable, SEVERAL_READERS } from './chunk-table.ts';
 import type { BlockObject, StoreWaiter } from './store.ts';
 
-/** The sub-block size at the default block size. A partial block reads its base in these units. */
-const PART_BYTES = 64 * 1024;
-/** The maximum number of adjacent missing parts that are fetched in one read. */
-const MAX_RUN = 16;
-
-/** A node of the LRU list. While `bytes` is null the part is being fetched, and is not in the list to be evicted. */
-interface Part {
-  readonly object: CachedObject;
-  readonly number: number;
-  bytes: Uint8Array | null;
-  readonly waiting: PendingRead[];
-  older: Part | null;
-  newer: Part | null;
-}
+/** Sequential reads below this size get readahead. */
+const SMALL_READ_BYTES = 64 * 1024;
+/** Readahead is this share of the sequential run so far, which bounds the read amplification of any access pattern. */
+const READAHEAD_SHARE = 1 / 4;
+const MAX_READAHEAD_BYTES = 128 * 1024;
+/** A fetch of this size counts as part of a scan, and is not worth a copy unless its data has other readers. */
+const SCAN_BYTES = 256 * 1024;
+const MAX_READER = 2 ** 31 - 1;
 
 export class ObjectCache {
+  readonly table: ChunkTable;
   private readonly open: (generation: Generation, index: number) => BlockObject;
-  private readonly limitBytes: number;
-  private readonly objects = new Map<string, CachedObject>();
-  private oldest: Part | null = null;
-  private newest: Part | null = null;
-  private usedBytes = 0;
+  private readonly objects = new Map<string, OpenObject>();
+  /** By generation, the number of handles beyond the first of each object. Positive while clones share an image. */
+  private readonly extraHandles = new Map<Generation, number>();
+  private lastReader = 0;
 
-  /** @param limitBytes the limit for cached parts. Fetches in flight do not count towards it. */
+  /** @param limitBytes the limit for cached data. Fetches in flight do not count towards it. */
   constructor(limitBytes: number, open: (generation: Generation, index: number) => BlockObject) {
-    this.limitBytes = limitBytes;
+    this.table = new ChunkTable(limitBytes);
     this.open = open;
   }
 
   get bytes(): number {
-    return this.usedBytes;
+    return this.table.bytes;
   }
 
-  /** Returns a handle with the semantics of `BlockStore.immutableObject`. */
+  /** Returns a handle with the semantics of `BlockStore.immutableObject`. Each handle counts as one reader. */
   object(generation: Generation, index: number): BlockObject {
     const key = `${generation}/${index}`;
     let object = this.objects.get(key);
     if (object === undefined) {
-      object = new CachedObject(this, this.open(generation, index), () => this.objects.delete(key));
+      object = { key, stored: this.open(generation, index), fetches: [], handles: 0 };
       this.objects.set(key, object);
     }
-    object.holders++;
-    return object;
+    if (++object.handles > 1) this.countExtraHandles(generation, 1);
+    this.lastReader = (this.lastReader % MAX_READER) + 1;
+    return new CachedObject(this, object, this.lastReader);
   }
 
-  /** Evicts the cached parts of a removed object. */
+  /** Evicts the cached chunks of a removed object. */
   forget(generation: Generation, index: number): void {
-    for (const part of this.objects.get(`${generation}/${index}`)?.kept() ?? []) this.drop(part);
+    this.table.forget({ generation, index });
   }
 
-  /** Marks a part as the most recently used. */
-  touch(part: Part): void {
-    if (part === this.newest) return;
-    this.unlink(part);
-    this.append(part);
+  isShared(generation: Generation): boolean {
+    return this.extraHandles.has(generation);
   }
 
-  keep(part: Part): void {
-    this.append(part);
-    this.usedBytes += PART_BYTES;
-    while (this.usedBytes > this.limitBytes && this.oldest !== null) this.drop(this.oldest);
+  release(object: OpenObject): void {
+    if (--object.handles > 0) {
+      this.countExtraHandles(object.stored.generation, -1);
+      return;
+    }
+    this.objects.delete(object.key);
+    object.stored.release();
   }
 
-  private drop(part: Part): void {
-    this.unlink(part);
-    this.usedBytes -= PART_BYTES;
-    part.object.forget(part);
-  }
-
-  private append(part: Part): void {
-    part.older = this.newest;
-    if (this.newest === null) this.oldest = part;
-    else this.newest.newer = part;
-    this.newest = part;
-  }
-
-  private unlink(part: Part): void {
-    if (part.older === null) this.oldest = part.newer;
-    else part.older.newer = part.newer;
-    if (part.newer === null) this.newest = part.older;
-    else part.newer.older = part.older;
-    part.older = null;
-    part.newer = null;
+  private countExtraHandles(generation: Generation, change: number): void {
+    const count = (this.extraHandles.get(generation) ?? 0) + change;
+    if (count === 0) this.extraHandles.delete(generation);
+    else this.extraHandles.set(generation, count);
   }
 }
 
-/** The state of one object, shared by all its handles. It lives as long as it has holders or cached parts. */
+/** The state that all handles of one object share. */
+interface OpenObject {
+  readonly key: string;
+  readonly stored: BlockObject;
+  /** The fetches in flight. */
+  readonly fetches: Fetch[];
+  handles: number;
+}
+
 class CachedObject implements BlockObject {
   readonly generation: Generation;
   readonly index: number;
-  holders = 0;
   private readonly cache: ObjectCache;
-  private readonly stored: BlockObject;
-  private readonly gone: () => void;
-  private readonly parts = new Map<number, Part>();
+  private readonly object: OpenObject;
+  private readonly reader: number;
+  /** The range that the latest reads have covered sequentially. */
+  private runStart = 0;
+  private runEnd = 0;
 
-  constructor(cache: ObjectCache, stored: BlockObject, gone: () => void) {
+  constructor(cache: ObjectCache, object: OpenObject, reader: number) {
+    this.generation = object.stored.generation;
+    this.index = object.stored.index;
     this.cache = cache;
-    this.stored = stored;
-    this.generation = stored.generation;
-    this.index = stored.index;
-    this.gone = gone;
+    this.object = object;
+    this.reader = reader;
   }
 
   release(): void {
-    this.holders--;
-    this.endWhenUnused();
-  }
-
-  kept(): Part[] {
-    return [...this.parts.values()].filter(({ bytes }) => bytes !== null);
-  }
-
-  forget(part: Part): void {
-    this.parts.delete(part.number);
-    this.endWhenUnused();
-  }
-
-  private endWhenUnused(): void {
-    if (this.holders > 0 || this.parts.size > 0) return;
-    this.gone();
-    this.stored.release();
+    this.cache.release(this.object);
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     // An empty read checks that the object exists, which requires the store.
-    if (into.byteLength === 0) return this.stored.read(offset, into, waiter);
-    const first = Math.floor(offset / PART_BYTES);
-    const last = Math.floor((offset + into.byteLength - 1) / PART_BYTES);
-    for (let number = first; number <= last; number++) {
-      const part = this.parts.get(number);
-      if (part === undefined || part.bytes === null) {
-        this.readMissing(first, last, new PendingRead(offset, into, waiter));
-        return false;
-      }
-    }
-    for (let number = first; number <= last; number++) {
-      const part = this.parts.get(number) as Part;
-      this.cache.touch(part);
-      copyPart(part.bytes as Uint8Array, number, offset, into);
-    }
-    return true;
+    if (into.byteLength === 0) return this.object.stored.read(offset, into, waiter);
+    if (offset !== this.runEnd) this.runStart = offset;
+    this.runEnd = offset + into.byteLength;
+    let first = Math.floor(offset / CHUNK_BYTES);
+    const end = Math.ceil(this.runEnd / CHUNK_BYTES);
+    while (first < end && this.cache.table.read(this, first, this.reader, offset, into)) first++;
+    if (first === end) return true;
+    this.readMissing(first, end, new PendingRead(offset, into, waiter));
+    return false;
   }
 
-  private readMissing(first: number, last: number, read: PendingRead): void {
-    let run: Part[] = [];
-    for (let number = first; number <= last; number++) {
-      let part = this.parts.get(number);
-      const missing = part === undefined;
-      if (part === undefined) {
-        part = { object: this, number, bytes: null, waiting: [], older: null, newer: null };
-        this.parts.set(number, part);
-        run.push(part);
-      }
-      if (run.length > 0 && (!missing || run.length === MAX_RUN)) {
-        this.fetch(run);
-        run = [];
-      }
-      if (part.bytes === null) read.waitFor(part);
-      else copyPart(part.bytes, number, read.offset, read.into);
-    }
-    if (run.length > 0) this.fetch(run);
+  /** Fetches one range, from the first missing chunk to the last. Cached chunks in between save no operation. */
+  private readMissing(from: number, to: number, read: PendingRead): void {
+    let first = from;
+    let end = to;
+    while (first < end && this.provide(first, read)) first++;
+    if (first === end) return;
+    while (end - 1 > first && this.provide(end - 1, read)) end--;
+    if (end === to) end += this.readaheadChunks(read);
+    const fetch = new Fetch(this.cache, this.object, this.reader, first, read.bufferFor(first, end));
+    fetch.join(read, this.reader);
+    fetch.start();
   }
 
-  private fetch(run: readonly Part[]): void {
-    const bytes = Buffer.allocUnsafeSlow(run.length * PART_BYTES);
-    const ended = (error: ArchipelagoError | null) => this.fetched(run, bytes, error);
-    // Like the store, complete the read only after its call has returned.
-    if (this.stored.read((run[0] as Part).number * PART_BYTES, bytes, { storeDone: ended }))
-      process.nextTick(ended, null);
+  /** Serves a chunk from the cache or from a fetch in flight. Returns false if neither has it. */
+  private provide(chunk: number, read: PendingRead): boolean {
+    if (this.cache.table.read(this, chunk, this.reader, read.offset, read.into)) return true;
+    for (const fetch of this.object.fetches) {
+      if (!fetch.covers(chunk)) continue;
+      fetch.join(read, this.reader);
+      return true;
+    }
+    return false;
   }
 
-  private fetched(run: readonly Part[], bytes: Uint8Array, error: ArchipelagoError | null): void {
-    for (const [at, part] of run.entries()) {
-      if (error !== null) {
-        this.parts.delete(part.number);
-      } else {
-        const piece = bytes.subarray(at * PART_BYTES, (at + 1) * PART_BYTES);
-        // Copy the part: a view would keep the buffer of the whole run alive.
-        part.bytes = run.length === 1 ? piece : Uint8Array.from(piece);
-        this.cache.keep(part);
-      }
-      for (const read of part.waiting.splice(0)) read.partDone(part, error);
-    }
-    if (error !== null) this.endWhenUnused();
+  private readaheadChunks({ offset, into }: PendingRead): number {
+    if (into.byteLength >= SMALL_READ_BYTES) return 0;
+    return Math.floor(Math.min(MAX_READAHEAD_BYTES, (offset - this.runStart) * READAHEAD_SHARE) / CHUNK_BYTES);
   }
 }
 
-/** A read that is waiting for some of its parts to be fetched. */
+/** One read of whole chunks from the store. */
+class Fetch implements StoreWaiter {
+  private readonly cache: ObjectCache;
+  private readonly object: OpenObject;
+  private reader: number;
+  private readonly first: number;
+  /** This may be the buffer of the first read, which its caller reuses as soon as that read has completed. */
+  private readonly bytes: Uint8Array;
+  private readonly reads: PendingRead[] = [];
+
+  constructor(cache: ObjectCache, object: OpenObject, reader: number, first: number, bytes: Uint8Array) {
+    this.cache = cache;
+    this.object = object;
+    this.reader = reader;
+    this.first = first;
+    this.bytes = bytes;
+  }
+
+  covers(chunk: number): boolean {
+    return chunk >= this.first && (chunk - this.first) * CHUNK_BYTES < this.bytes.byteLength;
+  }
+
+  /** A read joins once for each of its chunks, all within its call. */
+  join(read: PendingRead, reader: number): void {
+    if (this.reads.at(-1) === read) return;
+    this.reads.push(read);
+    read.fetches++;
+    if (reader !== this.reader) this.reader = SEVERAL_READERS;
+  }
+
+  start(): void {
+    this.object.fetches.push(this);
+    // Like the store, complete the read only after its call has returned.
+    if (this.object.stored.read(this.first * CHUNK_BYTES, this.bytes, this))
+      process.nextTick(() => this.storeDone(null));
+  }
+
+  storeDone(error: ArchipelagoError | null): void {
+    const { cache, first, bytes, reader, reads } = this;
+    const { stored, fetches } = this.object;
+    fetches.splice(fetches.indexOf(this), 1);
+    if (error === null) {
+      const isScan = bytes.byteLength >= SCAN_BYTES && !cache.isShared(stored.generation);
+      cache.table.add(stored, first, bytes, reader, isScan);
+      for (const read of reads) read.copyFrom(first * CHUNK_BYTES, bytes);
+    }
+    for (const read of reads) read.fetchDone(error);
+  }
+}
+
+/** A read that waits for fetches. */
 class PendingRead {
   readonly offset: number;
   readonly into: Uint8Array;
+  fetches = 0;
   private readonly waiter: StoreWaiter;
-  private pending = 0;
+  /** The part of `into` that the store fills directly. */
+  private direct: Uint8Array | null = null;
   private error: ArchipelagoError | null = null;
 
   constructor(offset: number, into: Uint8Array, waiter: StoreWaiter) {
@@ -208,22 +214,26 @@ class PendingRead {
     this.waiter = waiter;
   }
 
-  waitFor(part: Part): void {
-    this.pending++;
-    part.waiting.push(this);
+  /** Returns the buffer for a fetch of the chunks from `first` to `end`, exclusive. */
+  bufferFor(first: number, end: number): Uint8Array {
+    const { into } = this;
+    const from = first * CHUNK_BYTES - this.offset;
+    const to = end * CHUNK_BYTES - this.offset;
+    if (from < 0 || to > into.byteLength) return Buffer.allocUnsafeSlow(to - from);
+    this.direct = to - from === into.byteLength ? into : into.subarray(from, to);
+    return this.direct;
   }
 
-  partDone({ bytes, number }: Part, error: ArchipelagoError | null): void {
+  /** Copies the overlap with `bytes`, which start at object offset `start`. */
+  copyFrom(start: number, bytes: Uint8Array): void {
+    if (bytes === this.direct) return;
+    const from = Math.max(this.offset, start);
+    const to = Math.min(this.offset + this.into.byteLength, start + bytes.byteLength);
+    this.into.set(bytes.subarray(from - start, to - start), from - this.offset);
+  }
+
+  fetchDone(error: ArchipelagoError | null): void {
     this.error ??= error;
-    if (bytes !== null) copyPart(bytes, number, this.offset, this.into);
-    if (--this.pending === 0) this.waiter.storeDone(this.error);
+    if (--this.fetches === 0) this.waiter.storeDone(this.error);
   }
-}
-
-/** Copies the overlap between a part and the read that starts at object offset `offset`. */
-function copyPart(bytes: Uint8Array, number: number, offset: number, into: Uint8Array): void {
-  const start = number * PART_BYTES;
-  const from = Math.max(offset, start);
-  const to = Math.min(offset + into.byteLength, start + PART_BYTES);
-  into.set(bytes.subarray(from - start, to - start), from - offset);
 }

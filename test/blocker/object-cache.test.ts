@@ -1,95 +1,203 @@
-/** The cache of immutable objects: correct content, one fetch per part, and the size limit. */
+/** The cache of immutable objects: correct content, the bytes and operations fetched, and eviction. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { ArchipelagoError, type Generation } from '../../src/base/index.ts';
-import { type BlockObject, type StoreWaiter, storeCall } from '../../src/blocker/index.ts';
+import { ArchipelagoError, type Generation, Prng } from '../../src/base/index.ts';
+import type { BlockObject, StoreWaiter } from '../../src/blocker/index.ts';
 import { ObjectCache } from '../../src/blocker/object-cache.ts';
 
 const KIB = 1024;
-const PART = 64 * KIB;
+const MIB = 1024 * KIB;
+const CHUNK = 4 * KIB;
 
 interface StoreRead {
   readonly index: number;
   readonly offset: number;
   readonly length: number;
+  readonly into: Uint8Array;
   complete(error?: ArchipelagoError): void;
 }
 
-/** A store that completes reads on demand or synchronously. Each byte encodes its position. */
-function openStore({ atOnce = false } = {}) {
+/** The content of every object is a window of these bytes. */
+const CONTENT = Buffer.from(Uint32Array.from({ length: 2 * MIB }, (_, at) => Math.imul(at + 1, 0x9e37_79b1)).buffer);
+
+function expected(index: number, offset: number, length: number): Uint8Array {
+  return CONTENT.subarray(index * 13 + offset, index * 13 + offset + length);
+}
+
+/** A cache over a store that completes reads on demand or synchronously. */
+function openCache(limitBytes: number, { atOnce = true } = {}) {
   const requests: StoreRead[] = [];
   const released: number[] = [];
-  const byteAt = (index: number, position: number) => (index * 31 + Math.floor(position / 512) * 7 + position) & 0xff;
-  const open = (generation: Generation, index: number): BlockObject => ({
+  const cache = new ObjectCache(limitBytes, (generation, index) => ({
     generation,
     index,
     release: () => void released.push(index),
     read(offset: number, into: Uint8Array, waiter: StoreWaiter) {
-      const fill = () => {
-        for (let at = 0; at < into.length; at++) into[at] = byteAt(index, offset + at);
-      };
+      const fill = () => into.set(expected(index, offset, into.byteLength));
       const complete = (error?: ArchipelagoError) => {
         if (error === undefined) fill();
         waiter.storeDone(error ?? null);
       };
-      requests.push({ index, offset, length: into.byteLength, complete });
+      requests.push({ index, offset, length: into.byteLength, into, complete });
       if (atOnce) fill();
       return atOnce;
     },
-  });
-  const expected = (index: number, offset: number, length: number) => {
-    const bytes = new Uint8Array(length);
-    for (let at = 0; at < length; at++) bytes[at] = byteAt(index, offset + at);
-    return bytes;
-  };
-  return { requests, released, open, expected };
+  }));
+  /** Returns the bytes fetched since the last call. */
+  const fetched = () => requests.splice(0).reduce((sum, { length }) => sum + length, 0);
+  return { cache, requests, released, fetched };
 }
 
 const generation = 7 as Generation;
+const otherGeneration = 8 as Generation;
 
-async function read(object: BlockObject, offset: number, length: number): Promise<Uint8Array> {
+/** Reads and verifies a range. Like the NBD server, it reuses the buffer as soon as the read has completed. */
+function read(object: BlockObject, offset: number, length: number, into = new Uint8Array(length)): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const storeDone = (error: ArchipelagoError | null) => {
+      const isRight = Buffer.compare(into, expected(object.index, offset, length)) === 0;
+      into.fill(0xee);
+      if (error === null && isRight) resolve();
+      else reject(error ?? new Error(`wrong bytes in object ${object.index} at ${offset}`));
+    };
+    if (object.read(offset, into, { storeDone })) storeDone(null);
+  });
+}
+
+async function scan(object: BlockObject, totalBytes: number, length: number): Promise<void> {
   const into = new Uint8Array(length);
-  await storeCall((waiter) => object.read(offset, into, waiter));
-  return into;
+  for (let offset = 0; offset < totalBytes; offset += length) await read(object, offset, length, into);
 }
 
 describe('the cache of immutable objects', () => {
   it("returns the store's content at any offset, and fetches it once", async () => {
-    const store = openStore({ atOnce: true });
-    const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
-    for (let round = 0; round < 2; round++) {
+    const { cache, fetched } = openCache(MIB);
+    const object = cache.object(generation, 1);
+    for (const bytes of [21 * CHUNK, 0]) {
       for (const [offset, length] of [
         [0, 1],
-        [PART - 1, 2],
-        [3 * PART + 17, 4 * PART],
-        [100, 20 * PART],
-        [20 * PART + 4096, 4096],
+        [CHUNK - 1, 2],
+        [15 * CHUNK + 17, 4 * CHUNK],
+        [100, 16 * CHUNK],
+        [20 * CHUNK + 512, 512],
       ] as const) {
-        expect(Buffer.compare(await read(object, offset, length), store.expected(1, offset, length))).toBe(0);
+        await read(object, offset, length);
       }
+      expect(fetched()).toBe(bytes);
     }
-    const bytes = store.requests.reduce((sum, { length }) => sum + length, 0);
-    expect(bytes).toBe(21 * PART);
   });
 
-  it('merges concurrent and adjacent misses into one read', async () => {
-    const store = openStore();
-    const cache = new ObjectCache(64 * PART, store.open);
-    const reads = Array.from({ length: 32 }, () => read(cache.object(generation, 1), 0, 4 * PART));
-    const beyond = read(cache.object(generation, 1), 2 * PART, 4 * PART);
-    expect(store.requests.map(({ offset, length }) => [offset, length])).toEqual([
-      [0, 4 * PART],
-      [4 * PART, 2 * PART],
+  it.each([1, 2, 3])('stays correct under concurrent reads, failures and removals (seed %i)', async (seed) => {
+    const prng = new Prng(seed);
+    const { cache, requests } = openCache(40 * CHUNK, { atOnce: false });
+    const objects = Array.from({ length: 5 }, (_, at) => cache.object(generation, at % (2 + seed)));
+    const failure = new ArchipelagoError('io-error', 'injected');
+    const ends = objects.map(() => 0);
+    const reads: Promise<unknown>[] = [];
+    for (let step = 0; step < 1500; step++) {
+      const at = prng.below(objects.length);
+      const unit = [1, 512, CHUNK, CHUNK][prng.below(4)]!;
+      const offset = prng.chance(0.5) ? ends[at]! % MIB : unit * prng.below((30 * CHUNK) / unit);
+      const length = unit * (1 + prng.below(prng.chance(0.05) ? 80 : 6));
+      ends[at] = offset + length;
+      reads.push(read(objects[at]!, offset, length).catch((error) => (error === failure ? undefined : error)));
+      while (requests.length > 0 && prng.chance(0.45))
+        requests.splice(prng.below(requests.length), 1)[0]!.complete(prng.chance(0.05) ? failure : undefined);
+      if (prng.chance(0.01)) cache.forget(generation, at);
+      expect(cache.bytes).toBeLessThanOrEqual(40 * CHUNK);
+    }
+    for (const { complete } of requests) complete();
+    expect((await Promise.all(reads)).filter((error) => error !== undefined)).toEqual([]);
+  });
+
+  it('fetches no more than random reads request, also in objects that clones share', async () => {
+    const prng = new Prng(1);
+    const { cache, fetched } = openCache(MIB);
+    const objects = Array.from({ length: 8 }, (_, at) => cache.object(generation, at % 4));
+    for (let count = 0; count < 3000; count++) await read(objects[count % 8]!, CHUNK * prng.below(512), CHUNK);
+    expect(fetched()).toBeLessThan(3000 * CHUNK);
+  });
+
+  it('reads ahead of small sequential reads', async () => {
+    const { cache, requests } = openCache(MIB);
+    await scan(cache.object(generation, 1), 4 * MIB, CHUNK);
+    expect(requests.length).toBeLessThan(64);
+  });
+
+  it.each([2, 5, 16, 100])('reads at most a quarter beyond a sequential run of %i chunks', async (chunks) => {
+    const { cache, fetched } = openCache(MIB);
+    await scan(cache.object(generation, 1), chunks * CHUNK, CHUNK);
+    expect(fetched()).toBeLessThanOrEqual(1.25 * chunks * CHUNK);
+  });
+
+  it("fetches a large read in one operation into the caller's buffer, and caches it when it is repeated", async () => {
+    const { cache, requests } = openCache(8 * MIB);
+    const object = cache.object(generation, 1);
+    for (const chunk of [3, 50, 200]) await read(object, chunk * CHUNK, CHUNK);
+    const into = new Uint8Array(MIB);
+    for (const [operations, cachedBytes] of [
+      [1, 3 * CHUNK],
+      [1, MIB],
+      [0, MIB],
+    ]) {
+      requests.length = 0;
+      await read(object, 0, MIB, into);
+      expect(requests.map((request) => request.into === into)).toEqual(operations ? [true] : []);
+      expect(cache.bytes).toBe(cachedBytes);
+    }
+  });
+
+  it.each([CHUNK, 32 * KIB, MIB])('fetches an image once for clones that read %i bytes at a time', async (length) => {
+    const { cache, fetched } = openCache(8 * MIB);
+    const clones = Array.from({ length: 4 }, () => cache.object(generation, 0));
+    // Each clone is the only one with the second object open while it reads it.
+    for (const clone of clones) {
+      await scan(clone, MIB, length);
+      const second = cache.object(generation, 1);
+      await scan(second, MIB, length);
+      second.release();
+    }
+    expect(fetched()).toBeLessThan(1.2 * 2 * MIB);
+  });
+
+  it.each([512, 64 * KIB, MIB])('keeps an image while a backup reads %i bytes at a time', async (length) => {
+    const { cache, fetched } = openCache(512 * KIB);
+    const boot = () => scan(cache.object(generation, 1), 256 * KIB, 64 * KIB);
+    await boot();
+    await boot();
+    // The running volume has the object open too.
+    cache.object(otherGeneration, 1);
+    await scan(cache.object(otherGeneration, 1), MIB, length);
+    fetched();
+    await boot();
+    expect(fetched()).toBe(0);
+  });
+
+  it('replaces an old image with a new one whose clones boot one after another', async () => {
+    const { cache, fetched } = openCache(MIB);
+    for (const image of [generation, otherGeneration]) {
+      for (let clone = 0; clone < 3; clone++) {
+        fetched();
+        await scan(cache.object(image, 1), 768 * KIB, 64 * KIB);
+      }
+      expect(fetched()).toBe(0);
+    }
+  });
+
+  it('shares a fetch between concurrent reads', async () => {
+    const { cache, requests } = openCache(MIB, { atOnce: false });
+    const reads = Array.from({ length: 50 }, () => read(cache.object(generation, 1), 0, 4 * CHUNK));
+    reads.push(read(cache.object(generation, 1), 2 * CHUNK, 4 * CHUNK));
+    expect(requests.map(({ offset, length }) => [offset, length])).toEqual([
+      [0, 4 * CHUNK],
+      [4 * CHUNK, 2 * CHUNK],
     ]);
-    for (const { complete } of store.requests) complete();
-    for (const result of await Promise.all(reads))
-      expect(Buffer.compare(result, store.expected(1, 0, 4 * PART))).toBe(0);
-    expect(Buffer.compare(await beyond, store.expected(1, 2 * PART, 4 * PART))).toBe(0);
+    for (const { complete } of requests) complete();
+    await Promise.all(reads);
   });
 
   it('never completes a call before it has returned', async () => {
-    const store = openStore({ atOnce: true });
-    const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
+    const object = openCache(MIB).cache.object(generation, 1);
     let completions = 0;
     const into = new Uint8Array(10);
     const waiter = { storeDone: () => void completions++ };
@@ -102,73 +210,70 @@ describe('the cache of immutable objects', () => {
   });
 
   it('reports a failure once to each waiter, and retries on the next read', async () => {
-    const store = openStore();
-    const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
-    const failing = [read(object, 0, 10), read(object, 5, 2 * PART)];
+    const { cache, requests } = openCache(MIB, { atOnce: false });
+    const object = cache.object(generation, 1);
+    const failing = [read(object, 0, 10), read(object, 5, 2 * CHUNK)];
     const missing = new ArchipelagoError('not-found', 'gone');
-    store.requests[0]!.complete(missing);
-    store.requests[1]!.complete();
+    requests[0]!.complete(missing);
+    requests[1]!.complete();
     expect(await Promise.allSettled(failing)).toEqual([
       { status: 'rejected', reason: missing },
       { status: 'rejected', reason: missing },
     ]);
     const again = read(object, 0, 10);
-    store.requests[2]!.complete();
-    expect(await again).toEqual(store.expected(1, 0, 10));
-    expect(store.requests).toHaveLength(3);
+    requests[2]!.complete();
+    await again;
+    expect(requests).toHaveLength(3);
   });
 
-  it('stays within its limit and evicts the least recently used part', async () => {
-    const store = openStore({ atOnce: true });
-    const cache = new ObjectCache(4 * PART, store.open);
+  it('stays within its limit and evicts the least recently used chunk', async () => {
+    const { cache, fetched } = openCache(4 * CHUNK);
     const object = cache.object(generation, 1);
-    for (const number of [0, 1, 2, 3]) await read(object, number * PART, 1);
-    await read(object, 0, 1);
-    await read(object, 4 * PART, 1);
-    expect(cache.bytes).toBe(4 * PART);
-    store.requests.length = 0;
-    for (const number of [0, 2, 3, 4]) await read(object, number * PART, 1);
-    expect(store.requests).toEqual([]);
-    await read(object, PART, 1);
-    expect(store.requests).toHaveLength(1);
-    expect(Buffer.compare(await read(object, 0, 16 * PART), store.expected(1, 0, 16 * PART))).toBe(0);
-    expect(cache.bytes).toBe(4 * PART);
+    for (const chunk of [0, 1, 2, 3, 0, 4]) await read(object, chunk * CHUNK, 1);
+    expect(cache.bytes).toBe(4 * CHUNK);
+    fetched();
+    for (const chunk of [0, 2, 3, 4]) await read(object, chunk * CHUNK, 1);
+    expect(fetched()).toBe(0);
+    await read(object, CHUNK, 1);
+    expect(fetched()).toBe(CHUNK);
+    await read(object, 0, 16 * CHUNK);
+    expect(cache.bytes).toBe(4 * CHUNK);
   });
 
-  it('releases an object that has no holders and no parts', async () => {
-    const store = openStore({ atOnce: true });
-    const cache = new ObjectCache(PART, store.open);
-    const [first, again, second] = [
-      cache.object(generation, 1),
-      cache.object(generation, 1),
-      cache.object(generation, 2),
-    ];
+  it('releases an object with its last handle, and keeps its chunks', async () => {
+    const { cache, released, requests } = openCache(MIB);
+    const [first, second] = [cache.object(generation, 1), cache.object(generation, 1)];
     await read(first, 0, 1);
     first.release();
-    again.release();
-    expect(store.released).toEqual([]);
-    await read(second, 0, 1);
-    expect(store.released).toEqual([1]);
+    expect(released).toEqual([]);
     second.release();
-    expect(store.released).toEqual([1]);
+    expect(released).toEqual([1]);
+    expect(cache.isShared(generation)).toBe(false);
+    await read(cache.object(generation, 1), 0, 1);
+    expect(requests).toHaveLength(1);
   });
 
   it('reads from the store again after an object was removed', async () => {
-    const store = openStore({ atOnce: true });
-    const cache = new ObjectCache(4 * PART, store.open);
+    const { cache, requests } = openCache(4 * CHUNK);
     const object = cache.object(generation, 1);
-    await read(object, 0, 2 * PART);
+    await read(object, 0, 2 * CHUNK);
     cache.forget(generation, 1);
     expect(cache.bytes).toBe(0);
     await read(object, 0, 1);
-    expect(store.requests).toHaveLength(2);
+    expect(requests).toHaveLength(2);
+  });
+
+  it('distinguishes names that differ only beyond 32 bits', async () => {
+    const { cache, requests } = openCache(MIB);
+    for (const name of [7, 7 + 2 ** 32]) await read(cache.object(name as Generation, 1), 0, 1);
+    expect(requests).toHaveLength(2);
   });
 
   it('asks the store whether an object exists', async () => {
-    const store = openStore({ atOnce: true });
-    const object = new ObjectCache(PART, store.open).object(generation, 1);
+    const { cache, requests } = openCache(MIB);
+    const object = cache.object(generation, 1);
     await read(object, 0, 0);
     await read(object, 0, 0);
-    expect(store.requests).toHaveLength(2);
+    expect(requests).toHaveLength(2);
   });
 });
