@@ -67,7 +67,15 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
       await expectCode(refused(), 'no-space');
     }
     expectBytes(await readOf(object, 0, 8192), Buffer.concat([pattern(1, 4096), new Uint8Array(4096)]));
-    await done((waiter) => object.write(0, pattern(4, 4096), waiter));
+    // These two share an operation, and only one of them needs space.
+    await Promise.all([
+      expectCode(
+        done((waiter) => object.write(4096, pattern(9, 4096), waiter)),
+        'no-space',
+      ),
+      done((waiter) => object.write(0, pattern(4, 4096), waiter)),
+    ]);
+    expectBytes(await readOf(object, 0, 8192), Buffer.concat([pattern(4, 4096), new Uint8Array(4096)]));
     await done((waiter) => object.fence(waiter));
     await done((waiter) => volume.appendJournal(1, 100, pattern(5, 50), waiter, true));
     await volume.writePage(generation, 1, pattern(6, 9000));

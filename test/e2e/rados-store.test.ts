@@ -4,8 +4,9 @@ import { type CephCluster, createErasureCodedPool } from '../../chaos/ceph/clust
 import { type PoolReport, RadosInspector } from '../../src/blocker/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { blockStoreContract } from '../contract/block-store.ts';
+import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { requireTools } from '../support/tools.ts';
-import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
+import { CEPH_TOOLS, osdOperations, sharedCeph } from './support/ceph.ts';
 import { atTestEnd, run } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
 
@@ -27,6 +28,66 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
   }
 
   blockStoreContract('rados', open, { guardsObjects: true, durableAtOnce: true, tellsUsage: false, randomRuns: 8 });
+
+  async function createObject() {
+    const { first, second, end } = await open();
+    atTestEnd(end);
+    const volume = await owner(first);
+    const object = volume.object(generationOf(1), 1);
+    await done((waiter) => object.create(0, new Uint8Array(1), waiter));
+    return { volume, object, second };
+  }
+
+  it('sends concurrent writes to an object as one operation', async () => {
+    const { object } = await createObject();
+    // Adjacent small and large extents, gaps, descending offsets, and a later write over an earlier one.
+    const extents = [
+      ...Array.from({ length: 16 }, (_, at) => [at * 4096, 4096] as const),
+      [65536, 65536],
+      [131072, 512],
+      [300_000, 7],
+      [200_000, 100],
+      [200_100, 100],
+      [4000, 200],
+    ] as const;
+    const expected = new Uint8Array(310_000);
+    for (const [offset, length] of extents) expected.set(pattern(offset, length), offset);
+    const before = await osdOperations(ceph);
+    await Promise.all(
+      extents.map(([offset, length]) => done((waiter) => object.write(offset, pattern(offset, length), waiter))),
+    );
+    expect((await osdOperations(ceph)) - before).toBe(1);
+    expectBytes(await readOf(object, 0, expected.byteLength), expected);
+  });
+
+  it('applies none of the joined writes of a stale owner, or to a missing object', async () => {
+    const { volume, object, second } = await createObject();
+    const fenced = (await owner(second, 1, 2, false)).object(generationOf(1), 1);
+    await done((waiter) => fenced.fence(waiter));
+    const missing = volume.object(generationOf(1), 2);
+    await Promise.all(
+      [0, 512, 4096].flatMap((offset) => [
+        expectCode(
+          done((waiter) => object.write(offset, pattern(1, 512), waiter)),
+          'stale-epoch',
+        ),
+        expectCode(
+          done((waiter) => missing.write(offset, pattern(1, 512), waiter)),
+          'not-found',
+        ),
+      ]),
+    );
+    expectBytes(await readOf(fenced, 0, 8192), new Uint8Array(8192));
+    await expectCode(readOf(missing, 0, 1), 'not-found');
+  });
+
+  it('completes the writes that wait for an object before it closes a volume', async () => {
+    const { volume, object } = await createObject();
+    const results: unknown[] = [];
+    for (let at = 0; at < 100; at++) object.write(at, pattern(1, 1), { storeDone: (error) => results.push(error) });
+    await volume.close();
+    expect(results).toEqual(new Array(100).fill(null));
+  });
 
   it('refuses an erasure-coded pool without overwrites, before it writes to any pool', async () => {
     // With one OSD this pool serves no I/O: a check that tried a write would never end.

@@ -50,6 +50,9 @@ export const SEGMENTS_ATTRIBUTE = 1;
 export const MAPS_POOL = 0;
 export const BLOCKS_POOL = 1;
 
+/** The data of a `WRITE` to several ranges: offsets and non-empty buffers in turn. They are written in this order. */
+export type Extents = readonly (number | Uint8Array)[];
+
 export interface NativeBinding {
   /** `completed` is called on the main thread after (slot, result) pairs have been written to `results`. */
   open(results: Int32Array, completed: (count: number) => void): NativeCluster;
@@ -73,7 +76,7 @@ export interface NativeBinding {
     epoch: number,
     offset: number,
     length: number,
-    data: Uint8Array | null,
+    data: Uint8Array | Extents | null,
     expectedBytes: number,
   ): void;
   /** Completes with the number of bytes read into `into`. */

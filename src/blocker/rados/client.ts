@@ -6,7 +6,7 @@
  * queue while all slots are in use, and callers must bound that queue.
  */
 import { assert, type Clock, type Log, type Timer } from '../../base/index.ts';
-import { loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
+import { type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
 import { BLOCKLISTED, connectError } from './errors.ts';
 
 /** The limits on operations in flight in librados and on their bytes, of which librados keeps copies. */
@@ -27,7 +27,6 @@ export interface OperationTarget {
 export class Operation {
   target: OperationTarget | null = null;
   /** An opaque value for the target. */
-  tag = 0;
   waiter: unknown = null;
   startedMs = 0;
   /** The steps of a mutation; 0 for a read. */
@@ -41,8 +40,14 @@ export class Operation {
   expectedBytes = 0;
   /** The buffer to write from or to read into. */
   bytes: Uint8Array | null = null;
+  /** The ranges of a joined write, in place of `bytes`. `length` is their total size. */
+  extents: Extents | null = null;
   /** The next operation in the wait queue. */
   next: Operation | null = null;
+
+  get sizeBytes(): number {
+    return this.extents === null ? (this.bytes?.byteLength ?? 0) : this.length;
+  }
 }
 
 export interface RadosConnection {
@@ -122,7 +127,7 @@ export class RadosClient {
 
   private startWaiting(): void {
     for (let next = this.firstWaiting; next !== null; next = this.firstWaiting) {
-      const size = next.bytes?.byteLength ?? 0;
+      const size = next.sizeBytes;
       // An operation larger than the limit runs alone.
       if (this.free.length === 0 || (this.bytesInFlight > 0 && this.bytesInFlight + size > MAX_BYTES)) return;
       this.firstWaiting = next.next;
@@ -136,14 +141,15 @@ export class RadosClient {
   private start(slot: number, operation: Operation): void {
     this.slots[slot] = operation;
     const { kind, first, second, offset, bytes } = operation;
-    this.bytesInFlight += bytes?.byteLength ?? 0;
+    this.bytesInFlight += operation.sizeBytes;
     if (operation.steps === 0) {
       assert(bytes !== null, 'a read has a buffer');
       this.binding.read(this.cluster, slot, kind, first, second, offset, bytes);
       return;
     }
     const { steps, epoch, length, expectedBytes } = operation;
-    this.binding.mutate(this.cluster, slot, kind, first, second, steps, epoch, offset, length, bytes, expectedBytes);
+    const data = operation.extents ?? bytes;
+    this.binding.mutate(this.cluster, slot, kind, first, second, steps, epoch, offset, length, data, expectedBytes);
   }
 
   private deliver(count: number): void {
@@ -156,7 +162,7 @@ export class RadosClient {
       assert(operation != null, 'a completed operation was submitted');
       slots[slot] = null;
       if (slot < SLOTS) this.free.push(slot);
-      this.bytesInFlight -= operation.bytes?.byteLength ?? 0;
+      this.bytesInFlight -= operation.sizeBytes;
       this.ended(operation, result);
       if (slot >= SLOTS) this.maintenanceEnded(slot);
     }
@@ -175,6 +181,7 @@ export class RadosClient {
     operation.target = null;
     operation.waiter = null;
     operation.bytes = null;
+    operation.extents = null;
     operation.steps = 0;
     operation.epoch = 0;
     operation.offset = 0;

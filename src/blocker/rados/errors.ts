@@ -14,6 +14,11 @@ export const BLOCKLISTED = -108;
 /** An epoch guard failed. */
 export const STALE = -errno.ECANCELED;
 
+/** True if a full pool or its quota refused the operation, which then had no effect. */
+export function isOutOfSpace(result: number): boolean {
+  return result === -errno.ENOSPC || result === -errno.EDQUOT;
+}
+
 const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>([
   [errno.ENOENT, { code: 'not-found', what: 'does not exist' }],
   [errno.EEXIST, { code: 'exists', what: 'already exists' }],

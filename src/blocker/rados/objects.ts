@@ -3,6 +3,7 @@ import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../bas
 import { objectExists, objectMissing, refuse } from '../errors.ts';
 import type { BlockObject, StoreWaiter, WritableBlockObject } from '../store.ts';
 import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, ZERO } from './binding.ts';
+import { type Change, ChangeQueue, type ChangeTarget } from './change-queue.ts';
 import type { Operation, OperationTarget, RadosClient } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import type { RadosVolumeStore } from './volume-store.ts';
@@ -10,17 +11,14 @@ import type { RadosVolumeStore } from './volume-store.ts';
 /** An allocation hint for the OSD: this is the default block size, and an object never exceeds its block. */
 const EXPECTED_OBJECT_BYTES = 4 << 20;
 
-/** Tags that select how an operation's completion is handled. */
-const READING = 0;
-const CHANGING = 1;
-const REMOVING = 2;
-
-export class RadosObject implements WritableBlockObject, OperationTarget {
+export class RadosObject implements WritableBlockObject, OperationTarget, ChangeTarget {
   readonly generation: Generation;
   readonly index: number;
   private readonly client: RadosClient;
   /** Null for a read-only handle. */
   private readonly volume: RadosVolumeStore | null;
+  /** Created by the first change. */
+  private changes: ChangeQueue | null = null;
 
   constructor(client: RadosClient, volume: RadosVolumeStore | null, generation: Generation, index: number) {
     this.client = client;
@@ -35,7 +33,8 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
-    const operation = this.begin(READING, waiter);
+    this.volume?.operationStarted();
+    const operation = this.begin(waiter);
     operation.offset = offset;
     // RADOS treats a zero-length read as a read of the whole object. Here it only checks that the object exists.
     operation.bytes = into.byteLength === 0 ? new Uint8Array(1) : into;
@@ -44,53 +43,66 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
   }
 
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    return this.change(CHANGING, CREATE_EXCLUSIVE | STAMP | HINT | WRITE, offset, data.byteLength, data, waiter);
+    return this.change(CREATE_EXCLUSIVE | STAMP | HINT | WRITE, offset, data.byteLength, data, waiter);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    return this.change(CHANGING, GUARD | WRITE, offset, data.byteLength, data, waiter);
+    return this.change(GUARD | WRITE, offset, data.byteLength, data, waiter);
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
     // A zero-length zero operation hangs the OSD for all clients (Ceph 16). An empty write makes the same checks.
     if (length === 0) return this.write(offset, EMPTY, waiter);
-    return this.change(CHANGING, GUARD | ZERO, offset, length, null, waiter);
+    return this.change(GUARD | ZERO, offset, length, null, waiter);
   }
 
   remove(waiter: StoreWaiter): boolean {
-    return this.change(REMOVING, GUARD | REMOVE, 0, 0, null, waiter);
+    return this.change(GUARD | REMOVE, 0, 0, null, waiter);
   }
 
   fence(waiter: StoreWaiter): boolean {
-    return this.change(CHANGING, GUARD | STAMP, 0, 0, null, waiter);
+    return this.change(GUARD | STAMP, 0, 0, null, waiter);
   }
 
-  private change(
-    tag: number,
-    steps: number,
-    offset: number,
-    length: number,
-    data: Uint8Array | null,
-    waiter: StoreWaiter,
-  ): false {
+  private change(steps: number, offset: number, length: number, data: Uint8Array | null, waiter: StoreWaiter): false {
     const { volume } = this;
     assert(volume !== null, 'only the owner modifies an object');
     if (volume.failure !== null) return refuse(waiter, volume.failure);
-    const operation = this.begin(tag, waiter);
-    operation.steps = steps;
-    operation.epoch = volume.epoch;
-    operation.offset = offset;
-    operation.length = length;
-    operation.bytes = data;
-    operation.expectedBytes = EXPECTED_OBJECT_BYTES;
-    this.client.submit(operation);
+    // A change counts as in flight while it waits, so closing the volume's store waits for it.
+    volume.operationStarted();
+    this.changes ??= new ChangeQueue(this);
+    this.changes.add({ steps, offset, length, data, waiter });
     return false;
   }
 
-  private begin(tag: number, waiter: StoreWaiter): Operation {
-    this.volume?.operationStarted();
+  send(changes: readonly Change[]): void {
+    const [first] = changes;
+    assert(first !== undefined && this.volume !== null, 'the owner sends at least one change');
+    const operation = this.begin(changes);
+    operation.steps = first.steps;
+    operation.epoch = this.volume.epoch;
+    operation.expectedBytes = EXPECTED_OBJECT_BYTES;
+    if (changes.length === 1) {
+      operation.offset = first.offset;
+      operation.length = first.length;
+      operation.bytes = first.data;
+    } else {
+      const extents: (number | Uint8Array)[] = [];
+      for (const { offset, length, data } of changes) {
+        extents.push(offset, data as Uint8Array);
+        operation.length += length;
+      }
+      operation.extents = extents;
+    }
+    this.client.submit(operation);
+  }
+
+  changed({ steps, waiter }: Change, result: number): void {
+    this.finish(waiter, steps & REMOVE && result === MISSING ? 0 : result);
+  }
+
+  private begin(waiter: StoreWaiter | readonly Change[]): Operation {
     const operation = this.client.take(this);
-    operation.tag = tag;
     operation.waiter = waiter;
     operation.kind = BLOCK;
     operation.first = this.generation;
@@ -98,19 +110,23 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
     return operation;
   }
 
-  completed(operation: Operation, result: number): void {
-    const waiter = operation.waiter as StoreWaiter;
-    let error: ArchipelagoError | null = null;
-    if (result < 0) error = this.errorOf(operation.tag, result);
-    else if (operation.tag === READING && operation.bytes !== null && result < operation.bytes.byteLength)
-      operation.bytes.fill(0, result);
-    this.volume?.operationEnded();
-    waiter.storeDone(error);
+  completed({ steps, bytes, waiter }: Operation, result: number): void {
+    if (steps !== 0) {
+      this.changes?.completed(waiter as readonly Change[], result);
+      return;
+    }
+    if (bytes !== null && result >= 0 && result < bytes.byteLength) bytes.fill(0, result);
+    this.finish(waiter as StoreWaiter, result);
   }
 
-  private errorOf(tag: number, result: number): ArchipelagoError | null {
+  private finish(waiter: StoreWaiter, result: number): void {
+    this.volume?.operationEnded();
+    waiter.storeDone(result < 0 ? this.errorOf(result) : null);
+  }
+
+  private errorOf(result: number): ArchipelagoError {
     const { generation, index, volume } = this;
-    if (result === MISSING) return tag === REMOVING ? null : objectMissing(generation, index);
+    if (result === MISSING) return objectMissing(generation, index);
     if (result === EXISTS) return objectExists(generation, index);
     if (result === STALE && volume !== null) return staleEpoch(volume.volume, volume.epoch);
     return radosError(result, `object ${generation}/${index}`);

@@ -1,7 +1,7 @@
 /** The Ceph cluster of a test file: the first test that needs it starts it, and it ends with the file. */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll } from 'vitest';
 import { type CephCluster, startCeph, stopCeph } from '../../../chaos/ceph/cluster.ts';
 import { run } from './processes.ts';
@@ -25,6 +25,13 @@ export async function sharedCeph(): Promise<CephCluster> {
   await buildBinding();
   directory ??= mkdtempSync(join(tmpdir(), 'archipelago-ceph-'));
   return startCeph({ directory, osds: 1 });
+}
+
+/** Returns the number of client operations that the first OSD has completed. */
+export async function osdOperations({ confFile }: CephCluster): Promise<number> {
+  const socket = join(dirname(confFile), 'run/ceph-osd.0.asok');
+  const text = await run('ceph', ['--conf', confFile, '--admin-daemon', socket, 'perf', 'dump', 'osd']);
+  return (JSON.parse(text) as { osd: { op: number } }).osd.op;
 }
 
 /** Pauses daemons of the cluster while `body` runs. */

@@ -162,6 +162,12 @@ void throw_error(napi_env env, const char* message) { napi_throw_error(env, null
 
 constexpr size_t MAX_ARGUMENTS = 12;
 
+struct Extent {
+  uint64_t offset;
+  const char* data;
+  size_t length;
+};
+
 struct Arguments {
   napi_env env;
   napi_value values[MAX_ARGUMENTS];
@@ -214,6 +220,27 @@ struct Arguments {
     napi_typedarray_type type;
     valid = valid && napi_get_typedarray_info(env, values[at], &type, length, &data, nullptr, nullptr) == napi_ok && type == napi_uint8_array;
     return static_cast<char*>(data);
+  }
+
+  // The ranges of an array in which offsets and Uint8Arrays alternate; none for any other value.
+  std::vector<Extent> extents(size_t at) {
+    std::vector<Extent> found;
+    bool is_array = false;
+    if (at >= count || napi_is_array(env, values[at], &is_array) != napi_ok || !is_array) return found;
+    uint32_t elements = 0;
+    valid = valid && napi_get_array_length(env, values[at], &elements) == napi_ok;
+    for (uint32_t element = 0; valid && element < elements; element += 2) {
+      napi_value number, array;
+      napi_typedarray_type type;
+      double offset = 0;
+      size_t length = 0;
+      void* data = nullptr;
+      valid = napi_get_element(env, values[at], element, &number) == napi_ok && napi_get_value_double(env, number, &offset) == napi_ok &&
+              offset >= 0 && napi_get_element(env, values[at], element + 1, &array) == napi_ok &&
+              napi_get_typedarray_info(env, array, &type, &length, &data, nullptr, nullptr) == napi_ok && type == napi_uint8_array && length > 0;
+      if (valid) found.push_back({static_cast<uint64_t>(offset), static_cast<const char*>(data), length});
+    }
+    return found;
   }
 };
 
@@ -292,7 +319,30 @@ void submitted(Operation* operation, int result) {
   operation->cluster->complete(operation->slot, result);
 }
 
-// mutate(cluster, slot, kind, first, second, steps, epoch, offset, length, data | null, expectedBytes)
+// Adjacent extents below this size become one write step. For larger ones the copy costs more than a step does.
+constexpr size_t SMALL_EXTENT_BYTES = 32 * 1024;
+
+// librados copies the data of each step at once.
+void write_extents(rados_write_op_t op, const std::vector<Extent>& extents) {
+  const auto adjoins = [](const Extent& before, const Extent& after) {
+    return before.length < SMALL_EXTENT_BYTES && after.length < SMALL_EXTENT_BYTES && before.offset + before.length == after.offset;
+  };
+  std::string joined;
+  for (size_t first = 0, end = 0; first < extents.size(); first = end) {
+    size_t length = extents[first].length;
+    for (end = first + 1; end < extents.size() && adjoins(extents[end - 1], extents[end]); end++) length += extents[end].length;
+    const char* data = extents[first].data;
+    if (end > first + 1) {
+      joined.clear();
+      joined.reserve(length);
+      for (size_t at = first; at < end; at++) joined.append(extents[at].data, extents[at].length);
+      data = joined.data();
+    }
+    rados_write_op_write(op, data, length, extents[first].offset);
+  }
+}
+
+// mutate(cluster, slot, kind, first, second, steps, epoch, offset, length, data | extents | null, expectedBytes)
 napi_value mutate(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   Cluster* cluster = arguments.cluster();
@@ -306,6 +356,7 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   const uint64_t length = arguments.u64(8);
   size_t data_length = 0;
   const char* data = arguments.bytes(9, &data_length);
+  const std::vector<Extent> extents = arguments.extents(9);
   const uint64_t expected_bytes = arguments.u64(10);
   char name[NAME_BYTES];
   REQUIRE(env, arguments.valid && make_name(name, kind, first, second), "mutate: wrong arguments");
@@ -329,6 +380,7 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   }
   if (steps & STEP_CUT) rados_write_op_truncate(op, offset);
   if (steps & STEP_WRITE && data_length > 0) rados_write_op_write(op, data, data_length, offset);
+  if (steps & STEP_WRITE) write_extents(op, extents);
   if (steps & STEP_WRITE_FULL) rados_write_op_write_full(op, data, data_length);
   if (steps & STEP_ZERO) rados_write_op_zero(op, offset, length);
   if (steps & STEP_REMOVE) rados_write_op_remove(op);
