@@ -94,6 +94,8 @@ export interface FileStoreOptions {
   readonly reserve?: 'maintain' | 'use';
   /** False for a process that no guest waits for, and that may therefore block briefly. */
   readonly servesGuests?: boolean;
+  /** The default uses only Node. See `openSmallReads`. */
+  readonly smallReads?: SmallReads;
   /** Overrides for tests. */
   readonly bootId?: string;
   readonly files?: FileSystem;
@@ -106,7 +108,6 @@ export interface StoreHost {
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
   readonly space?: SpaceParts;
-  readonly smallReads?: SmallReads;
 }
 
 export async function openFileStore(options: FileStoreOptions, reserve: Reserve | null = null): Promise<BlockStore> {
@@ -152,7 +153,7 @@ export function storeIn(
     isShared,
     isAlone: sharedDirectory === false,
     smallBytes: isShared ? 0 : SMALL_BYTES,
-    smallReads: host.smallReads ?? new TimedReads(files, clock),
+    smallReads: options.smallReads ?? new TimedReads(files, clock),
     log: options.log ?? silentLog,
     descriptors,
     unsynced: new UnsyncedFiles(Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 4), syncParallelism),
