@@ -1,5 +1,4 @@
 /** The file driver's descriptor cache and its synchronous I/O. */
-import { readdirSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
 import { systemFiles } from '../../src/blocker/file/file-system.ts';
@@ -14,7 +13,7 @@ import type {
   WritableBlockObject,
 } from '../../src/blocker/index.ts';
 import { done, expectBytes, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
-import { freshDirectory, openFiles, realClock, removeDirectory } from './support.ts';
+import { freshDirectory, openFiles, openPaths, realClock, removeDirectory } from './support.ts';
 
 const KIB = 1024;
 const generation = generationOf(1);
@@ -39,15 +38,7 @@ async function open(options: Partial<FileStoreOptions> = {}): Promise<void> {
 
 /** Returns this process's descriptors that refer to objects of the store. */
 function openObjects(): string[] {
-  const links = readdirSync('/proc/self/fd').map((fd) => {
-    try {
-      return readlinkSync(`/proc/self/fd/${fd}`);
-    } catch {
-      // This descriptor was used to list the directory.
-      return '';
-    }
-  });
-  return links.filter((link) => link.startsWith(`${directory}/blocks/`));
+  return openPaths().filter((link) => link.startsWith(`${directory}/blocks/`));
 }
 
 async function turns(count: number): Promise<void> {

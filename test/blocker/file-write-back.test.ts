@@ -4,12 +4,12 @@
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { afterEach, beforeEach, it } from 'vitest';
-import type { BlockStore, VolumeStore } from '../../src/blocker/index.ts';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { BlockStore, FileStoreOptions, VolumeStore } from '../../src/blocker/index.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../support/overcommitted-disk.ts';
 import { requireTools } from '../support/tools.ts';
-import { freshDirectory, openFiles, removeDirectory } from './support.ts';
+import { freshDirectory, openFiles, openPaths, removeDirectory } from './support.ts';
 
 const BLOCK = 4096;
 const WRITTEN = 256 * BLOCK;
@@ -33,8 +33,8 @@ suite('a write-back failure', () => {
     removeDirectory(directory);
   });
 
-  async function open(): Promise<BlockStore> {
-    const store = await openFiles(`${disk.path}/store`);
+  async function open(options: Partial<FileStoreOptions> = {}): Promise<BlockStore> {
+    const store = await openFiles(`${disk.path}/store`, options);
     stores.push(store);
     return store;
   }
@@ -89,6 +89,20 @@ suite('a write-back failure', () => {
     await closeAll();
     await disk.mountAnew();
     expectBytes(readFileSync(pathOf(1)), pattern(1, WRITTEN));
+  });
+
+  it('is reported to an owner that has closed the object, although another program has synced the file system', async () => {
+    const its = await prepared(await open({ maxDescriptors: 2 }), 1);
+    const others = [2, 3, 4, 5].map((index) => its.object(generationOf(1), index));
+    for (const other of others) await done((waiter) => other.create(0, pattern(1, BLOCK), waiter));
+    await its.sync();
+    disk.fill();
+    await write(its, 1);
+    for (const other of [...others, ...others]) await done((waiter) => other.write(0, pattern(2, BLOCK), waiter));
+    expect(openPaths()).not.toContain(pathOf(1));
+    spawnSync('sync', ['-f', disk.path]);
+    disk.makeRoom();
+    await expectCode(its.sync(), 'io-error');
   });
 
   it('is reported to an owner that syncs after background write-back and eviction', async () => {

@@ -1,5 +1,5 @@
 /** Helpers for the tests of the file driver. */
-import { mkdtempSync, readlinkSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../src/base/index.ts';
@@ -26,6 +26,18 @@ export function removeDirectory(directory: string): void {
 
 export function openFiles(directory: string, options: Partial<FileStoreOptions> = {}): Promise<NodeStore> {
   return openFileStore({ directory, clusterId: 'cluster', clock: realClock, sharedDirectory: false, ...options });
+}
+
+/** Returns the paths of this process's descriptors. */
+export function openPaths(): string[] {
+  return readdirSync('/proc/self/fd').map((fd) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${fd}`);
+    } catch {
+      // This descriptor was used to list the directory.
+      return '';
+    }
+  });
 }
 
 /** Two daemons on one host. */

@@ -3,7 +3,7 @@ import { type Prng, silentLog, type VolumeId } from '../../../src/base/index.ts'
 import { type FileSystem, systemFiles } from '../../../src/blocker/file/file-system.ts';
 import type { OwnerProcess } from '../../../src/blocker/file/owner-process.ts';
 import { onServer } from '../../../src/blocker/file/shared-files.ts';
-import { storeIn } from '../../../src/blocker/file/store.ts';
+import { type FileStoreOptions, storeIn } from '../../../src/blocker/file/store.ts';
 import { ManualClock } from '../manual-clock.ts';
 import type { SteppedStore, StorageBackend } from '../volume/setting.ts';
 import { FileCalls } from './calls.ts';
@@ -15,6 +15,8 @@ const STEP_MS = 0.5;
 const CALLS_A_STEP = 24;
 /** The probability that a write-back fails. */
 const LOSSES = 0.5;
+/** The probability that a process closes unsynced objects when it runs out of descriptors. */
+const CLOSES_UNSYNCED = 0.6;
 /** A call duration that the driver treats as blocking on the disk. */
 const SLOW_MS = 5;
 /** A stalled rename waits for at most this many empty calls, one after the other. */
@@ -29,6 +31,8 @@ export interface FileBackendOptions {
    * object.
    */
   readonly stallsClaims?: boolean;
+  /** Replaces the random limits of each process. */
+  readonly bounds?: Pick<FileStoreOptions, 'maxDescriptors' | 'maxUnsynced' | 'closesUnsynced'>;
   /** Plants a bug in the calls of each process. */
   readonly plant?: ((calls: FileCalls) => void) | undefined;
 }
@@ -84,7 +88,12 @@ export class FileBackend implements StorageBackend {
     const isDead = (owner: OwnerProcess) => owner.bootId !== bootId || !this.living.has(owner.pid);
     const options = { directory: DIRECTORY, clusterId: 'simulated', clock, log: silentLog, sharedDirectory: isShared };
     const files = isShared ? onServer(bound(calls)) : calls;
-    const bounds = { maxDescriptors: 1 + prng.below(12), syncParallelism: 1 + prng.below(4) };
+    const bounds = {
+      maxDescriptors: 1 + prng.below(12),
+      syncParallelism: 1 + prng.below(4),
+      ...(prng.chance(CLOSES_UNSYNCED) && { closesUnsynced: true, maxUnsynced: 4 + prng.below(24) }),
+      ...this.options.bounds,
+    };
     const store: SteppedStore = Object.assign(storeIn({ ...options, ...bounds }, { bootId, files, process, isDead }), {
       faults: calls.faults,
       atOnce: 0.3,

@@ -189,18 +189,13 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'unsynced-object-closed',
     losesWrites: true,
-    mistake: 'the descriptor of an unsynced object is evicted from the cache',
+    mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
     seed: 111,
     caughtBy: 'snapshots-never-change',
     hooks: {
       map(map) {
         const store = map.store as FileVolumeStore;
-        const object = store.object.bind(store);
-        store.object = (...name) => {
-          const file = object(...name);
-          Object.defineProperty(file, 'isBusy', { get: isUsed, configurable: true });
-          return file;
-        };
+        store.closingUnsynced = () => undefined;
       },
     },
   },
@@ -242,13 +237,7 @@ export const BUGS: readonly FileBug[] = [
   },
 ];
 
-function isUsed(this: FileInside): boolean {
-  return this.gated || (this.descriptor?.users ?? 0) > 0;
-}
-
 interface FileInside {
-  readonly gated: boolean;
-  readonly descriptor: { readonly users: number } | null;
   dirty: boolean;
   later(
     descriptor: unknown,

@@ -84,7 +84,7 @@ export class FileCalls implements FileSystem {
         // No caller is left to receive the error, and the marker file stays.
       }
     }
-    for (const fd of [...this.descriptors.keys()]) this.closeNow(fd);
+    for (const fd of [...this.descriptors.keys()]) this.closeSync(fd);
     this.dead = true;
   }
 
@@ -207,7 +207,7 @@ export class FileCalls implements FileSystem {
     return fd;
   }
 
-  private closeNow(fd: number): void {
+  closeSync(fd: number): void {
     const node = this.descriptors.get(fd)?.node;
     if (node instanceof SimFile) node.users--;
     this.descriptors.delete(fd);
@@ -290,7 +290,7 @@ export class FileCalls implements FileSystem {
       const bytes = Buffer.from(data);
       for (let at = 0; at < bytes.byteLength; ) at += this.writeSync(fd, bytes, at, bytes.byteLength - at, at);
     } finally {
-      this.closeNow(fd);
+      this.closeSync(fd);
     }
   }
 
@@ -359,7 +359,7 @@ export class FileCalls implements FileSystem {
   }
 
   open: FileSystem['open'] = (path, flags, _mode, done) => this.later(() => this.openSync(path, flags), done);
-  close: FileSystem['close'] = (fd, done) => this.later(() => this.closeNow(fd), done);
+  close: FileSystem['close'] = (fd, done) => this.later(() => this.closeSync(fd), done);
   read: FileSystem['read'] = (fd, into, offset, length, position, done) =>
     this.later(() => this.readSync(fd, into, offset, length, position), done);
   write: FileSystem['write'] = (fd, data, offset, length, position, done) =>
@@ -434,7 +434,7 @@ export class FileCalls implements FileSystem {
           at += await this.promise(() => this.writeSync(fd, bytes, from, bytes.byteLength - from, from));
         }
       } finally {
-        await this.promise(() => this.closeNow(fd));
+        await this.promise(() => this.closeSync(fd));
       }
     },
   };

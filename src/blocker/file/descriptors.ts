@@ -1,5 +1,4 @@
 /** A bounded cache of the file descriptors of objects. They are reference-counted while in use and closed when idle. */
-import { readFileSync } from 'node:fs';
 import type { FileStoreParts } from './parts.ts';
 
 /**
@@ -29,6 +28,23 @@ export class Descriptor {
     if (this.users === 0) this.closeNow();
   }
 
+  /**
+   * Like `retire`, but bypasses the thread pool on a local file system. Evictions can be as frequent as writes, and
+   * their descriptors would pile up while syncs occupy the pool.
+   */
+  retireAtOnce(): void {
+    const { files, isShared, log } = this.parts;
+    if (isShared || this.users > 0) {
+      this.retire();
+      return;
+    }
+    try {
+      files.closeSync(this.fd);
+    } catch (error) {
+      log.warn({ error, fd: this.fd }, 'closing an object failed');
+    }
+  }
+
   private closeNow(): void {
     // close(2) reports no error that fdatasync would miss, and it releases the descriptor in any case.
     const { files, log } = this.parts;
@@ -45,6 +61,7 @@ export interface DescriptorHolder {
    */
   recentlyUsed: boolean;
   readonly isBusy: boolean;
+  readonly isUnsynced: boolean;
   /** True if a handle exists, so that the descriptor may be used again at any time. */
   readonly isHeld: boolean;
   /** Closes the holder's descriptor. */
@@ -58,59 +75,74 @@ export interface DescriptorHolder {
 const CHANCES = 64;
 const MAX_SCANNED = 256;
 
-/** All holders of an open descriptor, in eviction order. Above `limit`, each insertion evicts a holder. */
+/** All holders of an open descriptor, in eviction order. Above `capacity`, each insertion evicts a holder. */
 export class DescriptorCache {
   readonly limit: number;
   private readonly holders = new Set<DescriptorHolder>();
+  /**
+   * The position of the oldest holder. A new iterator would first have to skip the gaps that all earlier evictions have
+   * left in the set. An iterator that stands still retains the set's old tables, so other removals discard it.
+   */
+  private oldest: Iterator<DescriptorHolder> | null = null;
+  /** The number of descriptors that are open outside the cache, at its expense. */
+  private lent = 0;
 
   constructor(limit: number) {
     this.limit = limit;
   }
 
-  get size(): number {
-    return this.holders.size;
+  get capacity(): number {
+    return Math.max(this.limit - this.lent, this.limit / 2);
+  }
+
+  get canLend(): boolean {
+    return this.lent + 1 <= this.limit / 2;
+  }
+
+  lend(): void {
+    this.lent++;
+    this.trim(null);
+  }
+
+  takeBack(count: number): void {
+    this.lent -= count;
   }
 
   add(holder: DescriptorHolder): void {
     this.holders.add(holder);
-    // Evict up to two, so that an excess from a busy period shrinks again.
-    for (let count = 0; count < 2 && this.holders.size > this.limit; count++) this.evictOne(holder);
+    this.trim(holder);
   }
 
   delete(holder: DescriptorHolder): void {
     this.holders.delete(holder);
+    this.oldest = null;
   }
 
-  /** Closes the descriptors that have no handle and are not busy. */
+  /** Closes the descriptors that have no handle, no unsynced data and no operation in flight. */
   closeIdle(): void {
     for (const holder of [...this.holders]) {
-      if (holder.isBusy || holder.isHeld) continue;
-      this.holders.delete(holder);
+      if (holder.isBusy || holder.isHeld || holder.isUnsynced) continue;
+      this.delete(holder);
       holder.evict();
     }
   }
 
-  private evictOne(newest: DescriptorHolder): void {
-    let scanned = 0;
-    for (const holder of this.holders) {
-      scanned++;
-      if (scanned > MAX_SCANNED) return;
-      if (holder === newest || holder.isBusy || (holder.recentlyUsed && scanned <= CHANCES)) {
-        holder.recentlyUsed = false;
-        this.holders.delete(holder);
-        this.holders.add(holder);
-        continue;
+  /** Evicts up to two holders, so that an excess from a busy period shrinks again. */
+  private trim(newest: DescriptorHolder | null): void {
+    for (let count = 0; count < 2 && this.holders.size > this.capacity; count++) this.evictOne(newest);
+  }
+
+  private evictOne(newest: DescriptorHolder | null): void {
+    for (let scanned = 1; scanned <= MAX_SCANNED; scanned++) {
+      this.oldest ??= this.holders.values();
+      const holder: DescriptorHolder = this.oldest.next().value;
+      this.holders.delete(holder);
+      if (holder !== newest && !(holder.recentlyUsed && scanned <= CHANCES) && !holder.isBusy) {
+        holder.evict();
+        return;
       }
-      this.holders.delete(holder);
-      holder.evict();
-      return;
+      holder.recentlyUsed = false;
+      this.holders.add(holder);
     }
   }
-}
-
-/** Objects get half of the process's open-file limit. The rest is for connections, logs and libraries. */
-export function defaultDescriptorLimit(): number {
-  const limits = readFileSync('/proc/self/limits', 'utf8');
-  const soft = /^Max open files\s+(\d+)/m.exec(limits)?.[1];
-  return Math.max(16, Math.min(4096, Math.floor(Number(soft ?? 1024) / 2)));
 }

@@ -28,6 +28,7 @@ interface RemoveOptions {
 
 export interface FileSystem {
   openSync(path: string, flags: number, mode?: number): number;
+  closeSync(fd: number): void;
   fstatSync(fd: number): { readonly size: number };
   readSync(fd: number, into: Uint8Array, offset: number, length: number, position: number): number;
   writeSync(fd: number, data: Uint8Array, offset: number, length: number, position: number): number;
@@ -85,6 +86,7 @@ export interface FileSystem {
 
 export const systemFiles: FileSystem = {
   openSync: fs.openSync,
+  closeSync: fs.closeSync,
   fstatSync: fs.fstatSync,
   readSync: fs.readSync,
   writeSync: fs.writeSync,

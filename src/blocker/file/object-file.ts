@@ -61,6 +61,8 @@ export interface ObjectOwner {
   changed(file: ObjectFile): void;
   /** Called when all completed writes to the object are durable. */
   synced(file: ObjectFile): void;
+  /** Called before the descriptor of an unsynced object is evicted. */
+  closingUnsynced(file: ObjectFile): void;
   /** Reports a failed sync, after which durability is unknown. */
   syncFailed(error: unknown): void;
   removed(file: ObjectFile): void;
@@ -82,6 +84,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private readonly parts: FileStoreParts;
   private readonly residency = new Residency();
   private descriptor: Descriptor | null = null;
+  /** True if the cache has closed the descriptor. The kernel then probably still has the inode in memory. */
+  private wasEvicted = false;
   /**
    * The file size, valid while the descriptor is open. It grows when a write *starts*, so that zeroing by truncation
    * cannot cut off an in-flight write beyond the zeroed range (test: 'zero to the end during a large write').
@@ -109,10 +113,11 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   get isBusy(): boolean {
-    return this.gated || this.isUnsynced || (this.descriptor !== null && this.descriptor.users > 0);
+    if (this.gated || (this.descriptor !== null && this.descriptor.users > 0)) return true;
+    return this.isUnsynced && !this.parts.unsynced.mayClose(this);
   }
 
-  /** While this is true the descriptor must stay open, because it is the one that receives write-back errors. */
+  /** While this is true, only an open descriptor is certain to receive the object's write-back errors. */
   get isUnsynced(): boolean {
     return this.dirty || this.isSyncing;
   }
@@ -141,15 +146,20 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   evict(): void {
-    this.descriptor?.retire();
+    if (this.isUnsynced) this.owner.closingUnsynced(this);
+    this.descriptor?.retireAtOnce();
     this.descriptor = null;
+    this.wasEvicted = true;
     if (this.isUnused) this.owner.unused(this);
   }
 
   /** Closes the descriptor now, regardless of the cache's eviction order. */
   detach(): void {
     this.parts.descriptors.delete(this);
-    this.evict();
+    this.descriptor?.retire();
+    this.descriptor = null;
+    this.wasEvicted = false;
+    if (this.isUnused) this.owner.unused(this);
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
@@ -491,8 +501,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     waiter: StoreWaiter,
   ): boolean {
     if (this.owner.failure !== null) return refuse(waiter, this.owner.failure);
+    const operation = { kind, offset, length, bytes, waiter };
+    if (!this.gated && kind !== 'create' && this.reopen()) return performParked(this, operation);
     this.owner.operationStarted();
-    this.parked.push({ kind, offset, length, bytes, waiter });
+    this.parked.push(operation);
     if (this.gated) return false;
     if (kind === 'create' || this.descriptor !== null) this.waitForUnsyncedSlot();
     else this.open();
@@ -505,28 +517,50 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.parts.unsynced.wait(() => this.openGate());
   }
 
+  /** Opens an evicted file synchronously, if that will not block. Returns true if it has opened the file. */
+  private reopen(): boolean {
+    const { files, clock, backoff, isShared } = this.parts;
+    if (this.descriptor !== null || !this.wasEvicted || isShared) return false;
+    const startedMs = clock.nowMs();
+    if (backoff.isSlow(startedMs)) return false;
+    let fd: number;
+    try {
+      fd = files.openSync(this.path, this.owner.openFlags);
+    } catch {
+      // The asynchronous path retries and reports the error.
+      return false;
+    }
+    backoff.took(startedMs, clock.nowMs());
+    return this.attach(fd) === null;
+  }
+
   private open(): void {
     this.gated = true;
-    this.parts.files.open(this.path, this.owner.openFlags, 0o600, (openError, fd) => {
-      if (openError !== null) return this.openFailed(openError);
-      const descriptor = new Descriptor(fd, this.parts);
-      try {
-        // fstat on an open file does not block. A guest may be waiting for this after a takeover, while the thread pool
-        // is busy with the takeover's syncs.
-        this.size = this.parts.files.fstatSync(fd).size;
-      } catch (statError) {
-        descriptor.retire();
-        return this.openFailed(statError as NodeJS.ErrnoException);
-      }
-      const stale = this.owner.supersededNow();
-      if (stale !== null) {
-        descriptor.retire();
-        return this.openGate(stale);
-      }
-      this.descriptor = descriptor;
-      this.parts.descriptors.add(this);
-      this.openGate();
+    this.parts.files.open(this.path, this.owner.openFlags, 0o600, (error, fd) => {
+      if (error !== null) this.openFailed(error);
+      else this.openGate(this.attach(fd));
     });
+  }
+
+  /** Starts to use a descriptor that was opened by path, or closes it and returns the reason. */
+  private attach(fd: number): ArchipelagoError | null {
+    const descriptor = new Descriptor(fd, this.parts);
+    let refusal: ArchipelagoError | null = null;
+    try {
+      // fstat on an open file does not block. A guest may be waiting for this after a takeover, while the thread pool
+      // is busy with the takeover's syncs.
+      this.size = this.parts.files.fstatSync(fd).size;
+    } catch (error) {
+      refusal = this.failed('opening', error);
+    }
+    refusal ??= this.owner.supersededNow();
+    if (refusal !== null) {
+      descriptor.retire();
+      return refusal;
+    }
+    this.descriptor = descriptor;
+    this.parts.descriptors.add(this);
+    return null;
   }
 
   private openFailed(error: NodeJS.ErrnoException): void {

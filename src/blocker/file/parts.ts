@@ -2,6 +2,7 @@
 import type { Clock, Log, Turns } from '../../base/index.ts';
 import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
+import type { HeldObjects } from './held-objects.ts';
 import type { OwnerProcess } from './owner-process.ts';
 import type { Reserve } from './reserve.ts';
 import type { SmallReads } from './small-reads.ts';
@@ -47,7 +48,8 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly smallReads: SmallReads;
   readonly descriptors: DescriptorCache;
   readonly unsynced: UnsyncedFiles;
-  /** Syncs the data that dead owners left in the page cache. */
+  readonly held: HeldObjects;
+  /** Syncs the data that dead owners left in the page cache, and objects that were closed before their sync. */
   readonly fileSystemSyncs: FileSystemSyncs;
   /** The number of files that each volume syncs concurrently. */
   readonly syncParallelism: number;

@@ -22,6 +22,8 @@ export class PendingSync {
   readonly directories = new Set<string>();
   /** The generations with new directory entries. An object that was synced on its own is durable before its entry. */
   readonly generations = new Set<Generation>();
+  /** True if an object was closed while it was unsynced, so that the kernel may have dropped its write-back error. */
+  hasClosedObjects = false;
   private lastGeneration = -1;
   private lastParent = '';
 
@@ -36,10 +38,24 @@ export class PendingSync {
 }
 
 /**
+ * Makes a batch durable. `knownFailures` is the number of syncfs calls that had failed before its data was written.
+ *
+ * A closed object needs both kinds of sync. Its own reports an error unless the kernel has evicted the inode, and that
+ * of the file system reports it unless another program has received it. The file system goes first if possible, because
+ * it writes many files more efficiently.
+ */
+export async function syncPending(parts: FileStoreParts, batch: PendingSync, knownFailures: number): Promise<void> {
+  const startsWithClosed = batch.hasClosedObjects;
+  if (startsWithClosed) await parts.fileSystemSyncs.cover(knownFailures);
+  await syncEach(parts, batch);
+  if (batch.hasClosedObjects && !startsWithClosed) await parts.fileSystemSyncs.cover(knownFailures);
+}
+
+/**
  * Syncs data first and directory entries second, because a fence may rename another file over an object while its data
  * is being synced. An adopted object may have been removed together with its whole generation.
  */
-export async function syncPending(parts: FileStoreParts, batch: PendingSync): Promise<void> {
+async function syncEach(parts: FileStoreParts, batch: PendingSync): Promise<void> {
   await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => sync());
   await forEachBounded(batch.directories, parts.syncParallelism, (path) =>
     unlessGone(syncDirectory(parts.files, path)),

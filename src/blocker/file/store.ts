@@ -30,9 +30,11 @@ import type {
   VolumeLog,
 } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
-import { DescriptorCache, defaultDescriptorLimit } from './descriptors.ts';
+import { defaultDescriptorLimit, syncfsReportsErrors } from './descriptor-limits.ts';
+import { DescriptorCache } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
 import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
+import { HeldObjects } from './held-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
 import { LogThread } from './log-thread.ts';
@@ -41,7 +43,6 @@ import { ObjectTable } from './object-table.ts';
 import { isDead, type OwnerProcess, thisProcess } from './owner-process.ts';
 import { PageReads } from './page-reads.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
-import { closeAll } from './pending-sync.ts';
 import type { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
 import { readLogDurably } from './settling.ts';
@@ -63,6 +64,8 @@ const SLOW_WRITE_MS = 4;
 const BACK_OFF_MS = 50;
 /** The minimum limit on unsynced objects, however low the descriptor limit is. */
 const MIN_UNSYNCED_LIMIT = 4;
+/** The limit on unsynced objects if they need no descriptor. It bounds the memory for their state. */
+const MAX_UNSYNCED = 262_144;
 
 export interface FileStoreOptions {
   /** Created if it is missing. */
@@ -71,10 +74,12 @@ export interface FileStoreOptions {
   readonly clusterId: string;
   readonly clock: Clock;
   readonly log?: Log;
-  /**
-   * The maximum number of idle objects that are kept open. The default is half of the open-file limit, at most 4096.
-   */
+  /** The maximum number of idle objects that are kept open. The default follows the open-file limit. */
   readonly maxDescriptors?: number;
+  /** The number of unsynced objects at which writes to other objects wait. */
+  readonly maxUnsynced?: number;
+  /** Whether unsynced objects may be closed. By default they may if syncfs(2) reports their write-back errors. */
+  readonly closesUnsynced?: boolean;
   /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;
   /**
@@ -129,7 +134,9 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
   const thread = options.takeovers !== undefined && options.files === undefined ? await LogThread.start() : null;
-  return storeIn(options, { bootId, files, space, process, isDead: (owner) => isDead(owner, process) }, thread);
+  const closesUnsynced = options.closesUnsynced ?? syncfsReportsErrors(files.mountOf(directory));
+  const host: StoreHost = { bootId, files, space, process, isDead: (owner) => isDead(owner, process) };
+  return storeIn({ ...options, closesUnsynced }, host, thread);
 }
 
 /**
@@ -143,7 +150,10 @@ export function storeIn(
 ): BlockStore {
   const { directory, clock, sharedDirectory, syncParallelism = 4 } = options;
   const isShared = sharedDirectory === true;
-  const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit());
+  const closesUnsynced = options.closesUnsynced === true && !isShared;
+  const servesVolumes = options.takeovers !== undefined;
+  const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit(servesVolumes));
+  const { maxUnsynced = closesUnsynced ? MAX_UNSYNCED : Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 2) } = options;
   const { files, space = { reserve: null, dataFiles: files, fenceFiles: files, pageFiles: files } } = host;
   return new FileStore(thread, {
     ...host,
@@ -156,7 +166,8 @@ export function storeIn(
     smallReads: options.smallReads ?? new TimedReads(files, clock),
     log: options.log ?? silentLog,
     descriptors,
-    unsynced: new UnsyncedFiles(Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 4), syncParallelism),
+    unsynced: new UnsyncedFiles({ limit: maxUnsynced, parallelism: syncParallelism, descriptors, closesUnsynced }),
+    held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
     fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock }),
     syncParallelism,
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
@@ -286,20 +297,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     return removed;
   }
 
-  /** The kernel may drop a file's write-back error once its last descriptor is closed. */
   hold(names: Iterable<ObjectName>): () => void {
-    const { directory, files, isShared } = this.parts;
-    const descriptors: number[] = [];
-    if (!isShared) {
-      for (const { generation, index } of names) {
-        try {
-          descriptors.push(files.openSync(objectPath(directory, generation, index), constants.O_RDONLY));
-        } catch {
-          // The object was removed, or the name only stands for its directory.
-        }
-      }
-    }
-    return () => closeAll(files, descriptors);
+    return this.parts.held.hold(this.parts.isShared ? [] : names);
   }
 
   closeIdle(): void {
@@ -430,6 +429,10 @@ class ImmutableObjects implements ObjectOwner {
 
   synced(): void {
     assert(false, 'an immutable object is never synced');
+  }
+
+  closingUnsynced(): void {
+    assert(false, 'an immutable object is never modified');
   }
 
   syncFailed(): void {

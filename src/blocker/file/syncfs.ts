@@ -1,7 +1,7 @@
 /**
- * Runs syncfs(2) to make durable the data that dead owners left in the page cache. The kernel reports a write-back
- * error only to the first caller; the next syncfs succeeds although the data is lost. The processes that use a store
- * therefore share the outcomes through marker files:
+ * Runs syncfs(2) to make durable the data that dead owners left in the page cache, and objects that were closed before
+ * their sync. The kernel reports a write-back error only to the first caller; the next syncfs succeeds although the data
+ * is lost. The processes that use a store therefore share the outcomes through marker files:
  *
  *     syncs/running.<process>.<number>     exists from before a sync starts until it succeeds or is counted as failed
  *     syncs/failed.<count>                 the number of syncs that failed or ended without an outcome

@@ -63,6 +63,8 @@ interface NewLog extends LogContent {
   readonly mount: string;
   /** The number of failed syncfs calls at the time when everything that the log refers to was last durable. */
   readonly knownFailures: number;
+  /** The same number for the objects that the previous owner left unsynced in a handover. */
+  readonly adoptedFailures: number;
   /** The lost writes of a previous owner that have not been copied yet. */
   readonly lost: LostWrites | null;
 }
@@ -147,8 +149,10 @@ function newLog(
 ): NewLog {
   const failures = failedSyncs(parts);
   const lostLog = damaged && { epoch: damaged.epoch, objects: null };
-  if (source === null)
-    return { header: null, segments: [], unsynced: false, mount, knownFailures: failures, lost: lostLog };
+  if (source === null) {
+    const counts = { knownFailures: failures, adoptedFailures: failures };
+    return { header: null, segments: [], unsynced: false, mount, ...counts, lost: lostLog };
+  }
   const { files, isShared } = parts;
   const content = readLog(files, source.path);
   const lost = lostLog ?? readLost(files, source);
@@ -159,9 +163,12 @@ function newLog(
   const unsynced =
     !isShared && isCached && (isRecentLoss ? lost.objects === null : content.unsynced || (lost === null && !clean));
   // A loss that has been reported once need not be reported again.
-  const knownFailures =
-    unsynced && !isRecentLoss ? Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0 : failures;
-  return { ...content, unsynced, mount: source.isCached ? mount : source.mount, knownFailures, lost };
+  const adoptedFailures =
+    failures === 0 || isRecentLoss
+      ? failures
+      : Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0;
+  const counts = { knownFailures: unsynced ? adoptedFailures : failures, adoptedFailures };
+  return { ...content, unsynced, mount: source.isCached ? mount : source.mount, ...counts, lost };
 }
 
 export function recordFailures(files: FileSystem, logDirectory: string, count: number): void {

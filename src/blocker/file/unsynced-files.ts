@@ -1,27 +1,56 @@
 /**
  * The objects of a process that have unsynced data. The kernel reports a write-back error once to each descriptor that
- * was open at the time, and may drop it once the file is closed. Each of these objects therefore keeps its descriptor
- * until it has been synced through it, so their number must be bounded. At the limit the oldest are synced
- * individually, and a write that would add another object waits.
+ * was open at the time, and may drop it once the file is closed. These objects therefore keep their descriptors as long
+ * as there are enough. Beyond that, a volume with more than its share may have them closed, and its next sync then
+ * includes the whole file system (ADR 20).
+ *
+ * The number of unsynced objects is bounded in any case. At the limit the oldest are synced individually, and a write
+ * that would add another object waits.
  */
+import type { DescriptorCache } from './descriptors.ts';
+
+/** The part of the descriptor cache in which unsynced objects are safe from eviction. */
+const PROTECTED_SHARE = 3 / 4;
 
 export interface UnsyncedFile {
+  readonly owner: object;
   readonly isSyncing: boolean;
   /** Never rejects: a failure is reported to the file's owner. */
   syncAlone(): Promise<void>;
 }
 
+export interface UnsyncedFilesOptions {
+  readonly limit: number;
+  /** The number of objects that are synced concurrently at the limit. */
+  readonly parallelism: number;
+  readonly descriptors: Pick<DescriptorCache, 'capacity'>;
+  /** If false, `limit` must fit into the descriptor cache. */
+  readonly closesUnsynced: boolean;
+}
+
 export class UnsyncedFiles {
+  private readonly options: UnsyncedFilesOptions;
   private readonly limit: number;
-  private readonly parallelism: number;
   /** Oldest first. */
   private readonly files = new Set<UnsyncedFile>();
+  /** The number of files of each owner that has any. */
+  private readonly counts = new Map<object, number>();
   private readonly waiting: (() => void)[] = [];
   private syncing = 0;
 
-  constructor(limit: number, parallelism: number) {
-    this.limit = limit;
-    this.parallelism = parallelism;
+  constructor(options: UnsyncedFilesOptions) {
+    this.options = options;
+    this.limit = options.limit;
+  }
+
+  /**
+   * Returns true if the descriptor of an unsynced file may be evicted. A volume that flushes often stays within its
+   * share, so a neighbor's scattered writes do not make its flushes wait for the whole file system.
+   */
+  mayClose({ owner }: UnsyncedFile): boolean {
+    const protectedCount = this.options.descriptors.capacity * PROTECTED_SHARE;
+    if (!this.options.closesUnsynced || this.files.size <= protectedCount) return false;
+    return (this.counts.get(owner) ?? 0) > protectedCount / this.counts.size;
   }
 
   /** Returns true if a write to this file must wait. */
@@ -30,6 +59,7 @@ export class UnsyncedFiles {
   }
 
   add(file: UnsyncedFile): void {
+    if (!this.files.has(file)) this.count(file.owner, 1);
     this.files.add(file);
     this.syncOldest();
   }
@@ -37,6 +67,7 @@ export class UnsyncedFiles {
   /** Removes a file that has been synced or is no longer needed. */
   delete(file: UnsyncedFile): void {
     if (!this.files.delete(file)) return;
+    this.count(file.owner, -1);
     while (this.files.size < this.limit && this.waiting.length > 0) this.waiting.shift()?.();
   }
 
@@ -45,10 +76,16 @@ export class UnsyncedFiles {
     this.waiting.push(go);
   }
 
+  private count(owner: object, change: number): void {
+    const count = (this.counts.get(owner) ?? 0) + change;
+    if (count === 0) this.counts.delete(owner);
+    else this.counts.set(owner, count);
+  }
+
   private syncOldest(): void {
     if (this.files.size < this.limit) return;
     for (const file of this.files) {
-      if (this.syncing >= this.parallelism) return;
+      if (this.syncing >= this.options.parallelism) return;
       if (file.isSyncing) continue;
       // Move the file to the back: one that is rewritten constantly stays unsynced, and must not starve the others.
       this.files.delete(file);

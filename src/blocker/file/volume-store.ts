@@ -78,6 +78,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private inherited: Promise<unknown> | null;
   /** The number of failed syncfs calls at the time when this log and its objects were last fully durable. */
   private knownFailures: number;
+  private readonly adoptedFailures: number;
   /** The lost writes that a previous owner recorded, until they have been copied. */
   private lost: LostWrites | null;
   /** True while the log has the `unsynced` marker, which makes the next owner sync the whole file system. */
@@ -113,6 +114,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.rounds = new CoalescedRuns(() => this.syncRound());
     this.hasUnsyncedMarker = log.unsynced;
     this.knownFailures = log.knownFailures;
+    this.adoptedFailures = log.adoptedFailures;
     this.lost = log.lost;
     this.newMount = log.newMount;
     const due = new Promise<void>((resolve) => {
@@ -258,7 +260,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       await this.syncInherited();
       await this.copyLost();
       // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
-      await forEachBounded([() => syncPending(this.parts, batch), () => this.journal.sync()], 2, (sync) => sync());
+      const syncs = [() => syncPending(this.parts, batch, this.knownFailures), () => this.journal.sync()];
+      await forEachBounded(syncs, 2, (sync) => sync());
       this.updateMarkers(failures);
     } catch (error) {
       throw this.fail(error, 'syncing');
@@ -322,7 +325,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.knownFailures = Math.max(this.knownFailures, failures);
     if (this.lost !== null) files.rmSync(`${this.logDirectory}/${LOST}`, { force: true });
     this.lost = null;
-    if (!this.hasUnsyncedMarker || this.pageWrites > 0 || this.pending.pages.length > 0) return;
+    const { pages, hasClosedObjects } = this.pending;
+    if (!this.hasUnsyncedMarker || this.pageWrites > 0 || pages.length > 0 || hasClosedObjects) return;
     files.rmSync(`${this.logDirectory}/${UNSYNCED}`, { force: true });
     this.hasUnsyncedMarker = false;
   }
@@ -376,7 +380,22 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (names instanceof ObjectNames && pending.adopted.isEmpty) pending.adopted = names;
     else for (const name of names) pending.adopted.add(name);
     // Sync the directory entries too: the previous owner may have created the objects and their directories.
-    for (const generation of pending.adopted.generations()) this.addEntry(pending, generation);
+    const generations = [...pending.adopted.generations()];
+    for (const generation of generations) this.addEntry(pending, generation);
+    if (generations.some((generation) => this.parts.held.hasGapIn(generation))) this.adoptClosed();
+  }
+
+  /** Makes this owner's next sync, or the next owner's, cover adopted objects that no process has open any more. */
+  private adoptClosed(): void {
+    this.pending.hasClosedObjects = true;
+    this.markUnsyncedOrFail();
+    if (this.knownFailures <= this.adoptedFailures) return;
+    this.knownFailures = this.adoptedFailures;
+    try {
+      recordFailures(this.parts.files, this.logDirectory, this.knownFailures);
+    } catch (error) {
+      this.fail(error, 'recording unsynced objects');
+    }
   }
 
   async abandon(): Promise<void> {
@@ -475,11 +494,18 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (this.lost !== null) this.markUnsyncedOrFail();
   }
 
+  /** The marker is for a handover: the next owner cannot receive the errors of a closed object by opening it. */
+  closingUnsynced(file: ObjectFile): void {
+    for (const batch of [this.pending, this.syncing]) if (batch?.objects.has(file)) batch.hasClosedObjects = true;
+    this.markUnsyncedOrFail();
+  }
+
   private markUnsyncedOrFail(): void {
     try {
       this.markUnsynced();
     } catch (error) {
-      this.fail(error, 'recording unsynced objects');
+      if (error instanceof ArchipelagoError && error.code === 'stale-epoch') this.failure ??= error;
+      else this.fail(error, 'recording unsynced objects');
     }
   }
 
