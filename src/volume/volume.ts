@@ -7,6 +7,7 @@ import { ArchipelagoError, assert, type Epoch, type Log, SerialQueue } from '../
 import type { ObjectName } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
+import type { VolumeRecords } from './base-users.ts';
 import { ChangeSignal } from './change-signal.ts';
 import type { FinalHandOverState, HandOverState, Ownership, VolumeContext } from './context.ts';
 import type { Extent } from './device.ts';
@@ -16,6 +17,7 @@ import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences
 import { handOverVolume } from './handover.ts';
 import { OwnershipLease } from './lease.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
+import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
 import { type AttemptMessage, Preparations } from './preparation.ts';
 import { ServedVolume } from './serving/served-volume.ts';
@@ -43,6 +45,7 @@ export class Volume {
   readonly followWriter: FollowWriter;
   readonly admission: Admission;
   private readonly context: VolumeContext;
+  private readonly records: VolumeRecords;
   private readonly log: Log;
   private servedVolume: ServedVolume | null = null;
   /** Closes the map of the previous local ownership. */
@@ -64,8 +67,9 @@ export class Volume {
   private readonly operations = new SerialQueue();
   private readonly signal: ChangeSignal;
 
-  constructor(context: VolumeContext, record: VolumeRecord) {
+  constructor(context: VolumeContext, record: VolumeRecord, records: VolumeRecords) {
     this.context = context;
+    this.records = records;
     this.record = record;
     this.restricted = isRestricted(record);
     this.steps = new Steps(context.clock, this.step.bind(this), this.stepEnded.bind(this));
@@ -348,18 +352,22 @@ export class Volume {
     const map = await openMap(context, () => this.record, epoch, clean, beginning, log);
     const { sizeBytes, blockSizeBytes } = this.record;
     const owned = { map, epoch, lease: new OwnershipLease(context.lease(), context.clock, this.record.revoked) };
-    const served = new ServedVolume({
+    // A handover must account for every checkpoint, so they are serialized.
+    const checkpoint = () => this.exclusively(async () => served.admits && map.checkpoint());
+    const served: ServedVolume = new ServedVolume({
       blockStore: context.blockStore,
       pages: map.pages,
       owned,
       sizeBytes,
       blockSizeBytes,
-      mergeRateLimiter: context.mergeRateLimiter,
+      mergePolicy: createMergePolicy(context, this.records, this.record.id, checkpoint),
       fencing: { clock: context.clock, log },
       meter: context.meter ?? null,
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();
+    // The last other user of a base may have been removed while the volume was closed, or served by another node.
+    if (map.pages.blocks > 0) served.merger?.examineWholeMap();
     const completed = new DedupWindows(handedOver?.completed);
     this.ownership = { epoch, sinceMs: context.clock.nowMs(), placed: handedOver?.placed ?? false, completed };
     this.forgetHandOver(epoch);

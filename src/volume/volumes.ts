@@ -80,6 +80,7 @@ export class Volumes implements DeviceDirectory {
     const volume = this.open.get(record.id);
     if (volume) volume.update(record, missed);
     else if (record.owner?.node === this.context.node) this.volumeById(record.id)?.update(record);
+    if (before && logOf(before) !== logOf(record)) this.mapEnded(before);
     if (record.revoked && record.owner?.node === this.context.node && !before?.revoked) this.releaseRevoked(record.id);
   }
 
@@ -105,9 +106,15 @@ export class Volumes implements DeviceDirectory {
     if (this.idsByName.get(record.name) === id) this.idsByName.delete(record.name);
     this.open.get(id)?.remove();
     this.open.delete(id);
+    this.mapEnded(record);
     const snapshot = this.snapshots.get(id);
     // A client attached while the snapshot was being removed.
     if (snapshot) snapshot.removed = true;
+  }
+
+  /** The map may have been the last other user of the bases of partial blocks. */
+  private mapEnded(record: VolumeRecord): void {
+    for (const { served } of this.open.values()) served?.merger?.mapEnded(logOf(record));
   }
 
   /** Returns the records of all volumes, snapshots and tables that this process has received. */
@@ -226,7 +233,7 @@ export class Volumes implements DeviceDirectory {
     if (known) return known;
     const record = this.records.get(id);
     if (record?.kind !== 'volume') return null;
-    const volume = new Volume(this.context, record);
+    const volume = new Volume(this.context, record, this.records);
     this.open.set(id, volume);
     return volume;
   }

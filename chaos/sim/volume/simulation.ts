@@ -8,7 +8,7 @@ import type { Takeover } from '../../../src/blocker/store.ts';
 import { ClosedLogs, OpenMap, PageCache, PagedTree } from '../../../src/mapper/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import { openTaken } from '../../../src/volume/owned-log.ts';
-import type { MergeRateLimiter } from '../../../src/volume/serving/merge.ts';
+import type { MergePolicy } from '../../../src/volume/serving/merge.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { SECTOR_BYTES, sectorId } from '../../checkers/never-torn-nor-foreign.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
@@ -85,7 +85,14 @@ export class VolumeSimulation {
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
-  private readonly mergeRateLimiter: MergeRateLimiter = { take: () => this.mergeTurn(), pause: () => this.mergeTurn() };
+  /** No decision of a policy may endanger data, so this one picks at random: few blocks, so that merges end. */
+  private readonly mergePolicy: MergePolicy = {
+    rateLimiter: { take: () => this.mergeTurn(), pause: () => this.mergeTurn() },
+    select: async (candidates) => candidates.filter(() => this.prng.chance(1.5 / candidates.length)),
+    forgetUser: () => false,
+    hasSpaceFor: async () => true,
+    releaseBases: async () => undefined,
+  };
 
   constructor(options: SimulationOptions) {
     this.options = options;
@@ -318,13 +325,14 @@ export class VolumeSimulation {
       owned: { map, epoch, lease: this.process.lease },
       sizeBytes: SIZE_BYTES,
       blockSizeBytes: BLOCK_BYTES,
-      mergeRateLimiter: this.mergeRateLimiter,
+      mergePolicy: this.mergePolicy,
       fencing: { clock: this.process.clock, log: silentLog },
     });
     // Merges are not awaited. A broken invariant in one crashes the process in production, and fails the run here.
     const { merger } = served as unknown as { merger: { run(): Promise<void> } };
     const run = merger.run.bind(merger);
     merger.run = () => Promise.resolve(this.guard(run()));
+    served.merger?.examineWholeMap();
     this.options.hooks?.served?.(served);
     volume.map = map;
     volume.served = served;

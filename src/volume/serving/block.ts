@@ -27,10 +27,8 @@ export class Block {
   base: BlockObject | null = null;
   /** Equals `object` if its generation is live, which allows writes in place. */
   writable: WritableBlockObject | null = null;
-  /** The sub-blocks of a plain block that this process has zeroed. Once all are zeroed, the block is dropped. */
+  /** The sub-blocks that this process has zeroed. Once all are zeroed, the block is dropped. */
   zeroed: Presence | null = null;
-  /** A sub-block was copied on write since the last merge scan. */
-  recentlyCopied = false;
   /** The progress of a merge. Discarded when a change fails, because that change may have overwritten copied data. */
   merge: BlockMerge | null = null;
   /** Set while a copy-on-write is in flight. */

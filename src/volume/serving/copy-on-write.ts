@@ -10,7 +10,7 @@ import { IO_WRITE, type VolumeIo } from '../device.ts';
 import type { Block, BlockTask } from './block.ts';
 import { GrowingObject } from './growing-object.ts';
 import type { BlockChange } from './own-object.ts';
-import { hasSubBlock, isPresent } from './partial-blocks.ts';
+import { hasSubBlock, isPresent, withoutWritten } from './partial-blocks.ts';
 
 /** The part of the volume that a copy uses. */
 export interface CopyingVolume {
@@ -126,6 +126,7 @@ export class CopyOnWrite implements BlockTask {
         this.endBytes = endBytes;
       }
       if (start === this.dataEnd) this.dataEnd = end;
+      if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
       joined.push(io);
       block.queue.shift();
     }

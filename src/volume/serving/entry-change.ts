@@ -10,8 +10,8 @@ import type { MapChange, OpenMap } from '../../mapper/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { Block } from './block.ts';
 import { type CopyingVolume, CopyOnWrite, mayCopy } from './copy-on-write.ts';
-import { copyWhole } from './copy-whole.ts';
 import { type BlockChange, createObject, setPlain } from './own-object.ts';
+import { changeSharedPartial } from './shared-partial.ts';
 
 /** The part of the volume that a change uses. */
 export interface ChangingVolume extends CopyingVolume {
@@ -63,7 +63,7 @@ async function changeExclusively(volume: ChangingVolume, block: Block, change: B
   } else if (change.data === null && volume.emptiesBlock(block, change.start, change.length)) {
     await dropBlock(map, block, volume.blockSizeBytes);
   } else {
-    await copyWhole(map, block, change, volume.blockSizeBytes);
+    await changeSharedPartial(map, block, change, volume.blockSizeBytes);
   }
 }
 

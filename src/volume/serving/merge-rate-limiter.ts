@@ -5,7 +5,7 @@
 import { type Clock, pause } from '../../base/index.ts';
 import type { MergeRateLimiter } from './merge.ts';
 
-/** Pause between two scans of a map's partial blocks. A block that gains no sub-block for this long is merged. */
+/** Pause between two scans of a map's partial blocks. A block that gains no sub-block for this long is examined. */
 const PAUSE_MS = 10_000;
 
 export class ClockedMergeRateLimiter implements MergeRateLimiter {

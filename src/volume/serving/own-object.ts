@@ -52,7 +52,7 @@ export function setPlain(block: Block, object: WritableBlockObject | null): void
   block.base?.release();
   block.base = null;
   block.partial = null;
-  block.zeroed = null;
+  if (object === null) block.zeroed = null;
   block.merge = null;
   block.object = object;
   block.writable = object;

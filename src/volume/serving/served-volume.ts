@@ -6,7 +6,7 @@
  * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, isZero } from '../../base/index.ts';
-import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
+import { type BlockObject, type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { MISSING, type OpenMap, PARTIAL, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
 import { FreeSpaceQueue } from '../free-space.ts';
@@ -17,12 +17,13 @@ import { Block } from './block.ts';
 import { needsCopy } from './copy-on-write.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
-import { type MergeRateLimiter, Merger } from './merge.ts';
+import { type MergePolicy, Merger } from './merge.ts';
 import type { BlockChange } from './own-object.ts';
-import { isComplete, isPresent, readComposed, withoutWritten, withZeroed } from './partial-blocks.ts';
+import { isComplete, isPresent, type Presence, readComposed, withoutWritten, withZeroed } from './partial-blocks.ts';
 import { Responses } from './responses.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
+import { isInBase } from './sub-block-runs.ts';
 
 /** Cached blocks per volume. Each holds up to two open block objects. */
 const MAX_BLOCKS = 4096;
@@ -34,8 +35,8 @@ export interface ServedVolumeOptions {
   readonly owned: { readonly map: OpenMap; readonly epoch: Epoch; readonly lease: ServingLease } | null;
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
-  /** The process-wide rate limiter. Null disables the merging of partial blocks. */
-  readonly mergeRateLimiter?: MergeRateLimiter | null;
+  /** Null disables the merging of partial blocks. */
+  readonly mergePolicy?: MergePolicy | null;
   /** Needed for background fencing and for waiting for free space. Without it, no I/O waits for free space. */
   readonly fencing?: FenceOptions;
   readonly meter?: IoMeter | null;
@@ -49,7 +50,7 @@ export class ServedVolume implements SplitOwner {
   private readonly subBlockBytes: number;
   private readonly blockStore: BlockStore;
   private readonly blocks = new Map<number, Block>();
-  private readonly merger: Merger | null;
+  readonly merger: Merger | null;
   /**
    * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
    * count.
@@ -71,7 +72,7 @@ export class ServedVolume implements SplitOwner {
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
-    this.merger = options.owned && options.mergeRateLimiter ? new Merger(this, options.mergeRateLimiter) : null;
+    this.merger = options.owned && options.mergePolicy ? new Merger(this, options.mergePolicy) : null;
     assert(
       !options.owned?.map.hasUnclean || options.fencing !== undefined,
       'blocks that a previous owner may be writing are fenced',
@@ -179,20 +180,28 @@ export class ServedVolume implements SplitOwner {
     }
     const task = this.takeTask(block, io, start, io.kind !== IO_READ);
     if (io.kind === IO_READ) {
-      if (block.partial !== null && !isPresent(block.partial, start, io.length, this.blockSizeBytes))
-        this.readPartial(block, io, start, task);
-      else if (object.read(start, io.data, task)) this.endTask(task, null);
+      const source = block.partial === null ? object : this.sourceOf(block, block.partial, start, io.length);
+      if (source === null) this.readPartial(block, io, start, task);
+      else if (source.read(start, io.data, task)) this.endTask(task, null);
       return;
     }
     assert(writable !== null, 'an object that is changed in place is writable');
-    if (io.kind === IO_WRITE) {
-      if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
-      if (writable.write(start, io.data, task)) this.endTask(task, null);
-    } else {
-      if (block.partial === null)
-        block.zeroed = withZeroed(block.zeroed, start, io.length, this.subBlockBytes, this.endOfBlock(block.index));
-      if (writable.zero(start, io.length, task)) this.endTask(task, null);
-    }
+    this.trackZeroed(block, io, start);
+    if (io.kind === IO_WRITE ? writable.write(start, io.data, task) : writable.zero(start, io.length, task))
+      this.endTask(task, null);
+  }
+
+  /** Returns the object that holds the whole range of a partial block, or null if both hold parts of it. */
+  private sourceOf(block: Block, partial: Presence, start: number, length: number): BlockObject | null {
+    if (isPresent(partial, start, length, this.blockSizeBytes)) return block.object;
+    return isInBase(partial, start, length, this.blockSizeBytes) ? block.base : null;
+  }
+
+  /** Must be called when any change starts: a write that stayed in `zeroed` would be dropped with the block. */
+  private trackZeroed(block: Block, io: VolumeIo, start: number): void {
+    if (io.kind !== IO_WRITE)
+      block.zeroed = withZeroed(block.zeroed, start, io.length, this.subBlockBytes, this.endOfBlock(block.index));
+    else if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
   }
 
   /** Returns true if the I/O changes the map entry: a first write, new sub-blocks, or zeroing the whole block. */
@@ -226,6 +235,7 @@ export class ServedVolume implements SplitOwner {
 
   private startEntryChange(block: Block, io: VolumeIo, start: number): void {
     const joined: VolumeIo[] = [];
+    this.trackZeroed(block, io, start);
     changeEntry(this, block, changeOf(io, start), joined).then(
       () => this.entryChanged(block, [io, ...joined], null),
       (error: unknown) =>
@@ -234,10 +244,9 @@ export class ServedVolume implements SplitOwner {
   }
 
   private entryChanged(block: Block, ios: readonly VolumeIo[], error: ArchipelagoError | null): void {
-    if (block.partial !== null) {
-      block.recentlyCopied = true;
-      this.merger?.wanted();
-    }
+    // It is unknown how much of the range was zeroed.
+    if (error !== null && ios[0]?.kind === IO_ZERO) block.zeroed = null;
+    if (block.partial !== null) this.merger?.blockChanged(block.index);
     for (const io of ios) this.complete(io, block.describe(error));
     this.runQueue(block);
   }
@@ -337,7 +346,6 @@ export class ServedVolume implements SplitOwner {
       assert(objectIndex === block.index, 'a placed entry is never live');
       block.writable = this.owned.map.store.object(own, block.index);
       block.object = block.writable;
-      if (partial) this.merger?.wanted();
       if (this.fencer !== null && this.owned.map.isUnclean(own) && !this.fencer.has(block.index))
         this.fence(block, block.writable);
     } else {

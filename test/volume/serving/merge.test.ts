@@ -78,7 +78,13 @@ class Clone {
       owned: { map: this.map, epoch, lease },
       sizeBytes: BLOCKS * BLOCK,
       blockSizeBytes: BLOCK,
-      mergeRateLimiter: { take: turn, pause: turn },
+      mergePolicy: {
+        rateLimiter: { take: turn, pause: turn },
+        select: async (candidates) => candidates,
+        forgetUser: () => false,
+        hasSpaceFor: async () => true,
+        releaseBases: async () => undefined,
+      },
     });
   }
 
@@ -217,16 +223,28 @@ test('sub-blocks that a failed change may have overwritten are copied again', as
   expect(await clone.differs(0)).toEqual([0]);
 });
 
-test('a snapshot ends the merge of its blocks', async () => {
+test('a snapshot ends the merge into an object that it shares', async () => {
   const clone = await Clone.make();
   await clone.write(0, 512, 2);
   await clone.turns(1 + 1 + 5);
   await clone.cut(9);
-  while (await clone.turns(1));
+  const { usedBytes } = await clone.store.status();
+  await clone.turns(1);
+  expect((await clone.store.status()).usedBytes).toBe(usedBytes);
   expect(clone.partial).toEqual([0]);
+  // The policy selects the block again, and the merge starts over in a new object.
+  while (await clone.turns(1));
+  expect(clone.map.pages.generationOf(0)).toBe(9);
   expect(await clone.differs(0)).toEqual([0]);
-  // The block is shared again, so its next write copies it whole: it is never more than two objects deep.
+});
+
+test('a first write discards the merge of a block that is shared again, because both use one object', async () => {
+  const clone = await Clone.make();
+  await clone.write(0, 512, 2);
+  await clone.cut(9);
+  await clone.turns(1 + 1 + 5);
   await clone.write(BLOCK / 2, 512, 3);
+  while (await clone.turns(1));
   expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0, 32]);
 });

@@ -114,6 +114,9 @@ export const HANDOVER_HISTORIES: readonly History[] = [
       for (let sub = 0; sub < 4; sub++) await script.write('a', 1 + sub, { sector: sub * SUB_BLOCK });
       await script.settle(script.snapshot('a', 's'));
       await script.write('a', 20);
+      // Only a base without another user is merged.
+      const { id, epoch } = script.cluster.record('s');
+      script.cluster.apply({ type: 'remove', id, epoch });
       script.holdWrites('a');
       for (let walk = 0; walk < 3; walk++) await script.walkMerges();
       const moved = script.handOver('a', 'b');

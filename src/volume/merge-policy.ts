@@ -1,0 +1,35 @@
+/** What the merges of one volume need to know about the cluster, and what they ask of it. */
+import type { VolumeId } from '../base/index.ts';
+import { BaseUsers, type VolumeRecords } from './base-users.ts';
+import type { VolumeContext } from './context.ts';
+import type { MergePolicy } from './serving/merge.ts';
+
+/** Merges leave a tenth of the store free, or this much if that is less. */
+const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
+
+/** Returns null if merging is disabled. `checkpoint` writes a checkpoint of the volume's map. */
+export function createMergePolicy(
+  context: VolumeContext,
+  records: VolumeRecords,
+  id: VolumeId,
+  checkpoint: () => Promise<unknown>,
+): MergePolicy | null {
+  const { mergeRateLimiter: rateLimiter, blockStore, registry } = context;
+  if (rateLimiter === null) return null;
+  const users = new BaseUsers(context, rateLimiter, records, id);
+  return {
+    rateLimiter,
+    select: (candidates) => users.findUnshared(candidates),
+    forgetUser: (log) => users.forget(log),
+    async hasSpaceFor(bytes) {
+      const { usedBytes, availableBytes } = await blockStore.status();
+      if (availableBytes === null) return true;
+      return availableBytes - bytes >= Math.min((usedBytes + availableBytes) / 10, MAX_HEADROOM_BYTES);
+    },
+    async releaseBases(isUrgent) {
+      // GC keeps every block object that the journal mentions.
+      await checkpoint();
+      if (isUrgent) await registry.propose<'requestCollection'>({ type: 'requestCollection' });
+    },
+  };
+}

@@ -1,0 +1,358 @@
+/**
+ * Clones stay thin: which partial blocks a node merges, and what its store holds afterwards. Blocks have a sixteenth of
+ * the default size, and so do the limits.
+ */
+import { expect, test, vi } from 'vitest';
+import { ManualClock } from '../../chaos/sim/manual-clock.ts';
+import { submit, write } from '../../chaos/sim/ownership/io.ts';
+import { ArchipelagoError, type Generation, Prng, silentLog, Turns } from '../../src/base/index.ts';
+import { type ObjectName, openMemoryStore, storeCall } from '../../src/blocker/index.ts';
+import { ClosedLogs, GcCycle, MapBuilder, PageCache } from '../../src/mapper/index.ts';
+import { systemClock } from '../../src/node/clock.ts';
+import { type Command, LATEST_LEVEL, type VolumeRecord } from '../../src/registry/index.ts';
+import { IO_READ, IO_ZERO } from '../../src/volume/device.ts';
+import { ClockedMergeRateLimiter, type Device, Volumes } from '../../src/volume/index.ts';
+import { Lease } from '../../src/volume/lease.ts';
+import { dataRuns } from '../../src/volume/serving/sub-block-runs.ts';
+import { KIB, MIB, NOON, RegistryHarness } from '../registry/harness.ts';
+
+const BLOCK = 256 * KIB;
+const SUB = BLOCK / 64;
+const BLOCKS = 4;
+
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+
+/** One node with a memory store and a manual clock. */
+class Host {
+  readonly store = openMemoryStore();
+  readonly harness = new RegistryHarness();
+  readonly clock = new ManualClock();
+  readonly limiter = new ClockedMergeRateLimiter(this.clock, 2 ** 60);
+  readonly pauses = vi.spyOn(this.limiter, 'pause');
+  readonly volumes: Volumes;
+  private readonly devices = new Map<string, Device>();
+
+  constructor() {
+    const { harness } = this;
+    harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+    const livenessEpoch = harness.startNode('a');
+    const lease = new Lease(this.clock);
+    lease.extend(Number.POSITIVE_INFINITY);
+    const propose = async (command: Command) => {
+      await nextTurn();
+      const result = harness.apply(command);
+      if ('error' in result) throw ArchipelagoError.fromBody(result.error);
+      return result.ok as never;
+    };
+    vi.spyOn(this.limiter, 'take').mockResolvedValue();
+    this.volumes = new Volumes({
+      node: 'a',
+      livenessEpoch: () => livenessEpoch,
+      registry: { propose },
+      level: () => harness.registry.level,
+      blockStore: this.store,
+      takeovers: new Turns(),
+      pageCache: new PageCache(),
+      lease: () => lease,
+      mergeRateLimiter: this.limiter,
+      bootId: 'boot',
+      clock: this.clock,
+      log: silentLog,
+      linkTo: () => null,
+      ioTimeoutMs: 30_000,
+    });
+    harness.registry.onChange((change) => {
+      if (change.kind === 'volume') this.volumes.update(change.volume);
+      else if (change.kind === 'removed') this.volumes.remove(change.volume.id);
+    });
+  }
+
+  /** Returns a host with the volume 'source', which is full of ones, and its snapshot 'image'. */
+  static async withImage(blocks = BLOCKS): Promise<Host> {
+    const host = new Host();
+    host.harness.create('source', { sizeBytes: blocks * BLOCK, blockSizeBytes: BLOCK });
+    await host.write('source', 0, 1, blocks * BLOCK);
+    await host.snapshot('source', 'image');
+    return host;
+  }
+
+  record(name: string): VolumeRecord {
+    return this.harness.registry.byName(name) as VolumeRecord;
+  }
+
+  async device(name: string): Promise<Device> {
+    const device = this.devices.get(name) ?? (await this.volumes.attach(name));
+    this.devices.set(name, device);
+    return device;
+  }
+
+  async write(name: string, offset: number, value: number, length = 512): Promise<void> {
+    await write(await this.device(name), offset, value, length);
+  }
+
+  /** Writes one sector into the given sub-block of each block. */
+  async touch(name: string, subBlock: number): Promise<void> {
+    for (let block = 0; block < BLOCKS; block++) await this.write(name, block * BLOCK + subBlock * SUB, 2);
+  }
+
+  /** Returns the sub-blocks of the first block that are not all ones. */
+  async changed(name: string): Promise<number[]> {
+    const data = new Uint8Array(BLOCK);
+    await submit(await this.device(name), IO_READ, 0, data);
+    const ones = Buffer.alloc(SUB, 1);
+    return [...Array(64).keys()].filter((sub) => !ones.equals(data.subarray(sub * SUB, (sub + 1) * SUB)));
+  }
+
+  async snapshot(volume: string, name: string): Promise<void> {
+    await this.volumes.snapshot(this.record(volume).id, name);
+  }
+
+  clone(snapshot: string, name: string): void {
+    this.harness.do({ type: 'clone', snapshotId: this.record(snapshot).id, name, sizeBytes: null, createdAt: NOON });
+  }
+
+  async close(name: string): Promise<void> {
+    await this.devices.get(name)?.close();
+    this.devices.delete(name);
+    if (this.record(name).owner !== null) await this.volumes.release(this.record(name).id);
+  }
+
+  async remove(...names: string[]): Promise<void> {
+    for (const name of names) {
+      await this.close(name);
+      const { id, epoch } = this.record(name);
+      this.harness.do({ type: 'remove', id, epoch });
+    }
+  }
+
+  async wait(minutes: number): Promise<void> {
+    for (let step = 0; step < 6 * minutes; step++) {
+      this.clock.advance(10_000);
+      for (let turn = 0; turn < 10; turn++) await nextTurn();
+    }
+  }
+
+  private async objects(): Promise<ObjectName[]> {
+    const names: ObjectName[] = [];
+    for await (const batch of this.store.list('object', () => true)) names.push(...batch);
+    return names;
+  }
+
+  /** Counts the sub-blocks that hold data, because the memory store allocates in larger units. */
+  async usedBytes(): Promise<number> {
+    const bytes = new Uint8Array(BLOCK);
+    let used = 0;
+    for (const { generation, index } of await this.objects()) {
+      const object = this.store.immutableObject(generation, index);
+      await storeCall((waiter) => object.read(0, bytes, waiter));
+      object.release();
+      for (const { data } of dataRuns(bytes, SUB)) used += data.byteLength;
+    }
+    return used;
+  }
+
+  /** Returns by how many whole blocks the store grows within ten minutes. */
+  async growth(): Promise<number> {
+    const before = await this.usedBytes();
+    await this.wait(10);
+    return Math.round(((await this.usedBytes()) - before) / BLOCK);
+  }
+
+  /** Runs a GC cycle, and returns the number of block objects that are left. */
+  async collect(): Promise<number> {
+    const { harness, store } = this;
+    const livenessEpoch = harness.lifeOf('a');
+    await new GcCycle(harness.do({ type: 'beginCollection', node: 'a', livenessEpoch, startedAt: NOON }), {
+      store,
+      bootId: 'boot',
+      closed: new ClosedLogs(),
+      records: async () => [...harness.registry.records()],
+      takeOver: async () => undefined,
+      mayRemove: async () => undefined,
+      clock: systemClock,
+      maxOperationsPerSecond: 1_000_000,
+      memoryBytes: MIB,
+    }).run();
+    return (await this.objects()).length;
+  }
+}
+
+test.each([
+  ['the same blocks', 50, 0],
+  ['other blocks', 50, 50],
+  ['a few blocks', 4, 0],
+])('100 scattered writes to a clone stay small, and so do 100 more to %s after a snapshot', async (_, blocks, next) => {
+  const host = await Host.withImage(blocks + next);
+  const prng = new Prng(1);
+  const before = await host.usedBytes();
+  const scatter = async (firstBlock: number) => {
+    for (let i = 0; i < 100; i++)
+      await host.write('vm', (firstBlock + (i % blocks)) * BLOCK + prng.below(512) * 512, 2);
+    await host.wait(10);
+    return (await host.usedBytes()) - before;
+  };
+  host.clone('image', 'vm');
+  expect(await scatter(0)).toBeLessThan((10 * MIB) / 16);
+  await host.snapshot('vm', 'night');
+  expect(await scatter(next)).toBeLessThan((25 * MIB) / 16);
+});
+
+test('an idle clone is not scanned again, also when an unrelated snapshot is removed', async () => {
+  const host = await Host.withImage();
+  host.clone('image', 'vm');
+  await host.touch('vm', 3);
+  await host.snapshot('source', 'other');
+  await host.wait(1);
+  host.pauses.mockClear();
+  await host.remove('other');
+  await host.wait(10);
+  expect(host.pauses).not.toHaveBeenCalled();
+});
+
+test('the bases of a removed image are freed when one clone is left, and not before', async () => {
+  const host = await Host.withImage();
+  for (const name of ['vm', 'sibling', 'unopened']) host.clone('image', name);
+  await host.touch('vm', 3);
+  await host.touch('sibling', 4);
+  for (const name of ['image', 'source', 'unopened']) {
+    await host.remove(name);
+    expect(await host.growth(), `without ${name}`).toBe(0);
+  }
+  await host.remove('sibling');
+  expect(await host.collect()).toBe(2 * BLOCKS);
+  await host.wait(1);
+  const { wanted, cycle } = host.harness.registry.collection();
+  expect(wanted).toBeGreaterThan(cycle);
+  expect(await host.collect()).toBe(BLOCKS);
+  expect(await host.changed('vm')).toEqual([3]);
+});
+
+test('a volume and its clone stay thin after the snapshot between them is removed', async () => {
+  const host = await Host.withImage();
+  host.clone('image', 'vm');
+  await host.remove('image');
+  await host.touch('vm', 3);
+  await host.touch('source', 4);
+  expect(await host.growth()).toBe(0);
+});
+
+test('a removal while the volume is closed is noticed when it is opened', async () => {
+  const host = await Host.withImage();
+  await host.touch('source', 3);
+  await host.snapshot('source', 'night');
+  await host.close('source');
+  await host.remove('image', 'night');
+  await host.device('source');
+  await host.wait(1);
+  expect(await host.collect()).toBe(BLOCKS);
+  expect(await host.changed('source')).toEqual([3]);
+});
+
+test('a revert of the last other user lets a base be freed', async () => {
+  const host = new Host();
+  host.harness.create('source', { sizeBytes: BLOCKS * BLOCK, blockSizeBytes: BLOCK });
+  await host.snapshot('source', 'empty');
+  await host.write('source', 0, 1, BLOCKS * BLOCK);
+  await host.snapshot('source', 'image');
+  host.clone('image', 'vm');
+  await host.touch('vm', 3);
+  await host.remove('image');
+  await host.close('source');
+  expect(await host.growth()).toBe(0);
+  const { id, epoch } = host.record('source');
+  host.harness.do({ type: 'revert', id, epoch, snapshotId: host.record('empty').id });
+  await host.wait(1);
+  expect(await host.collect()).toBe(BLOCKS);
+});
+
+test('nightly snapshots copy only the own sub-blocks, until a block is half written', async () => {
+  const host = await Host.withImage();
+  host.clone('image', 'vm');
+  const copied: number[] = [];
+  for (let night = 0; night < 10; night++) {
+    const before = await host.usedBytes();
+    await host.write('vm', 4 * night * SUB, 2, 4 * SUB);
+    await host.wait(1);
+    copied.push(((await host.usedBytes()) - before) / SUB);
+    await host.snapshot('vm', `night-${night}`);
+  }
+  expect(copied).toEqual([4, 8, 12, 16, 20, 24, 28, 32, 64, 4]);
+  expect(await host.changed('vm')).toEqual([...Array(40).keys()]);
+  expect(await host.changed('night-1')).toEqual([...Array(8).keys()]);
+});
+
+test("a half-written block is merged if only the volume's snapshots use its base, so a rotation frees it", async () => {
+  const host = await Host.withImage();
+  await host.write('source', 0, 2, 32 * SUB);
+  await host.write('source', BLOCK, 2, 31 * SUB);
+  await host.wait(1);
+  await host.snapshot('source', 'night');
+  await host.remove('image');
+  expect(await host.growth()).toBe(0);
+  // Only the second block still has two objects.
+  expect(await host.collect()).toBe(BLOCKS + 1);
+});
+
+test('a clone of an object never merges the blocks of the object', async () => {
+  const host = new Host();
+  const { harness, store } = host;
+  const { id } = harness.do({ type: 'createTable', createdAt: NOON });
+  const livenessEpoch = harness.lifeOf('a');
+  const { epoch } = harness.do({
+    type: 'acquire',
+    id,
+    node: 'a',
+    livenessEpoch,
+    epoch: harness.volume(id).epoch,
+  }).record;
+  const [upload, generation] = harness.do({ type: 'openUploads', id, epoch, count: 2 }) as [Generation, Generation];
+  const blocks = [0, 1, 3, 2].map((index) => ({ generation: upload, index }));
+  for (const { index } of blocks) await store.writeBlock(upload, index, new Uint8Array(BLOCK).fill(1));
+  const builder = new MapBuilder(generation);
+  for (const [index, object] of blocks.entries()) builder.add(index, object);
+  const { pages, root } = builder.checkpoint();
+  const { store: table } = await store.takeOver(id, epoch, false);
+  for (const { sequence, bytes } of pages) await table.writePage(generation, sequence, bytes);
+  const sizes = { sizeBytes: BLOCKS * BLOCK, blockSizeBytes: BLOCK };
+  harness.do({ type: 'cloneFile', generation, root, name: 'vm', account: '', ...sizes, createdAt: NOON });
+  await host.touch('vm', 3);
+  await host.snapshot('vm', 'night');
+  await host.touch('vm', 4);
+  await host.remove('night');
+  expect(await host.growth()).toBe(0);
+  expect(await host.changed('vm')).toEqual([3, 4]);
+});
+
+test('a nearly full store is not filled further, is polled rarely, and is merged once it has space', async () => {
+  const host = await Host.withImage();
+  await host.touch('source', 3);
+  await host.remove('image');
+  const status = host.store.status.bind(host.store);
+  const polls = vi.spyOn(host.store, 'status');
+  polls.mockImplementation(async () => ({ ...(await status()), availableBytes: BLOCKS * BLOCK }));
+  expect(await host.growth()).toBe(0);
+  expect(polls.mock.calls.length).toBeLessThan(8);
+  polls.mockRestore();
+  await host.wait(10);
+  expect(await host.collect()).toBe(BLOCKS);
+});
+
+test.each([
+  ['shared', false, false],
+  ['partial', true, false],
+  ['partial and shared again', true, true],
+])('a block that is %s is dropped when it is zeroed in pieces', async (_, isPartial, isSharedAgain) => {
+  const host = await Host.withImage();
+  if (isPartial) await host.touch('source', 60);
+  if (isSharedAgain) await host.snapshot('source', 'night');
+  const device = await host.device('source');
+  const zero = (eighth: number) => submit(device, IO_ZERO, (eighth * BLOCK) / 8, new Uint8Array(BLOCK / 8));
+  const mapped = () => host.volumes.stats([device.volumeId])[0]?.blocks;
+  for (const eighth of [0, 1, 2]) await zero(eighth);
+  // The write must survive the zeroing of all other pieces.
+  await host.write('source', 0, 1, SUB);
+  for (const eighth of [3, 4, 5, 6, 7]) await zero(eighth);
+  expect(await host.changed('source')).toEqual([...Array(64).keys()].slice(1));
+  await zero(0);
+  expect(mapped()).toBe(BLOCKS - 1);
+});
