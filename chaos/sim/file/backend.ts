@@ -91,6 +91,7 @@ export class FileBackend implements StorageBackend {
     const bounds = {
       maxDescriptors: 1 + prng.below(12),
       syncParallelism: 1 + prng.below(4),
+      syncSlots: 1 + prng.below(6),
       ...(prng.chance(CLOSES_UNSYNCED) && { closesUnsynced: true, maxUnsynced: 4 + prng.below(24) }),
       ...this.options.bounds,
     };

@@ -7,6 +7,7 @@ import type { OwnerProcess } from './owner-process.ts';
 import type { Reserve } from './reserve.ts';
 import type { SmallReads } from './small-reads.ts';
 import type { StallBackoff } from './stall-backoff.ts';
+import type { SyncSlots } from './sync-slots.ts';
 import type { FileSystemSyncs } from './syncfs.ts';
 import type { UnsyncedFiles } from './unsynced-files.ts';
 
@@ -53,6 +54,7 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly fileSystemSyncs: FileSystemSyncs;
   /** The number of files that each volume syncs concurrently. */
   readonly syncParallelism: number;
+  readonly syncSlots: SyncSlots;
   /** The backoff for small writes, which block if the kernel throttles writers or a flush keeps the disk busy. */
   readonly backoff: StallBackoff;
   /** The scheduler of this process's takeovers. */

@@ -56,7 +56,7 @@ export async function syncPending(parts: FileStoreParts, batch: PendingSync, kno
  * is being synced. An adopted object may have been removed together with its whole generation.
  */
 async function syncEach(parts: FileStoreParts, batch: PendingSync): Promise<void> {
-  await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => sync());
+  await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => parts.syncSlots.run(sync));
   await forEachBounded(batch.directories, parts.syncParallelism, (path) =>
     unlessGone(syncDirectory(parts.files, path)),
   );

@@ -51,6 +51,7 @@ import { type SmallReads, TimedReads } from './small-reads.ts';
 import { StallBackoff } from './stall-backoff.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
+import { defaultSyncLimits, SyncSlots } from './sync-slots.ts';
 import { FileSystemSyncs } from './syncfs.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
@@ -82,10 +83,10 @@ export interface FileStoreOptions {
   readonly closesUnsynced?: boolean;
   /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;
-  /**
-   * The number of files that a volume syncs concurrently. The default is 4, the default size of libuv's thread pool.
-   */
+  /** The number of files that a volume syncs concurrently. The default follows the size of libuv's thread pool. */
   readonly syncParallelism?: number;
+  /** The same for all volumes together. */
+  readonly syncSlots?: number;
   /**
    * True if several hosts use the directory (see `shared-files.ts`), false if only processes of this host do. If unset,
    * all users are assumed to share this host's page cache, but an owner with another boot id is not assumed dead, which
@@ -148,7 +149,8 @@ export function storeIn(
   host: StoreHost,
   thread: LogThread | null = null,
 ): BlockStore {
-  const { directory, clock, sharedDirectory, syncParallelism = 4 } = options;
+  const { perVolume, total } = defaultSyncLimits();
+  const { directory, clock, sharedDirectory, syncParallelism = perVolume, syncSlots = total } = options;
   const isShared = sharedDirectory === true;
   const closesUnsynced = options.closesUnsynced === true && !isShared;
   const servesVolumes = options.takeovers !== undefined;
@@ -170,6 +172,7 @@ export function storeIn(
     held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
     fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock }),
     syncParallelism,
+    syncSlots: new SyncSlots(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
     takeovers: options.takeovers ?? new Turns(),
     features: { sharesExtents: true },
