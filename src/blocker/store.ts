@@ -146,6 +146,8 @@ export interface VolumeStore {
   sync(): Promise<void>;
   /** Like `sync`, but for the journal segments only. It is the cheap way to make an appended sync marker durable. */
   syncJournal(): Promise<void>;
+  /** Like `sync`, but may leave out the journal segments. A store that gains nothing from that omits it. */
+  syncObjects?(): Promise<void>;
   /** Returns the objects that have completed writes which are not yet synced. */
   unsynced(): ObjectName[];
   /**

@@ -5,7 +5,7 @@
  * The code between two awaits is atomic. A change is applied only after its frame was appended, so memory never shows a
  * change that a crash of this process would undo.
  */
-import { ArchipelagoError, assert, CoalescedRuns, EMPTY } from '../base/index.ts';
+import { ArchipelagoError, assert, CoalescedRuns, EMPTY, SECTOR_BYTES } from '../base/index.ts';
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
 import { FrameWriter, type JournalTail } from './core/journal.ts';
 import { changesGenerations, type GenerationChange } from './core/types.ts';
@@ -19,6 +19,7 @@ import {
   type OpenLogOptions,
   type RecordWaiter,
   type RecoveredLog,
+  type SyncMarkerRequest,
 } from './open-log-types.ts';
 
 /** The log whose changes the journal records. */
@@ -62,6 +63,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
    * frame carries the marker, which helps a reader to detect damage.
    */
   private syncedFrames = 0;
+  /** The durable length of the current segment. If it is not zero, all earlier segments are durable too. */
+  private syncedBytes = 0;
   /** Frames of the current segment that the store has accepted. */
   private appendedFrames = 0;
   /** The last appended frame that has a record. A frame with only a sync marker needs no marker itself. */
@@ -150,13 +153,13 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       return;
     }
     const { writer } = this;
+    const marker = batch.syncMarker;
+    // `syncAndMark` requests another sync marker if this one is left out.
+    if (marker !== null) marker.isWritten = marker.writer === writer && writer.length < marker.limitBytes;
     writer.begin();
     for (const change of batch.changes) writer.add(change);
-    // A sync marker requested for an older segment is not written. `syncAndMark` detects that and requests another.
     const synced = this.rules.isSelfContained && this.syncedFrames > 0 ? this.syncedFrames : null;
-    const bytes = writer.finish(
-      batch.syncMarker?.writer === writer ? batch.syncMarker.covered : this.owesSyncMarker ? 0 : synced,
-    );
+    const bytes = writer.finish(marker?.isWritten ? marker.covered : this.owesSyncMarker ? 0 : synced);
     if (this.store.appendJournal(writer.identity.segment, writer.start, bytes, this, !needsFreeSpace(batch)))
       this.appended();
   }
@@ -283,6 +286,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     this.unmarkedBefore ||= this.lastRecordFrame > this.markedFrames;
     this.markedFrames = 0;
     this.syncedFrames = 0;
+    this.syncedBytes = 0;
     this.appendedFrames = 0;
     this.lastRecordFrame = 0;
     this.older.add(this.writer.identity.segment, this.writer.length);
@@ -299,22 +303,34 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     if (end !== null) this.user.flushed(end);
   }
 
+  /**
+   * A sync marker must not survive a power failure without the frames that it covers, so they are synced first. That is
+   * unnecessary if the marker starts in the sector that holds all unsynced frames, because a sector is written
+   * atomically: one sync of the journal then serves both.
+   */
   private async syncAndMark(): Promise<void> {
-    for (;;) {
+    for (let isFirstAttempt = true; ; isFirstAttempt = false) {
       if (this.failure) throw this.failure;
-      const { writer } = this;
+      const { writer, store } = this;
       // The sync does not cover frames appended while it runs, so the marker records the current count.
       const covered = this.appendedFrames;
       const isUnmarked = this.lastRecordFrame > this.markedFrames || this.unmarkedBefore;
-      const needsSyncMarker = isUnmarked && !this.store.isExact && !this.rules.isSelfContained;
-      await this.syncStore();
-      if (writer === this.writer) this.syncedFrames = covered;
-      if (!needsSyncMarker) return;
-      await this.appendSyncMarker(writer, covered);
-      if (writer !== this.writer) continue;
-      await this.syncOrStop(() => this.store.syncJournal());
+      if (!isUnmarked || store.isExact || this.rules.isSelfContained) {
+        await this.syncStore();
+        if (writer === this.writer) this.syncedFrames = covered;
+        return;
+      }
+      const sectorEnd = (Math.floor(this.syncedBytes / SECTOR_BYTES) + 1) * SECTOR_BYTES;
+      const sharesSector = isFirstAttempt && this.syncedBytes > 0 && writer.length < sectorEnd;
+      const syncObjects = sharesSector ? store.syncObjects?.bind(store) : undefined;
+      await (syncObjects ? this.syncOrStop(syncObjects) : this.syncStore());
+      const limitBytes = syncObjects ? sectorEnd : Number.POSITIVE_INFINITY;
+      if (!(await this.appendSyncMarker(writer, covered, limitBytes)) || writer !== this.writer) continue;
+      const appendedBytes = this.tail?.length ?? 0;
+      await this.syncOrStop(() => store.syncJournal());
       // The marker's segment is no longer the current one, and may have later frames that the marker does not cover.
       if (writer !== this.writer) return;
+      this.syncedBytes = appendedBytes;
       this.markedFrames = Math.max(this.markedFrames, covered);
       this.unmarkedBefore = false;
       return;
@@ -340,13 +356,17 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     }
   }
 
-  private appendSyncMarker(writer: FrameWriter, covered: number): Promise<void> {
+  /** Resolves to false if the marker was left out. */
+  private appendSyncMarker(writer: FrameWriter, covered: number, limitBytes: number): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      this.pending.syncMarker = {
+      const request: SyncMarkerRequest = {
         writer,
         covered,
-        waiter: { recorded: (error) => (error ? reject(error) : resolve()) },
+        limitBytes,
+        isWritten: false,
+        waiter: { recorded: (error) => (error ? reject(error) : resolve(request.isWritten)) },
       };
+      this.pending.syncMarker = request;
       this.schedule();
     });
   }

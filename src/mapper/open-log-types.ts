@@ -110,6 +110,9 @@ export interface Batch<Change extends ContentChange = ContentChange> {
 export interface SyncMarkerRequest {
   readonly writer: FrameWriter;
   readonly covered: number;
+  /** The marker is left out unless its frame starts before this offset. */
+  readonly limitBytes: number;
+  isWritten: boolean;
   readonly waiter: RecordWaiter;
 }
 

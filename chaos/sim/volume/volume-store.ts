@@ -223,6 +223,14 @@ export class SimVolumeStore implements VolumeStore {
   }
 
   sync(): Promise<void> {
+    return this.syncWith([...this.log.segments.values()]);
+  }
+
+  syncObjects(): Promise<void> {
+    return this.syncWith([]);
+  }
+
+  private syncWith(segments: readonly SimFile[]): Promise<void> {
     const { disk } = this.store;
     const unsynced = this.log.unsynced;
     const files: SimFile[] = [];
@@ -234,7 +242,7 @@ export class SimVolumeStore implements VolumeStore {
     }
     files.push(...objects.values());
     for (const name of this.dirtyPages) files.push(...[disk.pages.get(name)].filter((file) => file !== undefined));
-    files.push(...this.log.segments.values());
+    files.push(...segments);
     return this.finishSync(files, () => {
       // An object that any owner has fenced since then is a different file.
       for (const [name, file] of objects) if (disk.objects.get(name) === file) disk.replaced.delete(name);

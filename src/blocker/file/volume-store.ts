@@ -64,6 +64,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private readonly rounds: CoalescedRuns;
   private readonly observer: VolumeStoreObserver;
   private pending = new PendingSync();
+  /** True if a caller of the next sync needs the journal to be durable too. */
+  private isJournalDue = false;
   /** The batch of the running sync, which counts as unsynced until that sync completes. */
   private syncing: PendingSync | null = null;
   /** Resolves to null once this epoch's log is durable, or to the error that prevented that. */
@@ -233,6 +235,11 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
    * one for the journal, with up to `syncParallelism` in flight. Calls during a sync share the next one.
    */
   sync(): Promise<void> {
+    this.isJournalDue = true;
+    return this.syncObjects();
+  }
+
+  syncObjects(): Promise<void> {
     return this.during(() => this.rounds.run());
   }
 
@@ -251,6 +258,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     await this.logSettled();
     if (this.failure !== null) throw this.failure;
     const failures = failedSyncs(this.parts);
+    // The markers describe the whole log, so they may change only after a sync that includes the journal.
+    const changesMarkers = failures > this.knownFailures || this.lost !== null || this.hasUnsyncedMarker;
+    const includesJournal = this.isJournalDue || changesMarkers;
+    this.isJournalDue = false;
     const batch = this.pending;
     const objects = [...batch.objects];
     this.pending = new PendingSync();
@@ -260,9 +271,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       await this.syncInherited();
       await this.copyLost();
       // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
-      const syncs = [() => syncPending(this.parts, batch, this.knownFailures), () => this.journal.sync()];
+      const syncs = [() => syncPending(this.parts, batch, this.knownFailures)];
+      if (includesJournal) syncs.push(() => this.journal.sync());
       await forEachBounded(syncs, 2, (sync) => sync());
-      this.updateMarkers(failures);
+      if (includesJournal) this.updateMarkers(failures);
     } catch (error) {
       throw this.fail(error, 'syncing');
     } finally {

@@ -4,7 +4,9 @@ import type { Bug } from './bug.ts';
 
 interface MapInside {
   recordChange: OpenMap['recordChange'];
-  readonly journal: { appendSyncMarker(writer: unknown, covered: number): Promise<void> };
+  readonly journal: {
+    appendSyncMarker(writer: unknown, covered: number, limitBytes: number): Promise<boolean>;
+  };
   flush: OpenMap['flush'];
 }
 
@@ -74,6 +76,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
       map(map) {
         const { store } = map;
         store.sync = () => store.syncJournal();
+        store.syncObjects = () => Promise.resolve();
       },
     },
   },
@@ -84,7 +87,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
-        inside(map).journal.appendSyncMarker = () => Promise.resolve();
+        inside(map).journal.appendSyncMarker = () => Promise.resolve(true);
       },
     },
   },
