@@ -7,6 +7,7 @@ import type { OpenMap } from '../../mapper/index.ts';
 import { IO_FLUSH, IO_READ, type VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
+import { FlushPredictor } from './flush-predictor.ts';
 import { HeldResponses } from './held-responses.ts';
 
 /** Null for a snapshot, which is immutable and needs no lease. */
@@ -21,6 +22,8 @@ export class Responses {
   private readonly owned: Owned;
   private readonly meter: IoMeter | null;
   private readonly held: HeldResponses | null;
+  /** Null if a flush has nothing to sync. */
+  private readonly predictor: FlushPredictor | null;
   private drainWaiters: (() => void)[] = [];
   /** Set when the ownership has ended; receives the I/O that was submitted under it. */
   private takeBack: ((io: VolumeIo) => void) | null = null;
@@ -28,6 +31,7 @@ export class Responses {
   constructor(owned: Owned, meter: IoMeter | null) {
     this.owned = owned;
     this.meter = meter;
+    this.predictor = owned === null || owned.map.store.isExact ? null : new FlushPredictor();
     this.held = owned && new HeldResponses(owned.lease, this.respond.bind(this), this.end.bind(this));
   }
 
@@ -63,8 +67,26 @@ export class Responses {
 
   /** Called when the store has completed a whole I/O. */
   finish(io: VolumeIo, error: ArchipelagoError | null): void {
-    if (io.fua && error === null && io.kind !== IO_READ) this.respondWhenDurable(io);
-    else this.respond(io, error);
+    if (error !== null || io.kind === IO_READ) this.respond(io, error);
+    else if (io.fua) this.respondWhenDurable(io);
+    else {
+      if (this.predictor?.recordWrite()) this.flushEarly();
+      this.respond(io, null);
+    }
+  }
+
+  /** The client's flush still runs in full afterwards, and finds nothing left to sync. */
+  private flushEarly(): void {
+    if (!this.owned || !this.admitting || this.revoked) return;
+    this.inFlight++;
+    this.owned.map.flush().then(
+      () => this.ended(),
+      () => {
+        // The error stops the map, and the client's flush reports it, here or at the next owner.
+        if (this.owned?.map.failed) this.onFailed?.();
+        this.ended();
+      },
+    );
   }
 
   respondWhenDurable(io: VolumeIo): void {
@@ -72,6 +94,8 @@ export class Responses {
       this.respond(io, null);
       return;
     }
+    if (io.kind === IO_FLUSH) this.predictor?.recordFlush();
+    else this.predictor?.recordFuaWrite();
     const beganMs = this.meter?.nowMs() ?? 0;
     this.owned.map.flush().then(
       () => {
