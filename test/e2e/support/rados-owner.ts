@@ -2,6 +2,7 @@
  * A volume owner in a separate process, so that a test can pause it: `rados-owner.ts PLACE`. It creates its objects and
  * notifies its parent. On a message from the parent, it submits every kind of change and reports the results.
  */
+import { setImmediate as turn } from 'node:timers/promises';
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import type { VolumeStore } from '../../../src/blocker/index.ts';
 import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
@@ -20,11 +21,13 @@ export const SECOND = pattern(2, OBJECT_BYTES);
 export type OwnerMessage = 'made' | 'submitted' | { readonly ends: readonly (string | null)[] };
 
 /** Submits changes in the order that an owner uses: objects, journal records, then the header. */
-function submitAll(volume: VolumeStore): Promise<void>[] {
+async function submitAll(volume: VolumeStore): Promise<Promise<void>[]> {
   const object = (index: number) => volume.object(GENERATION, index);
   const changes = Array.from({ length: OBJECTS }, (_, index) =>
     done((waiter) => object(index).write(0, SECOND, waiter)),
   );
+  // The driver sends writes at the end of the turn, and orders changes only within one handle.
+  await turn();
   changes.push(
     done((waiter) => object(0).zero(0, 4096, waiter)),
     done((waiter) => object(1).fence(waiter)),
@@ -46,8 +49,8 @@ async function work(place: Place, notify: (what: OwnerMessage) => void): Promise
   for (let index = 0; index < OBJECTS; index++)
     await done((waiter) => volume.object(GENERATION, index).create(0, FIRST, waiter));
   notify('made');
-  process.once('message', () => {
-    const changes = submitAll(volume);
+  process.once('message', async () => {
+    const changes = await submitAll(volume);
     notify('submitted');
     void Promise.all(
       changes.map((change) =>
