@@ -1,7 +1,6 @@
 /** Volumes of a three-node cluster, at their owner and through a forwarding node. */
 import type { Cluster } from '../../chaos/process/cluster.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
-import { eventually } from '../../chaos/process/wait.ts';
 import { DATA, withNbd } from '../support/nbd.ts';
 import { type Access, type Backend, type Disk, nbdTarget } from './backend.ts';
 
@@ -60,10 +59,6 @@ class Volumes implements Backend {
         const snapshot = `snapshot-${this.count++}`;
         await admin.call('POST', volumePath(name, 'snapshot'), { name: snapshot });
         return { clone: () => this.add(`/v1/snapshots/${snapshot}/clone`, {}) };
-      },
-      discard: async () => {
-        await eventually(`${name} has no clients`, async () => (await this.cluster.info(name, OWNER)).clients === 0);
-        await admin.call('DELETE', volumePath(name));
       },
     };
   }

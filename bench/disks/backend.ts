@@ -7,12 +7,11 @@ export interface Backend {
   create(sizeBytes: number): Promise<Disk>;
 }
 
+/** Disks stay until the benchmark ends, because a removal would load the store during the next turn. */
 export interface Disk {
   /** The volume name, image name or socket path by which an `Access` reaches the disk. */
   readonly name: string;
   snapshot(): Promise<Snapshot>;
-  /** Ends all background work for the disk. */
-  discard(): Promise<void>;
 }
 
 export interface Snapshot {

@@ -43,14 +43,7 @@ abstract class FilePeer implements Access, Backend {
 
   protected async serve(image: string): Promise<Disk> {
     await this.start(image, image);
-    return {
-      name: image,
-      snapshot: () => this.snapshot(image),
-      discard: async () => {
-        await this.stop(image);
-        rmSync(image);
-      },
-    };
+    return { name: image, snapshot: () => this.snapshot(image) };
   }
 
   protected async start(name: string, image: string): Promise<void> {

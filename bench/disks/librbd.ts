@@ -50,8 +50,6 @@ export class RbdImages implements Backend {
         await this.rbd('snap', 'create', '--no-progress', snapshot);
         return { clone: () => this.add('clone', '--rbd-default-clone-format', '2', snapshot) };
       },
-      // A closed image has no background work, and its removal would load the OSD during the next turn.
-      discard: () => Promise.resolve(),
     };
   }
 

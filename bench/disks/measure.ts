@@ -96,7 +96,7 @@ async function runTurn(
   seconds: number,
   wrap: Wrapper = (_, body) => body(),
 ): Promise<Figures> {
-  const { disks, files, isDisposable } = await fixture.supply.provide(access, state, load.sizeBytes);
+  const { disks, files } = await fixture.supply.provide(access, state, load.sizeBytes);
   const [disk] = disks;
   if (load.pageCache !== undefined) await setPageCache(files, load.pageCache);
   const limit = {
@@ -107,9 +107,8 @@ async function runTurn(
   const fio = [`--size=${load.sizeBytes}`, ...limit[load.length], ...load.fio];
   const measured = () => wrap(access.pids(disk), () => measure(fixture, access, disks, fio));
   const figures = await (access.around?.(disk, measured) ?? measured());
-  if (isDisposable) for (const each of disks) await each.discard();
   // Dirty pages that one side leaves would be written back during the next side's run.
-  else if (access.uri !== undefined) await withNbd(access.uri(disk), (client) => client.flush());
+  if (access.uri !== undefined) await withNbd(access.uri(disk), (client) => client.flush());
   return figures;
 }
 

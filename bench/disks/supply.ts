@@ -15,8 +15,6 @@ export interface TurnDisks {
   readonly disks: readonly [Disk, ...Disk[]];
   /** The files with the data that was written in full, for `setPageCache`. */
   readonly files: readonly string[];
-  /** True if the disks serve only this turn. */
-  readonly isDisposable: boolean;
 }
 
 interface Origin extends TurnDisks {
@@ -43,19 +41,19 @@ export class DiskSupply {
       case 'wide':
         return once(state, () => this.createWide(access, sizeBytes));
       case 'new':
-        return { disks: [await access.backend.create(sizeBytes)], files: [], isDisposable: true };
+        return { disks: [await access.backend.create(sizeBytes)], files: [] };
       case 'clone':
       case 'used-clone': {
         const { snapshot, files } = await origin();
         const clone = await snapshot.clone();
         if (state === 'used-clone') await this.write(access, clone, sizeBytes, SCATTER);
-        return { disks: [clone], files, isDisposable: true };
+        return { disks: [clone], files };
       }
       case 'fleet':
         // A server may cache the image between turns. The cache of librbd ends with fio.
         return access.isInClient
-          ? once(state, () => this.createFleet(access, sizeBytes, false))
-          : this.createFleet(access, sizeBytes, true);
+          ? once(state, () => this.createFleet(access, sizeBytes))
+          : this.createFleet(access, sizeBytes);
     }
   }
 
@@ -76,7 +74,6 @@ export class DiskSupply {
     return {
       disks: [disk],
       files: listFiles().filter((path) => !before.has(path) && hasData(path)),
-      isDisposable: false,
     };
   }
 
@@ -88,14 +85,14 @@ export class DiskSupply {
   private async createWide(access: Access, sizeBytes: number): Promise<TurnDisks> {
     const disk = await access.backend.create(sizeBytes);
     await this.write(access, disk, sizeBytes, [...FILL_WIDE, `--number_ios=${sizeBytes / (4 * MIB)}`]);
-    return { disks: [disk], files: [], isDisposable: false };
+    return { disks: [disk], files: [] };
   }
 
-  private async createFleet(access: Access, sizeBytes: number, isDisposable: boolean): Promise<TurnDisks> {
+  private async createFleet(access: Access, sizeBytes: number): Promise<TurnDisks> {
     const { snapshot, files } = await this.createOrigin(access, sizeBytes);
     const disks: [Disk, ...Disk[]] = [await snapshot.clone()];
     while (disks.length < FLEET_CLONES) disks.push(await snapshot.clone());
-    return { disks, files, isDisposable };
+    return { disks, files };
   }
 
   private async write(access: Access, disk: Disk, sizeBytes: number, load: readonly string[]): Promise<void> {
