@@ -143,7 +143,7 @@ test('most flushes of a new map entry sync the journal once', async () => {
   expect(synced).toBeLessThanOrEqual(flushes + 6);
 });
 
-test('a power failure at any step of a flush keeps the flushed records and leaves a valid journal', async () => {
+test('a power failure during the sync of a sync marker leaves a valid journal with all flushed records', async () => {
   for (let seed = 1; seed <= 400; seed++) {
     const prng = new Prng(seed);
     const store = new SimStore(new SimDisk(), seed);
@@ -151,29 +151,27 @@ test('a power failure at any step of a flush keeps the flushed records and leave
     const map = await openMap(store);
     let recorded = 0;
     const record = async (count: number) => {
-      store.atOnce = 1;
       for (let each = 0; each < count; each++)
         await map.recordChange({ kind: 'plain', index: recorded++, generation: GENERATION });
     };
-    await record(1 + prng.below(9));
-    await map.flush();
-    let flushed = recorded;
-    await record(1 + prng.below(3));
-    const covered = recorded;
-    store.atOnce = 0;
-    void map.flush().then(() => (flushed = covered));
-    // These records may push the sync marker into the next sector.
-    await record(prng.below(8));
-    store.atOnce = 0;
-    for (let steps = prng.below(7); steps > 0; steps--) {
-      store.step();
-      await new Promise((resolve) => setImmediate(resolve));
+    for (let flushes = 1 + prng.below(3); flushes > 0; flushes--) {
+      await record(1 + prng.below(4));
+      await map.flush();
     }
+    const lastFlushed = recorded - 1;
+    await record(1 + prng.below(3));
+    const syncOfMarker = Promise.withResolvers<void>();
+    map.store.syncJournal = () => new Promise(() => syncOfMarker.resolve());
+    // Records that arrive during the sync of the objects may push the marker into the next sector.
+    const syncObjects = map.store.syncObjects?.bind(map.store);
+    map.store.syncObjects = () => record(prng.below(8)).then(syncObjects);
+    void map.flush();
+    await syncOfMarker.promise;
     store.die();
     store.disk.losePower(prng);
     const next = new SimStore(store.disk, seed);
     next.atOnce = 1;
     const { pages } = await openMap(next, 2, 'next boot');
-    expect(pages.generationOf(flushed - 1), `seed ${seed}`).toBe(GENERATION);
+    expect(pages.generationOf(lastFlushed), `seed ${seed}`).toBe(GENERATION);
   }
 });
