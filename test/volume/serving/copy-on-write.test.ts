@@ -143,6 +143,13 @@ test('reads and overwrites of other sub-blocks continue during a copy, whose own
   expect(same.data[0]).toBe(1);
 });
 
+test('a copy waits for a read of any part of its sub-block, because its record may release the base', async () => {
+  const clone = await Clone.start();
+  clone.submit(IO_READ, BLOCK - SECTOR, SECTOR);
+  clone.write(0, BLOCK - SECTOR);
+  expect(await clone.roundTrips()).toEqual(['read 63.75+0.25', 'read 63.75+0.25', 'create 0+64', 'journal']);
+});
+
 test('small writes that fill a sub-block share one change and read nothing', async () => {
   const clone = await Clone.start();
   for (let sector = 0; sector < 4; sector++) clone.write(sector * SECTOR, SECTOR, 1 + sector);
