@@ -232,6 +232,22 @@ describe('a handover', () => {
     await expectCode(now((await handOver(from, 1000)).sync()), 'io-error');
   });
 
+  it('reports the loss of an object that was written and closed during the last flush', async () => {
+    const from = await volumeWith(40);
+    await now(from.sync());
+    await scatter(from, 'write', 1);
+    const waiting: (() => void)[] = [];
+    heldSyncs = waiting;
+    const flush = from.sync();
+    await stepUntil(() => waiting.length > 0);
+    await scatter(from, 'write', 40);
+    heldSyncs = null;
+    for (const resume of waiting) resume();
+    await now(flush);
+    loseClosed();
+    await expectCode(now((await handOver(from, 1000)).sync()), 'io-error');
+  });
+
   it("takes at most half of the next owner's descriptors, and returns them", async () => {
     const to = await handOver(await volumeWith(12), 8);
     expect(openCount()).toBe(4);
