@@ -39,6 +39,7 @@ import {
 import { simulatedBackend } from './store.ts';
 
 const MAX_ABORTED_TAKEOVER_STEPS = 200;
+const MAX_MERGE_TURNS = 150;
 
 export class VolumeSimulation {
   readonly disk: StorageBackend;
@@ -145,6 +146,7 @@ export class VolumeSimulation {
     this.process.clock.advance(STEP_MS);
     for (let i = prng.below(4); i > 0 && this.mergeWaits.length > 0; i--)
       this.mergeWaits.splice(prng.below(this.mergeWaits.length), 1)[0]?.();
+    if (this.mergeWaits.length > 0 && prng.chance(0.005)) await this.favorMerges(volume);
     if (prng.chance(0.02)) this.guard(fold(this, volume));
     if (prng.chance(0.015)) this.guard(snapshot(this, volume));
     if (prng.chance(this.options.handOvers ?? 0.01)) this.guard(handOver(this, volume));
@@ -176,6 +178,16 @@ export class VolumeSimulation {
       if (!prng.chance(0.01)) continue;
       process.store.die();
       stale.splice(stale.indexOf(process), 1);
+    }
+  }
+
+  /** A merge takes longer than most ownerships last, so the simulation sometimes lets the merges run ahead. */
+  private async favorMerges(volume: Disk): Promise<void> {
+    for (let turn = this.prng.below(MAX_MERGE_TURNS); turn > 0; turn--) {
+      for (const resume of this.mergeWaits.splice(0)) resume();
+      if (this.prng.chance(0.15)) randomIo(this, volume);
+      for (let i = 0; i < 4; i++) this.store.step();
+      await nextTurn();
     }
   }
 

@@ -8,7 +8,9 @@ import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
-import type { MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
+import type { MergePolicy, MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
+import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
+import { watchServed } from '../bugs/bug.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';
 import type { Host } from '../../host.ts';
 import type { DataBugTarget } from './bugs/bug.ts';
@@ -89,6 +91,7 @@ export class DataProcess {
       linkTo: (node) => (this.peers.has(node) ? (links.get(node) ?? null) : null),
       ioTimeoutMs: IO_TIMEOUT_MS,
     });
+    if (merges) watchServed(this, mergeEveryBlock);
     for (const link of links.values()) {
       link.handler = this.volumes.sessions;
       this.volumes.watchLink(link);
@@ -146,6 +149,11 @@ export class DataProcess {
     if (node === undefined) throw new ArchipelagoError('not-found', `there is no node '${name}'`);
     return node;
   }
+}
+
+/** The scenario removes no snapshot, so the real policy would hardly merge. No choice of blocks may endanger data. */
+function mergeEveryBlock({ merger }: ServedVolume): void {
+  (merger as unknown as { policy: MergePolicy }).policy.select = async (candidates) => candidates;
 }
 
 function paceOf({ clock }: Host): MergeRateLimiter {
