@@ -2,7 +2,7 @@
  * The merge of partial blocks, step by step: what it copies, when, and its order relative to syncs, records, snapshot
  * points and guest I/O.
  */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import {
   ArchipelagoError,
@@ -14,7 +14,7 @@ import {
 } from '../../../src/base/index.ts';
 import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/index.ts';
 import { OpenMap, PARTIAL, PageCache } from '../../../src/mapper/index.ts';
-import { IO_READ, IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
+import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ClockedMergeRateLimiter } from '../../../src/volume/serving/merge-rate-limiter.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
@@ -117,6 +117,10 @@ class Clone {
 
   write(offset: number, length: number, value: number): Promise<void> {
     return this.submit(IO_WRITE, offset, new Uint8Array(length).fill(value));
+  }
+
+  zero(offset: number, length: number): Promise<void> {
+    return this.submit(IO_ZERO, offset, new Uint8Array(length));
   }
 
   async read(offset: number, length: number): Promise<Uint8Array> {
@@ -247,6 +251,40 @@ test('a first write discards the merge of a block that is shared again, because 
   while (await clone.turns(1));
   expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0, 32]);
+});
+
+test('a read within the base of a partial block completes synchronously', async () => {
+  const clone = await Clone.make();
+  await clone.write(SUB, 512, 2);
+  let completed = 0;
+  const io = Object.assign(new Io(() => completed++), { kind: IO_READ, offset: 2 * SUB, length: 2 * SUB });
+  io.data = new Uint8Array(io.length);
+  clone.served.submit(io);
+  expect([completed, io.data[0], io.data.at(-1)]).toEqual([1, 1, 1]);
+  expect((await clone.read(SUB - 1, 2)).join()).toBe('1,2');
+});
+
+test('a failed write to a partial block that is shared again changes nothing, and can be retried', async () => {
+  const clone = await Clone.make();
+  for (const sub of [0, 5]) await clone.write(sub * SUB, 512, 2);
+  await clone.cut(9);
+  vi.spyOn(clone.map, 'recordChange').mockRejectedValueOnce(new ArchipelagoError('no-space', 'full'));
+  await expect(clone.write(9 * SUB, 512, 3)).rejects.toMatchObject({ code: 'no-space' });
+  expect(await clone.differs(0)).toEqual([0, 5]);
+  await clone.write(7 * SUB - 256, 512, 3);
+  expect(clone.map.pages.partial(0)).toMatchObject({ generation: 9, base: 1, presenceLow: 0b1110_0001 });
+  while (await clone.turns(1));
+  expect(await clone.differs(0)).toEqual([0, 5, 6, 7]);
+});
+
+test('a write that joins a copy-on-write survives the zeroing of the rest of its block', async () => {
+  const clone = await Clone.make();
+  await clone.zero(2 * SUB, SUB);
+  // The second write continues the first, and ends in the zeroed sub-block.
+  await Promise.all([clone.write(SUB, 512, 2), clone.write(SUB + 512, SUB, 3)]);
+  await clone.zero(0, 2 * SUB);
+  await clone.zero(3 * SUB, BLOCK - 3 * SUB);
+  expect((await clone.read(2 * SUB + 511, 2)).join()).toBe('3,0');
 });
 
 test('an object that was never written causes no scan', async () => {
