@@ -13,7 +13,7 @@ import { type Command, LATEST_LEVEL, type VolumeRecord } from '../../src/registr
 import { IO_READ, IO_ZERO } from '../../src/volume/device.ts';
 import { ClockedMergeRateLimiter, type Device, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
-import { dataRuns } from '../../src/volume/serving/sub-block-runs.ts';
+import { dataRuns } from '../../src/volume/serving/partial-blocks.ts';
 import { KIB, MIB, NOON, RegistryHarness } from '../registry/harness.ts';
 
 const BLOCK = 256 * KIB;

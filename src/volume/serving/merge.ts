@@ -24,14 +24,15 @@ import {
 import type { Block } from './block.ts';
 import { createObject, setPlain } from './own-object.ts';
 import {
+  dataRuns,
   hasSubBlock,
   isComplete,
+  isHalf,
   NO_SUB_BLOCKS,
   type Presence,
   readComposed,
   withSubBlocks,
 } from './partial-blocks.ts';
-import { dataRuns, isHalf } from './sub-block-runs.ts';
 
 /** Sub-blocks copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
 const STEP_SUB_BLOCKS = 4;

@@ -19,11 +19,18 @@ import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
 import { type MergePolicy, Merger } from './merge.ts';
 import type { BlockChange } from './own-object.ts';
-import { isComplete, isPresent, type Presence, readComposed, withoutWritten, withZeroed } from './partial-blocks.ts';
+import {
+  isComplete,
+  isInBase,
+  isPresent,
+  type Presence,
+  readComposed,
+  withoutWritten,
+  withZeroed,
+} from './partial-blocks.ts';
 import { Responses } from './responses.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
-import { isInBase } from './sub-block-runs.ts';
 
 /** Cached blocks per volume. Each holds up to two open block objects. */
 const MAX_BLOCKS = 4096;

@@ -9,8 +9,17 @@ import { storeCall } from '../../blocker/index.ts';
 import { type OpenMap, type PartialEntry, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { type BlockChange, createObject, setPlain } from './own-object.ts';
-import { hasSubBlock, isComplete, type Presence, readComposed, withSubBlocks } from './partial-blocks.ts';
-import { type DataRun, dataRuns, isHalf, settleAll } from './sub-block-runs.ts';
+import {
+  type DataRun,
+  dataRuns,
+  hasSubBlock,
+  isComplete,
+  isHalf,
+  type Presence,
+  readComposed,
+  settleAll,
+  withSubBlocks,
+} from './partial-blocks.ts';
 
 export async function changeSharedPartial(
   map: OpenMap,
