@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { buildBinding, startBenchCeph } from '../support/ceph.ts';
 import type { Undoing } from '../support/interruptible.ts';
@@ -59,7 +60,8 @@ async function startClusters(
   peers: Fixture['peers'],
 ): Promise<Omit<Fixture, 'count'>> {
   const start = async (checkout: string | null) => {
-    signal.throwIfAborted();
+    // `up` cannot be interrupted. A signal from the cleanup of the previous fixture needs an event loop iteration.
+    await sleep(1, undefined, { signal });
     const cluster = await prepareCluster(atEnd);
     if (checkout !== null) cluster.launcher = join(checkout, 'bin/archipelago.js');
     await cluster.up(...(cephConfFile === null ? [] : ['--store', 'rados', '--ceph-conf', cephConfFile]));
