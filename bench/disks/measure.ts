@@ -118,12 +118,12 @@ async function measure(
   disks: readonly [Disk, ...Disk[]],
   fio: readonly string[],
 ): Promise<Figures> {
-  const opening = access.isInClient ? await runCounted(fixture, access, [disks[0]], ONE_READ) : null;
+  const opening = access.isInClient ? await runCounted(fixture, access, disks, ONE_READ) : null;
   const total = await runCounted(fixture, access, disks, fio);
   const { read, write, sync } = total.result;
   const { iops, total_ios: requests, clat_ns: latency } = write.total_ios > 0 ? write : read;
   const perRequest = (key: 'cpuUs' | 'operations' | 'bytes') =>
-    Math.max(0, total[key] - (opening?.[key] ?? 0) * disks.length) / requests;
+    Math.max(0, total[key] - (opening?.[key] ?? 0)) / requests;
   const flushNs = fio.includes('--fsync=1') ? p99Ns(sync.lat_ns) : 0;
   return {
     iops,
