@@ -323,6 +323,19 @@ test('a clone of an object never merges the blocks of the object', async () => {
   expect(await host.changed('vm')).toEqual([3, 4]);
 });
 
+test('GC can free the first bases while a long merge is still running', async () => {
+  const blocks = 17;
+  const host = await Host.withImage(blocks);
+  for (let block = 0; block < blocks; block++) await host.write('source', block * BLOCK, 2);
+  await host.remove('image');
+  // The merge stalls when it checks the free space for its second batch.
+  vi.spyOn(host.store, 'status')
+    .mockResolvedValueOnce({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null })
+    .mockReturnValue(new Promise(() => undefined));
+  await host.wait(1);
+  expect(await host.collect()).toBe(blocks + 1);
+});
+
 test('a nearly full store is not filled further, is polled rarely, and is merged once it has space', async () => {
   const host = await Host.withImage();
   await host.touch('source', 3);

@@ -244,6 +244,8 @@ export class Merger {
         else copies.push(copy);
       }
       await this.record(copies);
+      // A large volume takes hours, and must not occupy twice its space meanwhile.
+      if (batch.length === BATCH && volume.admits) await policy.releaseBases(false);
     }
     return true;
   }
