@@ -15,6 +15,8 @@ RUN npm ci --omit=dev --omit=optional --ignore-scripts && npm cache clean --forc
 COPY LICENSE ./
 COPY bin bin
 COPY src src
+# The optional read helper, if `npm ci` has built it in the checkout. COPY needs one source that exists.
+COPY LICENSE build/archipelago_reads.nod[e] build/
 
 # The default data directory of `up`.
 WORKDIR /var/lib/archipelago

@@ -43,7 +43,7 @@ const LONG_ONLY = [
 export const SYSTEM = [
   ...without(files('e2e/*'), MAIN_JOB, SYSTEM_ON_CEPH, LONG_ONLY),
   ...files(
-    'blocker/file-{gluster,remount,space,write-back}',
+    'blocker/file-{gluster,read-helper,remount,space,write-back}',
     'chaos/recorded-seeds/*',
     'docs/alerts',
     'gateway/cli/{attaching-qemu,transfer-qcow2}',

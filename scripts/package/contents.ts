@@ -38,9 +38,11 @@ export function addContents(build: Build): void {
 function addProgram({ root, scratch, tree, version }: Build): string[] {
   const dependencies = lockedDependencies(root);
   run(root, 'sh', 'scripts/build-rados.sh');
+  run(root, 'sh', 'scripts/build-read-helper.sh');
   const files = [
     ...filesOf(root, 'src/**'),
     'build/archipelago_rados.node',
+    'build/archipelago_reads.node',
     ...dependencies.flatMap((each) => runtimeFiles(root, each)),
   ];
   const binaries = files.filter((file) => file === NODE_BINARY || file.endsWith('.node'));

@@ -1,4 +1,5 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
+export { openSmallReads } from './file/native-reads.ts';
 export { openFileStore } from './file/open.ts';
 export { changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';

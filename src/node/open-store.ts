@@ -1,6 +1,13 @@
 /** Opens the store that a node.toml names. */
-import type { Log, Turns } from '../base/index.ts';
-import { checkFileStore, type NodeStore, openFileStore, openMemoryStore, openRadosStore } from '../blocker/index.ts';
+import { installation, type Log, type Turns } from '../base/index.ts';
+import {
+  checkFileStore,
+  type NodeStore,
+  openFileStore,
+  openMemoryStore,
+  openRadosStore,
+  openSmallReads,
+} from '../blocker/index.ts';
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
 
@@ -9,6 +16,7 @@ export interface StoreRole {
   readonly reserve: 'maintain' | 'use';
   readonly takeovers?: Turns;
   readonly servesGuests?: false;
+  readonly usesReadHelper?: true;
 }
 
 /** With `exists`, a missing store is not created. */
@@ -20,7 +28,11 @@ export async function openStore(
 ): Promise<NodeStore> {
   const { store, clusterId } = config;
   if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
-  if (store.kind === 'file') return openFileStore({ ...store, clusterId, clock: systemClock, log, ...role });
+  if (store.kind === 'file') {
+    const options = { ...store, clusterId, clock: systemClock, log, ...role };
+    if (!role.usesReadHelper || store.sharedDirectory) return openFileStore(options);
+    return openFileStore({ ...options, smallReads: openSmallReads(installation().directory, systemClock, log) });
+  }
   if (store.kind === 'memory') return openMemoryStore();
   const onBlocklisted = () => {
     log.error(

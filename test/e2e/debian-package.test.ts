@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { leavesOf, usageOf } from '../../scripts/package/command-tree.ts';
 import { lockedDependencies } from '../../scripts/package/dependencies.ts';
+import { loadReadHelper } from '../../src/blocker/file/read-helper.ts';
 import { makeProgram } from '../../src/gateway/cli/program.ts';
 import { requireTools } from '../support/tools.ts';
 import { ROOT } from '../tiers.ts';
@@ -43,7 +44,8 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
       expect(JSON.parse(readFileSync(join(home, path, 'package.json'), 'utf8')).version).toMatch(version);
       expect(copyright).toContain(`${path} ${version}`);
     }
-    expect(globSync('**/*.node', { cwd: home })).toHaveLength(2);
+    expect(globSync('**/*.node', { cwd: home })).toHaveLength(3);
+    expect(() => loadReadHelper(home)).not.toThrow();
   });
 
   it('has the units and the udev rule unchanged', () => {

@@ -96,7 +96,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   dieOnBugs(log);
   const takeovers = new Turns();
   const [store, identity] = await Promise.all([
-    openStore(config, storeExists, log, { reserve: 'maintain', takeovers }),
+    openStore(config, storeExists, log, { reserve: 'maintain', takeovers, usesReadHelper: true }),
     loadOrCreateIdentity(config.identityFile),
     endLeftoverIndex({ config, clock: systemClock, log }),
   ]);

@@ -1,0 +1,30 @@
+/** The TypeScript interface and the loader of the optional native read helper (`native/reads.c`). */
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+
+/** No function throws. A negative result is an errno. */
+export interface ReadHelper {
+  /** Reads only what is in the page cache (`preadv2` with `RWF_NOWAIT`). Returns the number of bytes. */
+  readCached(fd: number, into: Uint8Array, offset: number, length: number, position: number): number;
+  /**
+   * Opens the one io_uring of this process. `results` receives (slot, result) pairs. Its length must be a power of two,
+   * and limits the reads in flight. The event loop calls `completed` with the number of pairs.
+   */
+  openRing(results: Int32Array, completed: (count: number) => void): number;
+  /** The caller must keep `fd` open and `into` referenced until the slot appears in `results`. */
+  queueRead(fd: number, into: Uint8Array, offset: number, length: number, position: number, slot: number): number;
+  /** Starts the queued reads. Returns the number of pairs that it has written to `results`. */
+  submitReads(): number;
+}
+
+/** Loads the helper of the installation in `directory`. Throws if it is missing, stale or built for another system. */
+export function loadReadHelper(directory: string): ReadHelper {
+  const path = join(directory, 'build/archipelago_reads.node');
+  const source = readFileSync(join(directory, 'src/blocker/file/native/reads.c'));
+  // scripts/build-read-helper.sh compiles the same string into the helper.
+  const stamp = `sources-${createHash('sha256').update(source).digest('hex')}`;
+  if (!readFileSync(path).includes(stamp)) throw new Error(`${path} was built for another version`);
+  return createRequire(import.meta.url)(path) as ReadHelper;
+}
