@@ -31,6 +31,12 @@ export const BYTES_ENVIRONMENT: Readonly<Record<string, string>> = {
 };
 
 /**
+ * With libuv's default of four threads, one flush can occupy the whole pool, and the disk gets at most four requests.
+ * An idle thread takes 15 KiB.
+ */
+export const DATA_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '16' };
+
+/**
  * The descriptors that a data process inherits after stdio and the IPC channel to its parent: the socket to its control
  * process, then the NBD listening sockets.
  */

@@ -8,7 +8,7 @@ import type { NodeConfig } from '../config.ts';
 import type { FrontLink } from '../front/link.ts';
 import { isRunning, isStopped, readPidFile, signalProcess } from '../local/processes.ts';
 import { type ControlMethods, DATA_PROCESS, type DataMethods } from '../protocol.ts';
-import { DATA_NODE_FLAGS } from '../runtime.ts';
+import { DATA_ENVIRONMENT, DATA_NODE_FLAGS } from '../runtime.ts';
 import { POLL_MS, Supervisor } from './supervisor.ts';
 
 /** How long a data process may take to exit once it has lost its control process. */
@@ -68,7 +68,7 @@ export class DataChild extends Supervisor<ControlMethods, DataMethods, LinePort>
       entry: new URL('../data/main.ts', import.meta.url).href,
       execPath: process.execPath,
       execArgv: DATA_NODE_FLAGS,
-      env,
+      env: { ...DATA_ENVIRONMENT, ...env },
       pidFile,
       keepMs: config.ioTimeoutMs,
     });
