@@ -151,6 +151,11 @@ export interface VolumeStore {
   /** Returns the objects that have completed writes which are not yet synced. */
   unsynced(): ObjectName[];
   /**
+   * Syncs if there are more unsynced objects than the next owner is certain to `hold`. The owner must call it once the
+   * next owner's process has responded, and directly before `watchUnsynced`. Absent if the driver has no `hold`.
+   */
+  prepareHandOver?(): Promise<void>;
+  /**
    * Reports the unsynced objects incrementally, so that a handover can send most of them to the next owner while this
    * one still serves I/O. At most one watch may be open.
    */
@@ -178,6 +183,11 @@ export interface UnsyncedWatch {
    * call's result or in an earlier one.
    */
   take(): readonly ObjectName[];
+  /**
+   * Syncs the objects that cannot be passed to another owner, and lets no further ones arise until `close`. The owner
+   * must call it after its last write and before the last `take`. Absent if all objects can be passed.
+   */
+  seal?(): Promise<void>;
   /** Ends the watch. Must be called exactly once. */
   close(): void;
 }

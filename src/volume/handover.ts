@@ -171,6 +171,7 @@ class HandOverSender {
   async sendAhead(): Promise<void> {
     await this.map.prepareHandOver();
     await this.send([]);
+    if (this.map.store.prepareHandOver) await this.map.store.prepareHandOver();
     this.watch = this.map.store.watchUnsynced();
     let names = this.watch.take();
     if (names.length > MAX_UNSYNCED) {
@@ -193,6 +194,7 @@ class HandOverSender {
    * unsynced.
    */
   async finish(): Promise<void> {
+    if (this.watch?.seal) await this.watch.seal();
     const names = this.watch?.take() ?? [];
     const rest = names.length % IDS_PER_MESSAGE;
     await this.sendAll(names.slice(0, names.length - rest));

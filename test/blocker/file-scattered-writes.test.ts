@@ -23,7 +23,7 @@ let heldSyncs: (() => void)[] | null;
 type Bounds = NonNullable<FileBackendOptions['bounds']>;
 
 beforeEach(() => {
-  bounds = { maxDescriptors: DESCRIPTORS, maxUnsynced: 1000, closesUnsynced: true };
+  bounds = { maxDescriptors: DESCRIPTORS, maxUnsynced: 1000, closesUnsynced: true, alwaysHeld: 4 };
   backend = new FileBackend({ bounds, plant: countCalls });
   heldSyncs = null;
   store = startProcess();
@@ -105,6 +105,9 @@ function loseClosed(file = objects().find((each) => each.users === 0 && each.isD
   file?.forget();
 }
 
+/** Receives the file system's error, which a newly opened descriptor then does not report. */
+const syncByOtherProgram = () => backend.disk.errors.tell(-1);
+
 describe('scattered writes', () => {
   it('need no sync and no thread, and stay within the descriptor limit', async () => {
     const volume = await volumeWith(100);
@@ -179,8 +182,8 @@ describe('a write-back error of a closed object', () => {
 
   it('fails the next flush, although another program has synced the file system', async () => {
     const volume = await volumeWith(40);
-    backend.disk.failWriteBack(objects().find(({ users }) => users === 0) as SimFile);
-    backend.disk.errors.tell(-1);
+    loseClosed();
+    syncByOtherProgram();
     await expectCode(now(volume.sync()), 'io-error');
   });
 
@@ -210,7 +213,9 @@ describe('a handover', () => {
   /** Moves the volume to a new process with that many descriptors. `meanwhile` runs before the takeover. */
   async function handOver(from: VolumeStore, descriptors: number, meanwhile = async () => {}): Promise<VolumeStore> {
     bounds.maxDescriptors = descriptors;
-    const [next, names] = [startProcess(), from.unsynced()];
+    const [next, watch] = [startProcess(), from.watchUnsynced()];
+    await now(watch.seal?.() as Promise<void>);
+    const names = from.unsynced();
     const release = next.hold?.(names);
     await now(from.close());
     await stepUntil(() => !store.step());
@@ -226,13 +231,13 @@ describe('a handover', () => {
     expect(counts).toMatchObject({ objectSyncs: 8, fileSystemSyncs: 0 });
   });
 
-  it('reports the loss of an object that the previous owner had closed', async () => {
+  it('fails for the loss of an object that the previous owner had closed', async () => {
     const from = await volumeWith(40);
     loseClosed();
-    await expectCode(now((await handOver(from, 1000)).sync()), 'io-error');
+    await expectCode(handOver(from, 1000), 'io-error');
   });
 
-  it('reports the loss of an object that was written and closed during the last flush', async () => {
+  it('fails for the loss of an object that was written and closed during the last flush', async () => {
     const from = await volumeWith(40);
     await now(from.sync());
     await scatter(from, 'write', 1);
@@ -245,7 +250,7 @@ describe('a handover', () => {
     for (const resume of waiting) resume();
     await now(flush);
     loseClosed();
-    await expectCode(now((await handOver(from, 1000)).sync()), 'io-error');
+    await expectCode(handOver(from, 1000), 'io-error');
   });
 
   it("takes at most half of the next owner's descriptors, and returns them", async () => {
@@ -257,17 +262,33 @@ describe('a handover', () => {
     expect(openCount()).toBe(8);
   });
 
-  it.each(['the next owner', 'the owner after it'])(
-    'reports to %s the loss of an object that did not fit',
-    async (who) => {
-      let to = await handOver(await volumeWith(12), 8, async () => {
-        loseClosed();
-        await expectCode(now((await volumeWith(40, 2)).sync()), 'io-error');
-      });
-      if (who === 'the owner after it') to = await handOver(to, 1000);
-      await expectCode(now(to.sync()), 'io-error');
-    },
-  );
+  it.each(['another volume', 'another program'])('reports a loss that did not fit, after a sync by %s', async (who) => {
+    const to = await handOver(await volumeWith(12), 8, async () => {
+      loseClosed();
+      if (who === 'another program') syncByOtherProgram();
+      else await expectCode(now((await volumeWith(40, 2)).sync()), 'io-error');
+    });
+    await expectCode(now(to.sync()), 'io-error');
+  });
+
+  it('starts with a sync only if the next owner might not hold all objects', async () => {
+    for (const count of [4, 5]) {
+      const volume = await volumeWith(count, count);
+      await now(volume.prepareHandOver?.() as Promise<void>);
+      expect(volume.unsynced()).toHaveLength(count === 4 ? 4 : 0);
+    }
+  });
+
+  it('keeps the objects open from the seal to its end', async () => {
+    const watch = (await volumeWith(12)).watchUnsynced();
+    const closedCount = () => objects().filter(({ users }, place) => place < 12 && users === 0).length;
+    await watch.seal?.();
+    await volumeWith(40, 2);
+    expect(closedCount()).toBe(0);
+    watch.close();
+    await volumeWith(40, 3);
+    expect(closedCount()).toBeGreaterThan(0);
+  });
 });
 
 it('derives the number of descriptors from the open-file limit', () => {

@@ -1,4 +1,4 @@
-/** A syncfs whose process is killed together with its process group. */
+/** The child process that runs syncfs. */
 import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { freshDirectory, removeDirectory } from './support.ts';
 const directory = freshDirectory();
 afterEach(() => removeDirectory(directory));
 
-it('still completes, and records its success', async () => {
+it('completes and records its success after its parent has been killed', async () => {
   const at = (name: string) => join(directory, name);
   writeFileSync(at('marker'), '');
   // A stub of the `sync` program, whose duration the test controls.

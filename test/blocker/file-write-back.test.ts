@@ -92,7 +92,7 @@ suite('a write-back failure', () => {
   });
 
   it('is reported to an owner that has closed the object, although another program has synced the file system', async () => {
-    const its = await prepared(await open({ maxDescriptors: 2 }), 1);
+    const its = await prepared(await open({ maxDescriptors: 2, closesUnsynced: true }), 1);
     const others = [2, 3, 4, 5].map((index) => its.object(generationOf(1), index));
     for (const other of others) await done((waiter) => other.create(0, pattern(1, BLOCK), waiter));
     await its.sync();
@@ -101,8 +101,11 @@ suite('a write-back failure', () => {
     for (const other of [...others, ...others]) await done((waiter) => other.write(0, pattern(2, BLOCK), waiter));
     expect(openPaths()).not.toContain(pathOf(1));
     spawnSync('sync', ['-f', disk.path]);
+    // This takes the error from the inode, as its eviction would.
+    spawnSync('sync', ['-d', pathOf(1)]);
     disk.makeRoom();
-    await expectCode(its.sync(), 'io-error');
+    // The other objects were overwritten in place, so only the file system has an error left.
+    await expect(its.sync()).rejects.toThrow(/could not be written back: .*syncfs/s);
   });
 
   it('is reported to an owner that syncs after background write-back and eviction', async () => {

@@ -71,7 +71,7 @@ export function filesSyncing(by: (what: string, sync: () => Promise<void>) => Pr
     ...systemFiles,
     fdatasync: through('data', systemFiles.fdatasync),
     fsync: through('directory', systemFiles.fsync),
-    syncfs: (path, marker) => by(`file system ${path}`, () => systemFiles.syncfs(path, marker)),
+    syncfs: (path, marker, fd) => by(`file system ${path}`, () => systemFiles.syncfs(path, marker, fd)),
   };
 }
 

@@ -28,6 +28,8 @@ interface Opened {
   readonly isSynchronous: boolean;
   /** The number of write-back errors already reported to this descriptor. */
   errorsReported: number;
+  /** The same for the errors of the whole file system. */
+  fileSystemErrorsReported: number;
 }
 
 interface Call {
@@ -203,6 +205,7 @@ export class FileCalls implements FileSystem {
       path,
       isSynchronous: (flags & O_DSYNC) === O_DSYNC,
       errorsReported: file?.errors.sample() ?? 0,
+      fileSystemErrorsReported: this.disk.errors.sample(),
     });
     return fd;
   }
@@ -373,16 +376,19 @@ export class FileCalls implements FileSystem {
     return `mount ${this.disk.mount}`;
   }
 
-  syncfs(_path: string, note: string): Promise<void> {
+  syncfs(_path: string, note: string, fd?: number): Promise<void> {
+    const opened = fd === undefined ? null : this.opened(fd);
     let end: (() => void) | null = null;
     const begin = () => {
       const { errors } = this.disk;
-      const since = errors.sample();
+      const since = opened?.fileSystemErrorsReported ?? errors.sample();
       const kept = [this.disk.capture(null), ...[...this.disk.files()].map((file) => this.captured(file))];
       end = () => {
         this.programs.delete(program);
         for (const keep of kept) keep();
-        if (errors.tell(since) !== since) throw failure('EIO');
+        const reported = errors.tell(since);
+        if (opened !== null) opened.fileSystemErrorsReported = reported;
+        if (reported !== since) throw failure('EIO');
         this.rmSync(note, {});
       };
       return end;

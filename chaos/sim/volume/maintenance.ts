@@ -1,5 +1,7 @@
 /** Operations on whole volumes, mirroring `src/volume/operations.ts`: snapshots, handovers, removals and releases. */
+
 import type { Generation } from '../../../src/base/index.ts';
+import type { ObjectName } from '../../../src/blocker/index.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
 import type { VolumeSimulation } from './simulation.ts';
@@ -61,8 +63,16 @@ export async function handOver(sim: VolumeSimulation, volume: Disk): Promise<voi
     await map.drain();
     if (life !== sim.life) return;
     if (map.failed) throw map.failed;
-    const unsynced = map.store.unsynced();
-    letGo = sim.store.hold?.(unsynced);
+    const watch = map.store.watchUnsynced();
+    let unsynced: ObjectName[];
+    try {
+      if (watch.seal) await watch.seal();
+      if (life !== sim.life) return;
+      unsynced = map.store.unsynced();
+      letGo = sim.store.hold?.(unsynced);
+    } finally {
+      watch.close();
+    }
     const naming = { nextPageSequence: map.pageSequence };
     served.forgetBlocks();
     volume.served = null;

@@ -3,9 +3,9 @@
  * callback and synchronous variants are for paths where a promise costs too much, or that must not queue in libuv's
  * thread pool.
  */
-import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import { mountOf } from './mount.ts';
+import { runSyncfs } from './syncfs-command.ts';
 
 type Done = (error: NodeJS.ErrnoException | null) => void;
 type Transferred = (error: NodeJS.ErrnoException | null, count: number) => void;
@@ -79,9 +79,11 @@ export interface FileSystem {
   mountOf(path: string): string;
   /**
    * Makes durable everything that any process has written to the file system that holds `path`, and removes the file
-   * `marker` on success. The sync continues if this process dies.
+   * `marker` on success. The sync continues if this process dies. Without `fd`, it reports the write-back errors that no
+   * earlier call of any program has reported. With `fd`, a descriptor of `path`, it also reports all errors since that
+   * was opened or last used here.
    */
-  syncfs(path: string, marker: string): Promise<void>;
+  syncfs(path: string, marker: string, fd?: number): Promise<void>;
 }
 
 export const systemFiles: FileSystem = {
@@ -110,17 +112,7 @@ export const systemFiles: FileSystem = {
   fsync: fs.fsync,
   promises: fs.promises,
   mountOf,
-
-  // Node lacks syncfs(2), so this uses `sync -f` of coreutils. The new session and the ignored signals let it record
-  // its outcome when the node's processes are killed or its service is stopped.
-  syncfs(path, marker) {
-    return new Promise((resolve, reject) => {
-      execFile('setsid', ['sh', '-c', 'trap "" HUP INT TERM; sync -f "$0" && rm -f "$1"', path, marker], (error) => {
-        if (error === null) resolve();
-        else reject(error);
-      });
-    });
-  },
+  syncfs: runSyncfs,
 };
 
 /** On a local file system, close(2) costs less than its round trip through the thread pool. */

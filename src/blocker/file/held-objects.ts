@@ -17,7 +17,15 @@ interface HeldObjectsOptions {
   readonly descriptors: DescriptorCache;
   /** If false, objects are opened as long as the kernel allows it. */
   readonly closesUnsynced: boolean;
+  /** See `ALWAYS_HELD`. */
+  readonly alwaysHeld: number;
 }
+
+/**
+ * Up to this many objects are always held. A previous owner with more syncs them once the next owner is running, because
+ * a sync of the file system may miss errors from before the start of its process.
+ */
+export const ALWAYS_HELD = 1024;
 
 export class HeldObjects {
   private readonly options: HeldObjectsOptions;
@@ -28,12 +36,20 @@ export class HeldObjects {
     this.options = options;
   }
 
+  get alwaysHeld(): number {
+    return this.options.alwaysHeld;
+  }
+
   /** Returns the function that releases the objects. It may be called more than once. */
   hold(names: Iterable<ObjectName>): () => void {
-    const { files, descriptors } = this.options;
+    const { files, descriptors, closesUnsynced } = this.options;
+    const all = [...names];
+    const isBounded = closesUnsynced && all.length > this.options.alwaysHeld;
     const opened: number[] = [];
     const missed = new Set<Generation>();
-    for (const name of names) if (!this.open(name, opened)) missed.add(name.generation);
+    for (const name of all) {
+      if ((isBounded && !descriptors.canLend) || !this.open(name, opened)) missed.add(name.generation);
+    }
     if (missed.size > 0) this.gaps.add(missed);
     return () => {
       this.gaps.delete(missed);
@@ -50,8 +66,7 @@ export class HeldObjects {
 
   /** Returns false if the object may exist and is not open. */
   private open({ generation, index }: ObjectName, opened: number[]): boolean {
-    const { directory, files, descriptors, closesUnsynced } = this.options;
-    if (closesUnsynced && !descriptors.canLend) return false;
+    const { directory, files, descriptors } = this.options;
     try {
       opened.push(files.openSync(objectPath(directory, generation, index), constants.O_RDONLY));
     } catch (error) {

@@ -12,7 +12,7 @@
  *       mount                            the file system mount whose page cache holds the log's unsynced records
  *       cache.<boot>.<mount>             the checksums of `boot` and `mount`, as a file name
  *       settled                          exists once the copy is durable
- *       unsynced                         exists while the next owner must sync the whole file system
+ *       unsynced                         exists until the data that a dead owner left in the page cache is durable
  *       owner                            the process that took the log over
  *       failures                         the number of failed syncfs calls that the log accounts for; 0 if missing
  *       lost                             an owner's writes that failed write-back, until they have been copied

@@ -44,6 +44,8 @@ export interface ObjectOwner {
    * the objects that were unsynced at the time of the failure.
    */
   readonly syncFailure: ArchipelagoError | null;
+  /** True if the owner's unsynced objects must not be evicted, however few descriptors are left. */
+  readonly keepsUnsyncedOpen: boolean;
   /** Creates the directory for the objects of a generation. */
   prepareGeneration(generation: Generation): void;
   /**
@@ -114,7 +116,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   get isBusy(): boolean {
     if (this.gated || (this.descriptor !== null && this.descriptor.users > 0)) return true;
-    return this.isUnsynced && !this.parts.unsynced.mayClose(this);
+    return this.isUnsynced && (this.owner.keepsUnsyncedOpen || !this.parts.unsynced.mayClose(this));
   }
 
   /** While this is true, only an open descriptor is certain to receive the object's write-back errors. */

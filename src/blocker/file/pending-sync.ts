@@ -40,15 +40,14 @@ export class PendingSync {
 /**
  * Makes a batch durable. `knownFailures` is the number of syncfs calls that had failed before its data was written.
  *
- * A closed object needs both kinds of sync. Its own reports an error unless the kernel has evicted the inode, and that
- * of the file system reports it unless another program has received it. The file system goes first if possible, because
- * it writes many files more efficiently.
+ * Only a sync of the file system is certain to report the write-back error of a closed object. It goes first if
+ * possible, because it writes many files more efficiently.
  */
 export async function syncPending(parts: FileStoreParts, batch: PendingSync, knownFailures: number): Promise<void> {
   const startsWithClosed = batch.hasClosedObjects;
-  if (startsWithClosed) await parts.fileSystemSyncs.cover(knownFailures);
+  if (startsWithClosed) await parts.fileSystemSyncs.coverClosed(knownFailures);
   await syncEach(parts, batch);
-  if (batch.hasClosedObjects && !startsWithClosed) await parts.fileSystemSyncs.cover(knownFailures);
+  if (batch.hasClosedObjects && !startsWithClosed) await parts.fileSystemSyncs.coverClosed(knownFailures);
 }
 
 /**

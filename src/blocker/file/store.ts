@@ -34,7 +34,7 @@ import { defaultDescriptorLimit, syncfsReportsErrors } from './descriptor-limits
 import { DescriptorCache } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
 import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
-import { HeldObjects } from './held-objects.ts';
+import { ALWAYS_HELD, HeldObjects } from './held-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
 import { LogThread } from './log-thread.ts';
@@ -53,6 +53,7 @@ import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
 import { defaultSyncLimits, SyncSlots } from './sync-slots.ts';
 import { FileSystemSyncs } from './syncfs.ts';
+import { canSyncfsByDescriptor } from './syncfs-command.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 import { UnsyncedFiles } from './unsynced-files.ts';
@@ -79,8 +80,10 @@ export interface FileStoreOptions {
   readonly maxDescriptors?: number;
   /** The number of unsynced objects at which writes to other objects wait. */
   readonly maxUnsynced?: number;
-  /** Whether unsynced objects may be closed. By default they may if syncfs(2) reports their write-back errors. */
+  /** Whether unsynced objects may be closed. By default only with `takeovers`, and if syncfs(2) reports their errors. */
   readonly closesUnsynced?: boolean;
+  /** Replaces `ALWAYS_HELD`. All processes of a store must use the same value. */
+  readonly alwaysHeld?: number;
   /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;
   /** The number of files that a volume syncs concurrently. The default follows the size of libuv's thread pool. */
@@ -135,7 +138,11 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
   const thread = options.takeovers !== undefined && options.files === undefined ? await LogThread.start() : null;
-  const closesUnsynced = options.closesUnsynced ?? syncfsReportsErrors(files.mountOf(directory));
+  const closesUnsynced =
+    options.closesUnsynced ??
+    (options.takeovers !== undefined &&
+      syncfsReportsErrors(files.mountOf(directory)) &&
+      (await canSyncfsByDescriptor()));
   const host: StoreHost = { bootId, files, space, process, isDead: (owner) => isDead(owner, process) };
   return storeIn({ ...options, closesUnsynced }, host, thread);
 }
@@ -169,8 +176,14 @@ export function storeIn(
     log: options.log ?? silentLog,
     descriptors,
     unsynced: new UnsyncedFiles({ limit: maxUnsynced, parallelism: syncParallelism, descriptors, closesUnsynced }),
-    held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
-    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock }),
+    held: new HeldObjects({
+      directory,
+      files,
+      descriptors,
+      closesUnsynced,
+      alwaysHeld: options.alwaysHeld ?? ALWAYS_HELD,
+    }),
+    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, closesUnsynced }),
     syncParallelism,
     syncSlots: new SyncSlots(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
@@ -359,6 +372,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
     await Promise.all(this.settling);
     await this.readers.close();
+    this.parts.fileSystemSyncs.close();
     await this.parts.reserve?.close();
   }
 
@@ -378,6 +392,7 @@ class ImmutableObjects implements ObjectOwner {
   readonly logDirectory = null;
   failure: ArchipelagoError | null = null;
   readonly syncFailure = null;
+  readonly keepsUnsyncedOpen = true;
   private readonly table: ObjectTable;
   private inFlight = 0;
   private whenIdle: (() => void) | null = null;

@@ -9,6 +9,7 @@
  * All state is in file names, because file contents are what is being lost. Before a process relies on its own sync, it
  * waits for the outcome of all concurrent ones, any of which may have received the error instead.
  */
+import { constants } from 'node:fs';
 import { ArchipelagoError, type Clock, CoalescedRuns, hex16, pause } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
@@ -30,6 +31,8 @@ export interface FileSystemSyncsOptions {
   readonly clock: Clock;
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
+  /** Enables `coverClosed`. */
+  readonly closesUnsynced: boolean;
 }
 
 /** Returns the number of failed syncs of all processes. They cannot affect data that was durable when it was read. */
@@ -50,10 +53,30 @@ export class FileSystemSyncs {
   private begun = 0;
   /** The error of this process's last failed sync, for messages. */
   private reason: unknown = null;
+  /** A descriptor of the store directory that is older than all writes of this process, and so receives their errors. */
+  private errorDescriptor: number | null;
+  private nextUsesErrorDescriptor = false;
+  /** The marker of a failed sync until it is counted. The kernel will not report that error again. */
+  private uncounted: string | null = null;
 
   constructor(options: FileSystemSyncsOptions) {
     this.options = options;
     this.directory = `${options.directory}/${SYNCS}`;
+    const { files, directory, closesUnsynced } = options;
+    this.errorDescriptor = closesUnsynced
+      ? files.openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)
+      : null;
+  }
+
+  close(): void {
+    if (this.errorDescriptor !== null) this.options.files.closeSync(this.errorDescriptor);
+    this.errorDescriptor = null;
+  }
+
+  /** Like `cover`, but rejects for any error since this store was opened, even if another program has received it. */
+  coverClosed(known: number): Promise<void> {
+    this.nextUsesErrorDescriptor = true;
+    return this.cover(known);
   }
 
   /**
@@ -71,6 +94,9 @@ export class FileSystemSyncs {
 
   private async round(): Promise<void> {
     const { files, process, directory } = this.options;
+    const fd = (this.nextUsesErrorDescriptor ? this.errorDescriptor : null) ?? undefined;
+    this.nextUsesErrorDescriptor = false;
+    await this.countOwnFailure();
     const marker = `${this.directory}/${markerName(process, ++this.begun)}`;
     await files.promises.writeFile(marker, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
@@ -78,13 +104,19 @@ export class FileSystemSyncs {
       await files.promises.writeFile(marker, '', { mode: 0o600 });
     });
     try {
-      await files.syncfs(directory, marker);
+      await files.syncfs(directory, marker, fd);
     } catch (error) {
       this.reason = error;
-      await this.countAsFailed(marker);
+      this.uncounted = marker;
+      await this.countOwnFailure();
       return;
     }
     await this.othersEnded();
+  }
+
+  private async countOwnFailure(): Promise<void> {
+    if (this.uncounted !== null) await this.countAsFailed(this.uncounted);
+    this.uncounted = null;
   }
 
   /**

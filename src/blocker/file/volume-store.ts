@@ -59,6 +59,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   readonly logDirectory: string;
   failure: ArchipelagoError | null = null;
   syncFailure: ArchipelagoError | null = null;
+  keepsUnsyncedOpen = false;
   private readonly objects: ObjectTable;
   private readonly journal: Journal;
   private readonly rounds: CoalescedRuns;
@@ -337,8 +338,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.knownFailures = Math.max(this.knownFailures, failures);
     if (this.lost !== null) files.rmSync(`${this.logDirectory}/${LOST}`, { force: true });
     this.lost = null;
-    const { pages, hasClosedObjects } = this.pending;
-    if (!this.hasUnsyncedMarker || this.pageWrites > 0 || pages.length > 0 || hasClosedObjects) return;
+    if (!this.hasUnsyncedMarker || this.pageWrites > 0 || this.pending.pages.length > 0) return;
     files.rmSync(`${this.logDirectory}/${UNSYNCED}`, { force: true });
     this.hasUnsyncedMarker = false;
   }
@@ -368,6 +368,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     return names;
   }
 
+  async prepareHandOver(): Promise<void> {
+    if (this.namesOfUnsynced().length > this.parts.held.alwaysHeld) await this.sync();
+  }
+
   watchUnsynced(): UnsyncedWatch {
     assert(this.unsyncedWatch === null, 'at most one watch of unsynced objects is open');
     let names = this.namesOfUnsynced();
@@ -380,8 +384,14 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
         come.clear();
         return taken;
       },
+      // The next owner cannot receive the write-back error of a closed object by opening it.
+      seal: async () => {
+        this.keepsUnsyncedOpen = true;
+        if (this.pending.hasClosedObjects || this.syncing?.hasClosedObjects) await this.sync();
+      },
       close: () => {
         this.unsyncedWatch = null;
+        this.keepsUnsyncedOpen = false;
       },
     };
   }
@@ -394,20 +404,9 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     // Sync the directory entries too: the previous owner may have created the objects and their directories.
     const generations = [...pending.adopted.generations()];
     for (const generation of generations) this.addEntry(pending, generation);
-    if (generations.some((generation) => this.parts.held.hasGapIn(generation))) this.adoptClosed();
-  }
-
-  /** Makes this owner's next sync, or the next owner's, cover adopted objects that no process has open any more. */
-  private adoptClosed(): void {
-    this.pending.hasClosedObjects = true;
-    this.markUnsyncedOrFail();
-    if (this.knownFailures <= this.adoptedFailures) return;
-    this.knownFailures = this.adoptedFailures;
-    try {
-      recordFailures(this.parts.files, this.logDirectory, this.knownFailures);
-    } catch (error) {
-      this.fail(error, 'recording unsynced objects');
-    }
+    if (!generations.some((generation) => this.parts.held.hasGapIn(generation))) return;
+    pending.hasClosedObjects = true;
+    this.knownFailures = Math.min(this.knownFailures, this.adoptedFailures);
   }
 
   async abandon(): Promise<void> {
@@ -506,18 +505,15 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (this.lost !== null) this.markUnsyncedOrFail();
   }
 
-  /** The marker is for a handover: the next owner cannot receive the errors of a closed object by opening it. */
   closingUnsynced(file: ObjectFile): void {
     for (const batch of [this.pending, this.syncing]) if (batch?.objects.has(file)) batch.hasClosedObjects = true;
-    this.markUnsyncedOrFail();
   }
 
   private markUnsyncedOrFail(): void {
     try {
       this.markUnsynced();
     } catch (error) {
-      if (error instanceof ArchipelagoError && error.code === 'stale-epoch') this.failure ??= error;
-      else this.fail(error, 'recording unsynced objects');
+      this.fail(error, 'recording unsynced objects');
     }
   }
 

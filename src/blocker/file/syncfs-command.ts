@@ -1,0 +1,45 @@
+/**
+ * Runs syncfs(2), which Node lacks, in a child process. The new session and the ignored signals let the child record
+ * its outcome when the node's processes are killed or its service is stopped.
+ *
+ * The kernel tracks per descriptor which errors it has reported. `sync -f` of coreutils opens its own, so it misses an
+ * error that another program has received. To use a descriptor of this process, the child inherits it and makes the
+ * call with Perl, which is an essential package of Debian.
+ */
+import { spawn } from 'node:child_process';
+import { constants } from 'node:os';
+
+const SYSCALL_NUMBERS: Partial<Record<NodeJS.Architecture, number>> = { x64: 306, arm64: 267 };
+const SYSCALL = SYSCALL_NUMBERS[process.arch];
+
+const BY_PATH = 'sync -f "$0"';
+const BY_DESCRIPTOR = `perl -e 'syscall(${SYSCALL}, 3) == 0 or die "syncfs: $!\\n"'`;
+
+/** See `FileSystem.syncfs`. */
+export function runSyncfs(path: string, marker: string, fd?: number): Promise<void> {
+  const script = `trap "" HUP INT TERM; ${fd === undefined ? BY_PATH : BY_DESCRIPTOR} && rm -f "$1"`;
+  return run('setsid', ['sh', '-c', script, path, marker], fd);
+}
+
+/** Returns true if `runSyncfs` accepts a descriptor on this host. The probe passes an invalid one, so it syncs nothing. */
+export async function canSyncfsByDescriptor(): Promise<boolean> {
+  if (SYSCALL === undefined) return false;
+  const probe = `syscall(${SYSCALL}, -1); exit($! == ${constants.errno.EBADF} ? 0 : 1)`;
+  return run('setsid', ['perl', '-e', probe]).then(
+    () => true,
+    () => false,
+  );
+}
+
+function run(program: string, args: readonly string[], fd?: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', fd ?? 'ignore'] });
+    let message = '';
+    child.on('error', reject);
+    child.stderr?.on('data', (chunk: Buffer) => (message += chunk.toString()));
+    child.on('close', (status, signal) => {
+      if (status === 0) resolve();
+      else reject(new Error(message || `syncing the file system ended with ${signal ?? `status ${status}`}`));
+    });
+  });
+}
