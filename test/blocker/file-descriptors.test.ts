@@ -1,7 +1,7 @@
 /** The file driver's descriptor cache and its synchronous I/O. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
-import { systemFiles } from '../../src/blocker/file/file-system.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { Residency } from '../../src/blocker/file/residency.ts';
 import { StallDetector } from '../../src/blocker/file/stall-backoff.ts';
 import type {
@@ -191,6 +191,42 @@ describe('small transfers', () => {
     expect(await atOnce((waiter) => volume.appendJournal(1, 0, pattern(1, 10), waiter))).toBe(false);
     slow.nowMs += 50;
     expect(await writes(object, 0, 4 * KIB)).toBe(true);
+  });
+});
+
+describe('a large write', () => {
+  let lengths: number[];
+  const files: FileSystem = {
+    ...systemFiles,
+    write(fd, data, offset, length, position, end) {
+      lengths.push(length / KIB);
+      systemFiles.write(fd, data, offset, length, position, end);
+    },
+  };
+
+  async function calls(object: WritableBlockObject, offsetKiB: number, lengthKiB: number): Promise<number[]> {
+    lengths = [];
+    const data = pattern(offsetKiB, lengthKiB * KIB);
+    await done((waiter) => object.write(offsetKiB * KIB, data, waiter));
+    expectBytes(await readOf(object, offsetKiB * KIB, data.byteLength), data);
+    return lengths;
+  }
+
+  it('fills the page cache in aligned pieces, and overwrites it with one call', async () => {
+    lengths = [];
+    await open({ files });
+    const object = await created(1);
+    expect(await calls(object, 544, 192)).toEqual([32, 64, 64, 32]);
+    expect(await calls(object, 544, 192)).toEqual([192]);
+    expect(await calls(object, 128, 128)).toEqual([64, 64]);
+    await done((waiter) => object.zero(0, 1024 * KIB, waiter));
+    expect(await calls(object, 128, 128)).toEqual([64, 64]);
+  });
+
+  it('is one call in a shared directory', async () => {
+    lengths = [];
+    await open({ files, sharedDirectory: true });
+    expect(await calls(await created(1), 0, 256)).toEqual([256]);
   });
 });
 

@@ -98,7 +98,8 @@ it('fails a write that was in flight during the failed sync', async () => {
     losesWrites: true,
     plant: (calls) => {
       const { write } = calls;
-      calls.write = (...call) => (call[3] === LARGE ? held.push(() => write(...call)) : write(...call));
+      calls.write = (...call) =>
+        call[1].byteLength === LARGE && call[2] === 0 ? held.push(() => write(...call)) : write(...call);
     },
   });
   store = ground.open(1);
@@ -168,7 +169,7 @@ it('keeps the visible part of a failed write once it has been synced', async () 
       const { write } = calls;
       // The first half is written, and then the disk is full.
       calls.write = (fd, data, offset, length, position, done) => {
-        if (position === 0 && length === LARGE) write(fd, data, offset, LARGE / 2, position, done);
+        if (position === 0 && length >= LARGE / 2) write(fd, data, offset, LARGE / 2, position, done);
         else done(Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }), 0);
       };
     },

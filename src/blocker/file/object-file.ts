@@ -31,6 +31,12 @@ import {
 } from './transfer.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
 
+/**
+ * The kernel caches new data in folios as large as the write, and on ext4 each later write walks through all blocks of
+ * its folio. A range is therefore first written in pieces of this size, which halves the cost of 4 KiB overwrites.
+ */
+const FIRST_WRITE_PIECE_BYTES = 65_536;
+
 /** The owner of an object file: a volume's owner, or the store itself for immutable objects. */
 export interface ObjectOwner {
   readonly parts: FileStoreParts;
@@ -85,6 +91,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   cachedReads = 0;
   private readonly parts: FileStoreParts;
   private readonly residency = new Residency();
+  /** The pages that large writes have put into the page cache. Unlike `residency`, it includes no holes. */
+  private readonly writtenInPieces = new Residency();
   private descriptor: Descriptor | null = null;
   /** True if the cache has closed the descriptor. The kernel then probably still has the inode in memory. */
   private wasEvicted = false;
@@ -371,7 +379,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       const whole = length === data.byteLength ? data : data.subarray(0, length);
       const done = this.later(descriptor, 'writing', offset, length, waiter);
       if (reserve?.isTight) this.writeIfAdmitted(reserve, descriptor.fd, whole, offset, done);
-      else writeWhole(dataFiles, descriptor.fd, whole, offset, done);
+      else writeWhole(dataFiles, descriptor.fd, whole, offset, done, this.choosePieceBytes(offset, length));
       return false;
     }
     try {
@@ -384,6 +392,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.residency.mark(offset, length);
     this.recordChange();
     return true;
+  }
+
+  /** Returns undefined for a single call. In a shared directory each call would wait for the server. */
+  private choosePieceBytes(offset: number, length: number): number | undefined {
+    if (length <= FIRST_WRITE_PIECE_BYTES || this.parts.isShared || this.writtenInPieces.covers(offset, length)) return;
+    this.writtenInPieces.mark(offset, length);
+    return FIRST_WRITE_PIECE_BYTES;
   }
 
   /** Guests must not use free space that belongs to the reserve. An overwrite needs no space. */
@@ -448,6 +463,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       this.end(descriptor);
       if (error === null) {
         this.size = offset;
+        this.writtenInPieces.clear();
         this.recordChange();
       }
       waiter.storeDone(error === null ? this.owner.syncFailure : this.failed('truncating', error));

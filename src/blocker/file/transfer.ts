@@ -29,16 +29,19 @@ export function readWhole(
   step();
 }
 
+/** No call crosses a multiple of `pieceBytes` in the file. */
 export function writeWhole(
   files: FileSystem,
   fd: number,
   data: Uint8Array,
   position: number,
   done: TransferDone,
+  pieceBytes = Number.POSITIVE_INFINITY,
 ): void {
   let at = 0;
   const step = () => {
-    files.write(fd, data, at, data.byteLength - at, position + at, (error, count) => {
+    const length = Math.min(data.byteLength - at, pieceBytes - ((position + at) % pieceBytes));
+    files.write(fd, data, at, length, position + at, (error, count) => {
       if (error !== null) return done(error);
       at += count;
       if (at === data.byteLength) return done(null);
