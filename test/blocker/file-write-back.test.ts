@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Turns } from '../../src/base/index.ts';
 import type { BlockStore, FileStoreOptions, VolumeStore } from '../../src/blocker/index.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../support/overcommitted-disk.ts';
@@ -92,7 +93,7 @@ suite('a write-back failure', () => {
   });
 
   it('is reported to an owner that has closed the object, although another program has synced the file system', async () => {
-    const its = await prepared(await open({ maxDescriptors: 2, closesUnsynced: true }), 1);
+    const its = await prepared(await open({ maxDescriptors: 2, takeovers: new Turns() }), 1);
     const others = [2, 3, 4, 5].map((index) => its.object(generationOf(1), index));
     for (const other of others) await done((waiter) => other.create(0, pattern(1, BLOCK), waiter));
     await its.sync();
