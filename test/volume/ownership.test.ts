@@ -184,6 +184,24 @@ test('a handover waits for a sync in flight, and fails if the sync does', async 
   expect(cluster.record('v').epoch).toBe(2);
 });
 
+test('the store syncs what it cannot pass on, and a failure of that sync ends the handover', async () => {
+  await ownedByA();
+  const { served } = volumeAt('a');
+  const steps: unknown[] = [];
+  const record = (step: string) => steps.push([step, cluster.link('a', 'b').sent.has(PREPARE), served?.admits]);
+  const seal = async () => {
+    record('seal');
+    throw new ArchipelagoError('io-error', 'syncing failed');
+  };
+  Object.assign(served?.map.store ?? {}, {
+    prepareHandOver: async () => record('prepare'),
+    watchUnsynced: () => ({ take: () => [], seal, close: () => steps.push('close') }),
+  });
+  await cluster.until(expect(handOver('a', 'b')).rejects.toMatchObject({ code: 'io-error' }));
+  expect(steps).toEqual([['prepare', true, true], ['seal', true, false], 'close']);
+  expect(cluster.record('v').owner?.node).toBe('a');
+});
+
 // Counterexample: the next owner has restarted since the preparation, and has lost the list of unsynced objects.
 test('a handover fails if its final message is rejected', async () => {
   await ownedByA();
