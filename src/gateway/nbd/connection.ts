@@ -334,7 +334,9 @@ export class Connection implements LateReader, NbdClient {
   private requestCompleted(): void {
     if (this.isFlushScheduled) return;
     this.isFlushScheduled = true;
-    this.options.defer(this.onDeferredFlush);
+    // `leaveNow` would disconnect a client whose replies are still waiting for a batch.
+    if (this.next === null) this.options.defer(this.onDeferredFlush);
+    else process.nextTick(this.onDeferredFlush);
   }
 
   private flushCompleted(): void {
@@ -396,7 +398,7 @@ export class Connection implements LateReader, NbdClient {
     const over = transmission?.ended ?? handshake?.ended ?? false;
     if (!this.finished && !this.stopping && !over) {
       // Do not hand over from within the event that delivered the last bytes.
-      if (this.next !== null && transmission?.submittedRequests === 0) this.options.defer(this.handOverIfIdle);
+      if (this.next !== null && transmission?.submittedRequests === 0) process.nextTick(this.handOverIfIdle);
       return;
     }
     if (handshake?.busy) return;

@@ -42,11 +42,6 @@ export interface NbdServerOptions {
   readonly handshakeTimeoutMs?: number;
   /** How long the writes of a host device wait for free space in the store. */
   readonly ioTimeoutMs?: number;
-  /**
-   * Defers a callback until after the current completions. `setImmediate` batches more replies into one write than the
-   * default, `process.nextTick`.
-   */
-  readonly defer?: (callback: () => void) => void;
 }
 
 export class NbdServer {
@@ -217,7 +212,7 @@ export class NbdServer {
       limits: this.limits,
       shared: this.shared,
       turns: this.handshakes,
-      defer: this.options.defer ?? process.nextTick,
+      defer: setImmediate,
       clock: clock ?? null,
       handshakeTimeoutMs: this.options.handshakeTimeoutMs ?? 30_000,
       ioTimeoutMs: this.options.ioTimeoutMs ?? 0,

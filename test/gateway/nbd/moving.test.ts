@@ -111,6 +111,22 @@ it('requests in flight complete before the handover, and no new ones start', asy
   expect(volume.submitted).toBe(1);
 });
 
+it('a client moves if one of its requests completes just before the deadline', async () => {
+  const { schedule, held, open } = gate();
+  const servers = await twoServers(new RamVolume(MIB, { schedule }));
+  const client = new RawClient(servers.first.path);
+  await client.attach('v');
+  client.send(...[1n, 2n].map((cookie) => requestHeader({ command: nbd.CMD_FLUSH, cookie })));
+  await until(() => held.length === 2);
+  const left = servers.leave();
+  setImmediate(held.shift()!);
+  setImmediate(() => servers.hurry.abort());
+  await left;
+  open();
+  expect(servers.moved.length).toBe(1);
+  expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 1n });
+});
+
 it('requests outstanding at the deadline move with the client, in order, and get one reply', async () => {
   const { schedule, held, open } = gate();
   const stuck = new RamVolume(4 * MIB, { schedule });
