@@ -89,6 +89,13 @@ export class Journal {
     return true;
   }
 
+  /** True if `sync` has nothing to do or to wait for. */
+  get isDurable(): boolean {
+    if (this.entriesAdded || this.rounds.inFlight !== null || this.owner.syncFailure !== null) return false;
+    for (const { dirty } of this.segments.values()) if (dirty) return false;
+    return true;
+  }
+
   /** Makes durable all appends that completed before the call. */
   sync(): Promise<void> {
     return this.rounds.run();

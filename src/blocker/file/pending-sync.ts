@@ -55,7 +55,12 @@ export async function syncPending(parts: FileStoreParts, batch: PendingSync, kno
  * is being synced. An adopted object may have been removed together with its whole generation.
  */
 async function syncEach(parts: FileStoreParts, batch: PendingSync): Promise<void> {
-  await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => parts.syncSlots.run(sync));
+  // A client that flushes after each write pays for this path with every write, so one object needs no workers.
+  const [first] = batch.objects;
+  if (first !== undefined && batch.objects.size === 1 && batch.adopted.isEmpty && batch.pages.length === 0)
+    await parts.syncSlots.run(() => first.makeDurable());
+  else await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => parts.syncSlots.run(sync));
+  if (batch.directories.size === 0) return;
   await forEachBounded(batch.directories, parts.syncParallelism, (path) =>
     unlessGone(syncDirectory(parts.files, path)),
   );

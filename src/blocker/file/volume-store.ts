@@ -269,12 +269,12 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.syncing = batch;
     for (const file of objects) file.beginSync();
     try {
-      await this.syncInherited();
-      await this.copyLost();
+      if (this.inherited !== null) await this.syncInherited();
+      if (this.lost !== null) await this.copyLost();
+      const syncBatch = () => syncPending(this.parts, batch, this.knownFailures);
+      if (!includesJournal || this.journal.isDurable) await syncBatch();
       // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
-      const syncs = [() => syncPending(this.parts, batch, this.knownFailures)];
-      if (includesJournal) syncs.push(() => this.journal.sync());
-      await forEachBounded(syncs, 2, (sync) => sync());
+      else await forEachBounded([syncBatch, () => this.journal.sync()], 2, (sync) => sync());
       if (includesJournal) this.updateMarkers(failures);
     } catch (error) {
       throw this.fail(error, 'syncing');
@@ -294,7 +294,6 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   private async syncInherited(): Promise<void> {
-    if (this.inherited === null) return;
     const error = await this.inherited;
     if (error !== undefined) throw error;
     this.inherited = null;

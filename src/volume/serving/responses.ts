@@ -24,6 +24,8 @@ export class Responses {
   private readonly held: HeldResponses | null;
   /** Null if a flush has nothing to sync. */
   private readonly predictor: FlushPredictor | null;
+  /** The flush that started early, until a client's flush uses it or another write completes. */
+  private earlyFlush: Promise<void> | null = null;
   private drainWaiters: (() => void)[] = [];
   /** Set when the ownership has ended; receives the I/O that was submitted under it. */
   private takeBack: ((io: VolumeIo) => void) | null = null;
@@ -67,6 +69,7 @@ export class Responses {
 
   /** Called when the store has completed a whole I/O. */
   finish(io: VolumeIo, error: ArchipelagoError | null): void {
+    if (io.kind !== IO_READ) this.earlyFlush = null;
     if (error !== null || io.kind === IO_READ) this.respond(io, error);
     else if (io.fua) this.respondWhenDurable(io);
     else {
@@ -75,11 +78,11 @@ export class Responses {
     }
   }
 
-  /** The client's flush still runs in full afterwards, and finds nothing left to sync. */
   private flushEarly(): void {
     if (!this.owned || !this.admitting || this.revoked) return;
     this.inFlight++;
-    this.owned.map.flush().then(
+    this.earlyFlush = this.owned.map.flush();
+    this.earlyFlush.then(
       () => this.ended(),
       () => {
         // The error stops the map, and the client's flush reports it, here or at the next owner.
@@ -97,7 +100,10 @@ export class Responses {
     if (io.kind === IO_FLUSH) this.predictor?.recordFlush();
     else this.predictor?.recordFuaWrite();
     const beganMs = this.meter?.nowMs() ?? 0;
-    this.owned.map.flush().then(
+    const { map } = this.owned;
+    const flushed = this.earlyFlush === null || map.failed ? map.flush() : this.earlyFlush;
+    this.earlyFlush = null;
+    flushed.then(
       () => {
         this.meter?.stored(IO_FLUSH, beganMs);
         this.respond(io, null);

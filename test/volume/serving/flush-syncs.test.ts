@@ -1,5 +1,5 @@
 /** The number and the timing of the syncs that a flush costs, and their safety in a power failure. */
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../../chaos/sim/volume/store.ts';
@@ -107,6 +107,24 @@ test('a flush waits for an early sync, and also covers the writes after it', asy
     await flushed;
   });
   expect(synced).toBe(2);
+});
+
+test('a flush that follows an early sync makes no call to the store', async () => {
+  const { map, write, flush, repeat } = await serve();
+  await repeat(5, 1);
+  const sync = vi.spyOn(map.store, 'sync');
+  await write().then(flush);
+  expect(sync).toHaveBeenCalledTimes(1);
+});
+
+test.each([
+  ['a flush', false],
+  ['FUA', true],
+])('a write after an early sync is made durable by %s', async (_, fua) => {
+  const { write, flush, count, repeat } = await serve();
+  await repeat(5, 1);
+  expect(await count(ANY, write)).toBe(1);
+  expect(await count(ANY, () => (fua ? write(0, true) : write().then(flush)))).toBe(1);
 });
 
 test('a wrong prediction costs one sync', async () => {
