@@ -21,11 +21,10 @@ function openQueue(onResult: (offset: number) => void = () => undefined) {
   });
   const add = (offset: number, step = WRITE, length = 4096) =>
     queue.add({ steps: GUARD | step, offset, length, data: null, waiter: { storeDone: () => undefined } });
-  /** Completes the one operation in flight, and returns its changes. */
+  /** Completes the oldest operation in flight, and returns its changes. */
   const complete = async (result = 0) => {
     await turn();
-    expect(inFlight).toHaveLength(1);
-    const changes = inFlight.pop()!;
+    const changes = inFlight.shift()!;
     queue.completed(changes, result);
     return changes.map(({ offset }) => offset);
   };
@@ -60,9 +59,22 @@ describe('the changes of a block object on Ceph', () => {
   it('limits the writes and the bytes of an operation', async () => {
     const { add, complete } = openQueue();
     for (let offset = 0; offset < 65; offset++) add(offset);
-    for (const length of [3 * MIB, MIB, 8 * MIB, 1]) add(length, WRITE, length);
+    for (let offset = 65; offset < 74; offset++) add(offset, WRITE, MIB / 2);
     expect(await complete()).toHaveLength(64);
-    for (const offsets of [[64, 3 * MIB], [MIB], [8 * MIB], [1]]) expect(await complete()).toEqual(offsets);
+    expect(await complete()).toHaveLength(8);
+    expect(await complete()).toEqual([72, 73]);
+  });
+
+  it('sends large writes at once, but never ahead of a change that waits or may be repeated', async () => {
+    const { add, complete, inFlight } = openQueue();
+    for (const offset of [1, 2]) add(offset, WRITE, MIB);
+    expect(inFlight).toHaveLength(2);
+    for (const offset of [3, 4]) add(offset);
+    for (const offset of [1, 2]) expect(await complete()).toEqual([offset]);
+    await turn();
+    add(5, WRITE, MIB);
+    expect(await complete(-constants.errno.ENOSPC)).toEqual([3, 4]);
+    for (const offset of [3, 4, 5]) expect(await complete()).toEqual([offset]);
   });
 
   it('fails all writes of an operation with a stale epoch', async () => {

@@ -6,7 +6,7 @@ import { systemClock } from '../../src/node/clock.ts';
 import { blockStoreContract } from '../contract/block-store.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { requireTools } from '../support/tools.ts';
-import { CEPH_TOOLS, osdOperations, sharedCeph } from './support/ceph.ts';
+import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from './support/ceph.ts';
 import { atTestEnd, run } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
 
@@ -58,6 +58,25 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     );
     expect((await osdOperations(ceph)) - before).toBe(1);
     expectBytes(await readOf(object, 0, expected.byteLength), expected);
+  });
+
+  it('aligns the data of large writes for the OSD, and still compares their epochs', async () => {
+    const { volume, object, second } = await createObject();
+    const data = pattern(1, 4 << 20);
+    const copies = await osdAlignmentCopies(ceph, async () => {
+      await done((waiter) => object.write(0, data, waiter));
+      await done((waiter) => volume.object(generationOf(1), 2).create(0, data, waiter));
+    });
+    // Each of these writes would need 64 copies. The OSD's own database may need a few.
+    expect(copies).toBeLessThan(32);
+    const next = (await owner(second, 1, 256, false)).object(generationOf(1), 1);
+    await done((waiter) => next.write(0, data, waiter));
+    await done((waiter) => next.fence(waiter));
+    await expectCode(
+      done((waiter) => object.write(0, pattern(2, 1 << 20), waiter)),
+      'stale-epoch',
+    );
+    expectBytes(await readOf(next, 0, data.byteLength), data);
   });
 
   it('applies none of the joined writes of a stale owner, or to a missing object', async () => {

@@ -2,14 +2,16 @@
  * Orders the changes of one block object, and joins the writes that wait into one operation.
  *
  * The epoch guard makes every change a read-modify-write, which the OSD runs one at a time per object, each up to its
- * commit. Writes therefore wait here instead, and then share one guard and one commit. None completes before the OSD
- * has acknowledged the operation that carries it.
+ * commit. Small writes therefore wait here instead, and then share one guard and one commit. None completes before the
+ * OSD has acknowledged the operation that carries it. RADOS applies the operations of one object in the order sent.
  */
 import type { StoreWaiter } from '../store.ts';
 import { GUARD, WRITE } from './binding.ts';
 import { isOutOfSpace } from './errors.ts';
 
-/** The limits of one operation. A larger write goes alone. */
+/** A write of this size goes alone and does not wait, so that its transfer overlaps the previous commit. */
+const LARGE_WRITE_BYTES = 1 << 20;
+/** The limits of one operation. */
 const MAX_JOINED_WRITES = 64;
 const MAX_JOINED_BYTES = 4 << 20;
 
@@ -37,8 +39,10 @@ export class ChangeQueue {
   private readonly waiting: Change[] = [];
   /** The number of changes at the head of `waiting` that must go alone. */
   private separate = 0;
-  /** True while an operation is in flight or due. */
-  private isBusy = false;
+  private inFlight = 0;
+  /** A joined operation may have to be repeated, so no later change may follow it before its result. */
+  private isJoinedInFlight = false;
+  private isDue = false;
 
   constructor(target: ChangeTarget) {
     this.target = target;
@@ -46,57 +50,64 @@ export class ChangeQueue {
 
   add(change: Change): void {
     this.waiting.push(change);
-    if (this.isBusy) return;
-    if (isWrite(change)) this.sendAfterTurn();
-    else this.send();
+    if (this.waiting.length === 1 && !isJoinable(change)) this.send();
+    else if (this.inFlight === 0) this.sendAfterTurn();
   }
 
   completed(changes: readonly Change[], result: number): void {
+    this.inFlight--;
+    if (changes.length > 1) this.isJoinedInFlight = false;
     if (changes.length > 1 && isOutOfSpace(result)) {
       // The operation had no effect, and a full pool still accepts those of its writes that need no space.
       this.waiting.unshift(...changes);
       this.separate = changes.length;
     } else {
-      // The queue stays busy meanwhile, so a change that a waiter adds goes behind those that already wait.
       for (const change of changes) this.target.changed(change, result);
     }
     if (this.waiting.length > 0) this.sendAfterTurn();
-    else this.isBusy = false;
   }
 
   /** The event loop does not block before an immediate, so a single write loses no time. */
   private sendAfterTurn(): void {
-    this.isBusy = true;
+    if (this.isDue) return;
+    this.isDue = true;
     if (ChangeQueue.due.push(this) === 1) setImmediate(ChangeQueue.sendDue);
   }
 
   private static sendDue(): void {
     const { due } = ChangeQueue;
     ChangeQueue.due = [];
-    for (const queue of due) queue.send();
+    for (const queue of due) {
+      queue.isDue = false;
+      queue.send();
+    }
   }
 
   private send(): void {
-    this.isBusy = true;
-    const count = this.separate > 0 ? 1 : this.joinable();
-    if (this.separate > 0) this.separate--;
-    this.target.send(this.waiting.splice(0, count));
+    while (this.waiting.length > 0 && !this.isJoinedInFlight) {
+      const joinable = this.separate > 0 ? 0 : this.countJoinable();
+      if (joinable > 0 && this.inFlight > 0) return;
+      if (this.separate > 0) this.separate--;
+      this.inFlight++;
+      this.isJoinedInFlight = joinable > 1;
+      this.target.send(this.waiting.splice(0, Math.max(1, joinable)));
+    }
   }
 
-  /** Returns the number of changes at the head that fit into one operation. */
-  private joinable(): number {
+  /** Returns the number of small writes at the head that fit into one operation. */
+  private countJoinable(): number {
     let count = 0;
     let bytes = 0;
     for (const change of this.waiting) {
       bytes += change.length;
-      if (!isWrite(change) || count === MAX_JOINED_WRITES || bytes > MAX_JOINED_BYTES) break;
+      if (!isJoinable(change) || count === MAX_JOINED_WRITES || bytes > MAX_JOINED_BYTES) break;
       count++;
     }
-    return Math.max(1, count);
+    return count;
   }
 }
 
 /** An empty write adds no extent, so it is not joined. */
-function isWrite({ steps, length }: Change): boolean {
-  return steps === (GUARD | WRITE) && length > 0;
+function isJoinable({ steps, length }: Change): boolean {
+  return steps === (GUARD | WRITE) && length > 0 && length < LARGE_WRITE_BYTES;
 }

@@ -1,5 +1,5 @@
 /** The Ceph cluster of a test file: the first test that needs it starts it, and it ends with the file. */
-import { mkdtempSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll } from 'vitest';
@@ -27,11 +27,25 @@ export async function sharedCeph(): Promise<CephCluster> {
   return startCeph({ directory, osds: 1 });
 }
 
-/** Returns the number of client operations that the first OSD has completed. */
-export async function osdOperations({ confFile }: CephCluster): Promise<number> {
+function osdCommand({ confFile }: CephCluster, ...command: string[]): Promise<string> {
   const socket = join(dirname(confFile), 'run/ceph-osd.0.asok');
-  const text = await run('ceph', ['--conf', confFile, '--admin-daemon', socket, 'perf', 'dump', 'osd']);
-  return (JSON.parse(text) as { osd: { op: number } }).osd.op;
+  return run('ceph', ['--conf', confFile, '--admin-daemon', socket, ...command]);
+}
+
+/** Returns the number of client operations that the first OSD has completed. */
+export async function osdOperations(ceph: CephCluster): Promise<number> {
+  return (JSON.parse(await osdCommand(ceph, 'perf', 'dump', 'osd')) as { osd: { op: number } }).osd.op;
+}
+
+/** Returns how many buffers the first OSD copies while `body` runs, because they are not aligned for direct I/O. */
+export async function osdAlignmentCopies(ceph: CephCluster, body: () => Promise<void>): Promise<number> {
+  const count = () =>
+    readFileSync(join(dirname(ceph.confFile), 'log/osd.0.log'), 'latin1').split('rebuilding buffer').length;
+  const before = count();
+  await osdCommand(ceph, 'config', 'set', 'debug_bdev', '20');
+  await body();
+  await osdCommand(ceph, 'config', 'set', 'debug_bdev', '1');
+  return count() - before;
 }
 
 /** Pauses daemons of the cluster while `body` runs. */

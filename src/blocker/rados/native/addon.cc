@@ -319,6 +319,19 @@ void submitted(Operation* operation, int result) {
   operation->cluster->complete(operation->slot, result);
 }
 
+// The OSD receives the inputs of all steps in one page-aligned buffer, and must copy data that is not aligned before its direct I/O. From
+// this size on, that copy costs more than a page of padding.
+constexpr size_t ALIGNED_WRITE_BYTES = 128 * 1024;
+constexpr size_t PAGE_BYTES = 4096;
+
+// Padding makes the attribute's name and the value fill one page. It does not change the result: the first eight bytes decide the
+// comparison unless they are equal, and then the longer string is the greater one.
+void add_guard(rados_write_op_t op, uint64_t epoch, bool is_padded) {
+  std::string value(is_padded ? PAGE_BYTES - strlen(EPOCH_ATTRIBUTE) : sizeof epoch, '\0');
+  epoch_bytes(epoch, value.data());
+  rados_write_op_cmpxattr(op, EPOCH_ATTRIBUTE, LIBRADOS_CMPXATTR_OP_GTE, value.data(), value.size());
+}
+
 // Adjacent extents below this size become one write step. For larger ones the copy costs more than a step does.
 constexpr size_t SMALL_EXTENT_BYTES = 32 * 1024;
 
@@ -368,13 +381,16 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   epoch_bytes(epoch, stamp);
   if (steps & STEP_CREATE_EXCLUSIVE) rados_write_op_create(op, LIBRADOS_CREATE_EXCLUSIVE, nullptr);
   // The supplied value stands on the left: mine is at least the stored one. An object without the attribute passes.
-  if (steps & STEP_GUARD) rados_write_op_cmpxattr(op, EPOCH_ATTRIBUTE, LIBRADOS_CMPXATTR_OP_GTE, stamp, sizeof stamp);
+  if (steps & STEP_GUARD) {
+    size_t written = data_length;
+    for (const Extent& extent : extents) written += extent.length;
+    add_guard(op, epoch, kind == KIND_BLOCK && written >= ALIGNED_WRITE_BYTES);
+  }
   if (steps & STEP_SUCCEED) {
     char expected[8];
     epoch_bytes(length, expected);
     rados_write_op_cmpxattr(op, EPOCH_ATTRIBUTE, LIBRADOS_CMPXATTR_OP_EQ, expected, sizeof expected);
   }
-  if (steps & STEP_STAMP) rados_write_op_setxattr(op, EPOCH_ATTRIBUTE, stamp, sizeof stamp);
   if (steps & STEP_HINT) {
     rados_write_op_set_alloc_hint2(op, expected_bytes, expected_bytes, LIBRADOS_ALLOC_HINT_FLAG_RANDOM_READ | LIBRADOS_ALLOC_HINT_FLAG_RANDOM_WRITE);
   }
@@ -382,6 +398,8 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   if (steps & STEP_WRITE && data_length > 0) rados_write_op_write(op, data, data_length, offset);
   if (steps & STEP_WRITE) write_extents(op, extents);
   if (steps & STEP_WRITE_FULL) rados_write_op_write_full(op, data, data_length);
+  // This follows the data, which then starts the message's payload and is aligned at the OSD.
+  if (steps & STEP_STAMP) rados_write_op_setxattr(op, EPOCH_ATTRIBUTE, stamp, sizeof stamp);
   if (steps & STEP_ZERO) rados_write_op_zero(op, offset, length);
   if (steps & STEP_REMOVE) rados_write_op_remove(op);
   if (steps & STEP_SET_SEGMENTS) rados_write_op_setxattr(op, SEGMENTS_ATTRIBUTE, data, data_length);
