@@ -39,7 +39,7 @@ daemonTest('clients beyond the file descriptor limit are refused, and attached c
 
 daemonTest('unflushed writes to more blocks than descriptors survive migrations and a crash', async () => {
   const cluster = await prepareCluster(atTestEnd);
-  const up = [process.execPath, LAUNCHER, 'up', '--data', cluster.directory, '--nodes', '2', '--detach', '--json'];
+  const up = [process.execPath, LAUNCHER, 'up', '--data', cluster.directory, '--nodes', '3', '--detach', '--json'];
   await run('bash', ['-c', 'ulimit -n 256 && exec "$@"', 'bash', ...up]);
   await cluster.json('volume', 'create', 'disk', '--size', '64M', '--block-size', '64K');
   const page = (block: number, round: number) => Buffer.alloc(4096, `${block}.${round} `);
