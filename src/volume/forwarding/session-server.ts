@@ -13,11 +13,11 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import type { Handler, Link, Responder } from '../../net/index.ts';
+import { BufferPool } from '../buffer-pool.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS, VolumeIo } from '../device.ts';
 import type { AttemptMessage } from '../preparation.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import type { Volume } from '../volume.ts';
-import { BufferPool } from './buffer-pool.ts';
 import type { DedupWindow } from './sequences.ts';
 import {
   ATTACH,

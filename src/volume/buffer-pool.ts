@@ -1,4 +1,4 @@
-/** The owner's buffers for forwarded reads and writes. New ones cost page faults and garbage collections. */
+/** Reusable buffers for I/O. New ones cost page faults and garbage collections. */
 
 const MIN_SIZE_POWER = 12;
 /** The limit on free buffers. When it is reached they are all dropped, so the pool follows the sizes in use. */
