@@ -6,11 +6,15 @@
 import { EMPTY } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
 import { type OpenMap, SUB_BLOCKS } from '../../mapper/index.ts';
+import { BufferPool } from '../buffer-pool.ts';
 import { IO_WRITE, type VolumeIo } from '../device.ts';
 import type { Block, BlockTask } from './block.ts';
 import { GrowingObject } from './growing-object.ts';
 import type { BlockChange } from './own-object.ts';
 import { hasSubBlock, isPresent, withoutWritten } from './partial-blocks.ts';
+
+/** Shared by all volumes. A new buffer for each copy would cause frequent full garbage collections. */
+const buffers = new BufferPool();
 
 /** The part of the volume that a copy uses. */
 export interface CopyingVolume {
@@ -50,6 +54,7 @@ export class CopyOnWrite implements BlockTask {
   /** The range that the new data covers without a gap. The rest of the locked range is read from the base. */
   private readonly dataStart: number;
   private dataEnd: number;
+  private buffer: Uint8Array = EMPTY;
   private readonly volume: CopyingVolume;
   private readonly block: Block;
   private readonly subBlockBytes: number;
@@ -75,6 +80,7 @@ export class CopyOnWrite implements BlockTask {
       await growing.record(Math.floor(this.startBytes / subBlockBytes), Math.ceil(this.endBytes / subBlockBytes) - 1);
     } finally {
       growing.release();
+      buffers.release(this.buffer);
     }
   }
 
@@ -133,10 +139,14 @@ export class CopyOnWrite implements BlockTask {
     if (joined.length > before) this.volume.runQueue(block);
   }
 
-  /** Returns a buffer for the locked range, with the bytes before and after the new data read from the base. */
+  /**
+   * Returns a buffer for the locked range, with the bytes before and after the new data read from the base. The bytes
+   * in between are arbitrary.
+   */
   private async readEdges(base: BlockObject): Promise<Uint8Array> {
     const { startBytes, dataStart, dataEnd, endBytes } = this;
-    const bytes = new Uint8Array(endBytes - startBytes);
+    const bytes = buffers.take(endBytes - startBytes);
+    this.buffer = bytes;
     const read = (from: number, to: number): Promise<void> | null =>
       from === to
         ? null

@@ -19,6 +19,8 @@ interface HeldOperation {
 /** A volume of shared blocks that are filled with `OLD`. No store operation ends until the test ends it. */
 class Clone {
   readonly clock = new ManualClock();
+  /** The memory of all block object operations. */
+  readonly buffers = new Set<ArrayBufferLike>();
   private served!: ServedVolume;
   private readonly held: HeldOperation[] = [];
 
@@ -46,6 +48,7 @@ class Clone {
     for (const name of ['read', 'create', 'write', 'zero']) {
       const method = methods[name]?.bind(handle) as Method;
       methods[name] = (offset, extent, waiter) => {
+        if (typeof extent !== 'number') this.buffers.add(extent.buffer);
         const length = typeof extent === 'number' ? extent : extent.byteLength;
         return this.hold(`${name} ${offset / SUB_BLOCK}+${length / SUB_BLOCK}`, waiter, () =>
           method(offset, extent, waiter),
@@ -171,6 +174,16 @@ test('unaligned sequential writes share one change, which reads only its two edg
   const clone = await Clone.start();
   for (let place = 0; place < 8; place++) clone.write(SECTOR + place * SUB_BLOCK, SUB_BLOCK);
   expect(await clone.roundTrips()).toEqual(['read 0+0.25, read 8.25+0.75', 'create 0+9', 'journal']);
+});
+
+test('successive copies reuse one buffer', async () => {
+  const clone = await Clone.start();
+  clone.buffers.clear();
+  for (let subBlock = 0; subBlock < 4; subBlock++) {
+    clone.write(subBlock * SUB_BLOCK, SECTOR);
+    await clone.roundTrips();
+  }
+  expect(clone.buffers.size).toBe(1);
 });
 
 test('a record names no sub-block whose data is still in flight or has failed', async () => {
