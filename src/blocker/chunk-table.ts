@@ -67,19 +67,28 @@ export class ChunkTable {
     return (this.usedFrames - this.freeFrames.length) * CHUNK_BYTES;
   }
 
-  /** Copies the overlap of a chunk with the read that starts at `offset`. Returns false if the chunk is not cached. */
-  read(name: ObjectName, chunk: number, reader: number, offset: number, into: Uint8Array): boolean {
-    const row = this.find(name, chunk);
-    if (row === NONE || this.lists[row] === HISTORY) return false;
-    this.unlink(row);
-    this.append(row, this.segmentFor(row, reader));
-    const frame = this.frames[row]!;
-    const start = chunk * CHUNK_BYTES;
-    const from = Math.max(offset, start);
-    const to = Math.min(offset + into.byteLength, start + CHUNK_BYTES);
-    const shift = (frame % SLAB_CHUNKS) * CHUNK_BYTES - start;
-    this.slabOf(frame).copy(into, from - offset, from + shift, to + shift);
-    return true;
+  /**
+   * Copies cached chunks from `first` to `end`, exclusive, into the read that starts at `offset`. Stops at the first
+   * chunk that is not cached, and returns its number, or else `end`.
+   */
+  read(name: ObjectName, first: number, end: number, reader: number, offset: number, into: Uint8Array): number {
+    // Chunks in adjacent frames of one slab form a run, which takes one copy.
+    let runChunk = first;
+    let runFrame = 0;
+    let chunk = first;
+    for (; chunk < end; chunk++) {
+      const row = this.find(name, chunk);
+      if (row === NONE || this.lists[row] === HISTORY) break;
+      this.unlink(row);
+      this.append(row, this.segmentFor(row, reader));
+      const frame = this.frames[row]!;
+      if (frame === runFrame + chunk - runChunk && frame % SLAB_CHUNKS !== 0) continue;
+      this.copyRun(runFrame, runChunk, chunk, offset, into);
+      runChunk = chunk;
+      runFrame = frame;
+    }
+    this.copyRun(runFrame, runChunk, chunk, offset, into);
+    return chunk;
   }
 
   /**
@@ -114,6 +123,14 @@ export class ChunkTable {
       if (this.lists[row] !== HISTORY) this.freeFrames.push(this.frames[row]!);
       this.remove(row);
     }
+  }
+
+  private copyRun(frame: number, first: number, end: number, offset: number, into: Uint8Array): void {
+    if (first === end) return;
+    const from = Math.max(offset, first * CHUNK_BYTES);
+    const to = Math.min(offset + into.byteLength, end * CHUNK_BYTES);
+    const shift = ((frame % SLAB_CHUNKS) - first) * CHUNK_BYTES;
+    this.slabOf(frame).copy(into, from - offset, from + shift, to + shift);
   }
 
   private segmentFor(row: number, reader: number): number {

@@ -110,9 +110,8 @@ class CachedObject implements BlockObject {
     if (into.byteLength === 0) return this.object.stored.read(offset, into, waiter);
     if (offset !== this.runEnd) this.runStart = offset;
     this.runEnd = offset + into.byteLength;
-    let first = Math.floor(offset / CHUNK_BYTES);
     const end = Math.ceil(this.runEnd / CHUNK_BYTES);
-    while (first < end && this.cache.table.read(this, first, this.reader, offset, into)) first++;
+    const first = this.cache.table.read(this, Math.floor(offset / CHUNK_BYTES), end, this.reader, offset, into);
     if (first === end) return true;
     this.readMissing(first, end, new PendingRead(offset, into, waiter));
     return false;
@@ -133,7 +132,7 @@ class CachedObject implements BlockObject {
 
   /** Serves a chunk from the cache or from a fetch in flight. Returns false if neither has it. */
   private provide(chunk: number, read: PendingRead): boolean {
-    if (this.cache.table.read(this, chunk, this.reader, read.offset, read.into)) return true;
+    if (this.cache.table.read(this, chunk, chunk + 1, this.reader, read.offset, read.into) > chunk) return true;
     for (const fetch of this.object.fetches) {
       if (!fetch.covers(chunk)) continue;
       fetch.join(read, this.reader);

@@ -145,6 +145,8 @@ describe('the cache of immutable objects', () => {
       expect(requests.map((request) => request.into === into)).toEqual(operations ? [true] : []);
       expect(cache.bytes).toBe(cachedBytes);
     }
+    // This hit spans two slabs of the cache's memory.
+    for (let round = 0; round < 3; round++) await read(object, 2 * CHUNK, 2 * MIB);
   });
 
   it.each([CHUNK, 32 * KIB, MIB])('fetches an image once for clones that read %i bytes at a time', async (length) => {
