@@ -6,6 +6,7 @@ interface MapInside {
   recordChange: OpenMap['recordChange'];
   readonly journal: {
     appendSyncMarker(writer: unknown, covered: number, limitBytes: number): Promise<boolean>;
+    syncAndMark(): Promise<void>;
   };
   flush: OpenMap['flush'];
 }
@@ -88,6 +89,27 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     hooks: {
       map(map) {
         inside(map).journal.appendSyncMarker = () => Promise.resolve(true);
+      },
+    },
+  },
+  {
+    name: 'marker-synced-with-other-sector',
+    mistake: 'a sync marker is synced together with frames that it covers in another sector',
+    seed: 89,
+    caughtBy: 'corrupt',
+    hooks: {
+      map(map) {
+        const { store } = map;
+        const { journal } = inside(map);
+        const [sync, flush] = [store.sync.bind(store), journal.syncAndMark.bind(journal)];
+        let isFlushing = false;
+        journal.syncAndMark = () => {
+          isFlushing = true;
+          const flushed = flush();
+          isFlushing = false;
+          return flushed;
+        };
+        store.sync = () => (isFlushing ? (store.syncObjects?.() ?? sync()) : sync());
       },
     },
   },
