@@ -15,8 +15,9 @@ RUN npm ci --omit=dev --omit=optional --ignore-scripts && npm cache clean --forc
 COPY LICENSE ./
 COPY bin bin
 COPY src src
-# The optional read helper, if `npm ci` has built it in the checkout. COPY needs one source that exists.
-COPY LICENSE build/archipelago_reads.nod[e] build/
+# The optional read helper, if `npm ci` has built it in the checkout. The pattern may match nothing, but COPY needs one
+# source that exists.
+COPY LICENSE buil[d]/archipelago_reads.node build/
 
 # The default data directory of `up`.
 WORKDIR /var/lib/archipelago
