@@ -160,7 +160,9 @@ static void add_result(unsigned* count, uint64_t slot, int32_t result) {
 // Submits the queued reads and collects the completed ones. Returns the number of pairs in `ring.results`.
 static unsigned exchange(void) {
   unsigned count = 0;
-  syscall(SYS_io_uring_enter, ring.fd, *ring.sq_tail - *ring.sq_head, 0, IORING_ENTER_GETEVENTS, NULL, 0);
+  // A failed call may leave completions behind for which the kernel has already signaled.
+  if (syscall(SYS_io_uring_enter, ring.fd, *ring.sq_tail - *ring.sq_head, 0, IORING_ENTER_GETEVENTS, NULL, 0) < 0)
+    eventfd_write(ring.event_fd, 1);
   // The kernel reads the submission queue only during that call, so the entries that it left can be withdrawn.
   while (*ring.sq_tail != *ring.sq_head)
     add_result(&count, ring.sqes[--*ring.sq_tail & (ring.entries - 1)].user_data, -EAGAIN);
