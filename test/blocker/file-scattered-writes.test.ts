@@ -23,7 +23,7 @@ let heldSyncs: (() => void)[] | null;
 type Bounds = NonNullable<FileBackendOptions['bounds']>;
 
 beforeEach(() => {
-  bounds = { maxDescriptors: DESCRIPTORS, maxUnsynced: 1000, closesUnsynced: true, alwaysHeld: 4 };
+  bounds = { maxDescriptors: DESCRIPTORS, maxUnsynced: 1000, closesUnsynced: true };
   backend = new FileBackend({ bounds, plant: countCalls });
   heldSyncs = null;
   store = startProcess();
@@ -269,6 +269,14 @@ describe('a handover', () => {
       else await expectCode(now((await volumeWith(40, 2)).sync()), 'io-error');
     });
     await expectCode(now(to.sync()), 'io-error');
+  });
+
+  it('of many small volumes stays within the descriptor limit', async () => {
+    const names = (await volumeWith(40)).unsynced();
+    store.die();
+    store = startProcess();
+    for (const name of names) store.hold?.([name]);
+    expect(openCount()).toBe(DESCRIPTORS);
   });
 
   it('starts with a sync only if the next owner might not hold all objects', async () => {

@@ -32,7 +32,7 @@ export interface FileBackendOptions {
    */
   readonly stallsClaims?: boolean;
   /** Replaces the random limits of each process. */
-  readonly bounds?: Pick<FileStoreOptions, 'maxDescriptors' | 'maxUnsynced' | 'closesUnsynced' | 'alwaysHeld'>;
+  readonly bounds?: Pick<FileStoreOptions, 'maxDescriptors' | 'maxUnsynced' | 'closesUnsynced'>;
   /** Plants a bug in the calls of each process. */
   readonly plant?: ((calls: FileCalls) => void) | undefined;
 }
@@ -92,7 +92,6 @@ export class FileBackend implements StorageBackend {
       maxDescriptors: 1 + prng.below(12),
       syncParallelism: 1 + prng.below(4),
       syncSlots: 1 + prng.below(6),
-      alwaysHeld: 2,
       ...(prng.chance(CLOSES_UNSYNCED) && { closesUnsynced: true, maxUnsynced: 4 + prng.below(24) }),
       ...this.options.bounds,
     };

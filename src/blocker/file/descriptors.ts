@@ -85,7 +85,7 @@ export class DescriptorCache {
    */
   private oldest: Iterator<DescriptorHolder> | null = null;
   /** The number of descriptors that are open outside the cache, at its expense. */
-  private lent = 0;
+  lent = 0;
 
   constructor(limit: number) {
     this.limit = limit;
@@ -93,10 +93,6 @@ export class DescriptorCache {
 
   get capacity(): number {
     return Math.max(this.limit - this.lent, this.limit / 2);
-  }
-
-  get canLend(): boolean {
-    return this.lent + 1 <= this.limit / 2;
   }
 
   lend(): void {

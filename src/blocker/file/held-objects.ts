@@ -15,17 +15,10 @@ interface HeldObjectsOptions {
   readonly directory: string;
   readonly files: FileSystem;
   readonly descriptors: DescriptorCache;
-  /** If false, objects are opened as long as the kernel allows it. */
   readonly closesUnsynced: boolean;
-  /** See `ALWAYS_HELD`. */
-  readonly alwaysHeld: number;
 }
 
-/**
- * Up to this many objects are always held. A previous owner with more syncs them once the next owner is running, because
- * a sync of the file system may miss errors from before the start of its process.
- */
-export const ALWAYS_HELD = 1024;
+const MOST_SMALL_HOLD = 1024;
 
 export class HeldObjects {
   private readonly options: HeldObjectsOptions;
@@ -36,19 +29,23 @@ export class HeldObjects {
     this.options = options;
   }
 
-  get alwaysHeld(): number {
-    return this.options.alwaysHeld;
+  /**
+   * The size up to which a hold takes precedence. A previous owner with more objects syncs them once the next owner is
+   * running, because a sync of the file system may miss errors from before the start of its process.
+   */
+  get smallHoldSize(): number {
+    return Math.min(MOST_SMALL_HOLD, this.options.descriptors.limit / 4);
   }
 
   /** Returns the function that releases the objects. It may be called more than once. */
   hold(names: Iterable<ObjectName>): () => void {
     const { files, descriptors, closesUnsynced } = this.options;
     const all = [...names];
-    const isBounded = closesUnsynced && all.length > this.options.alwaysHeld;
+    const mostLent = closesUnsynced && all.length > this.smallHoldSize ? descriptors.limit / 2 : descriptors.limit;
     const opened: number[] = [];
     const missed = new Set<Generation>();
     for (const name of all) {
-      if ((isBounded && !descriptors.canLend) || !this.open(name, opened)) missed.add(name.generation);
+      if (descriptors.lent >= mostLent || !this.open(name, opened)) missed.add(name.generation);
     }
     if (missed.size > 0) this.gaps.add(missed);
     return () => {

@@ -34,7 +34,7 @@ import { defaultDescriptorLimit, syncfsReportsErrors } from './descriptor-limits
 import { DescriptorCache } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
 import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
-import { ALWAYS_HELD, HeldObjects } from './held-objects.ts';
+import { HeldObjects } from './held-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
 import { LogThread } from './log-thread.ts';
@@ -82,8 +82,6 @@ export interface FileStoreOptions {
   readonly maxUnsynced?: number;
   /** Whether unsynced objects may be closed. By default only with `takeovers`, and if syncfs(2) reports their errors. */
   readonly closesUnsynced?: boolean;
-  /** Replaces `ALWAYS_HELD`. All processes of a store must use the same value. */
-  readonly alwaysHeld?: number;
   /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;
   /** The number of files that a volume syncs concurrently. The default follows the size of libuv's thread pool. */
@@ -176,13 +174,7 @@ export function storeIn(
     log: options.log ?? silentLog,
     descriptors,
     unsynced: new UnsyncedFiles({ limit: maxUnsynced, parallelism: syncParallelism, descriptors, closesUnsynced }),
-    held: new HeldObjects({
-      directory,
-      files,
-      descriptors,
-      closesUnsynced,
-      alwaysHeld: options.alwaysHeld ?? ALWAYS_HELD,
-    }),
+    held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
     fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, closesUnsynced }),
     syncParallelism,
     syncSlots: new SyncSlots(syncSlots),

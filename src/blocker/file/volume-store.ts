@@ -368,7 +368,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   async prepareHandOver(): Promise<void> {
-    if (this.namesOfUnsynced().length > this.parts.held.alwaysHeld) await this.sync();
+    if (this.namesOfUnsynced().length > this.parts.held.smallHoldSize) await this.sync();
   }
 
   watchUnsynced(): UnsyncedWatch {
