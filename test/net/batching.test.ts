@@ -92,12 +92,13 @@ it('moves large replies into a sink with no new buffers except those of the ciph
   const allocations = (['allocUnsafe', 'allocUnsafeSlow'] as const).map((name) => vi.spyOn(Buffer, name));
   const frees = vi.spyOn(ArrayBuffer.prototype, 'transfer');
   for (let i = 0; i < 8; i++) await read();
-  const allocatedBytes = allocations.flatMap((spy) => spy.mock.calls).reduce((sum, [size]) => sum + size, 0);
+  const sizes = allocations.flatMap((spy) => spy.mock.calls.map(([size]) => size));
   const freed = frees.mock.calls.length;
   vi.restoreAllMocks();
   expect(Buffer.compare(target, source)).toBe(0);
-  // A write that the kernel does not accept at once keeps its buffer of 256 KiB.
-  expect(allocatedBytes).toBeLessThan(4 * MIB);
+  // The kernel determines how many writes block, and each of those keeps its send buffer of four messages.
+  const allocatedBytes = sizes.filter((size) => size !== 4 * 65_537).reduce((sum, size) => sum + size, 0);
+  expect(allocatedBytes).toBeLessThan(MIB / 2);
   // Each MiB is at least 16 messages, at each end.
   expect(freed).toBeGreaterThanOrEqual(8 * 16 * 2);
   expect(dataEvents, 'chunks that Node allocated').toBe(0);
