@@ -9,6 +9,8 @@ import type { ServedVolume } from './serving/served-volume.ts';
 
 /** How long the map of an ended ownership may stay open while guests wait for the next owner. */
 export const CLOSE_WITHIN_MS = 1000;
+/** How long it stays open once their I/O is forwarded: closing its files would delay the requests that were held. */
+export const CLOSE_DELAY_MS = 20;
 
 export async function openMap(
   context: VolumeContext,

@@ -3,7 +3,7 @@
  * I/O in between. Events (a new registry record, a client, an ended session) only flag a change. One step at a time
  * then reconciles this process with the record, so that no two transitions interleave.
  */
-import { ArchipelagoError, assert, type Epoch, type Log, SerialQueue } from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, pause, SerialQueue } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
@@ -18,7 +18,7 @@ import { handOverVolume } from './handover.ts';
 import { OwnershipLease } from './lease.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
-import { CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
+import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
 import { type AttemptMessage, Preparations } from './preparation.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { dropShrunkSpace } from './shrink.ts';
@@ -382,8 +382,11 @@ export class Volume {
     await served.revoke((io) => this.admission.takeBackRevoked(io));
     this.servedVolume = null;
     this.ownership = null;
-    // Let guests connect to the next owner before the map is closed.
-    this.closing.begin(served, this.whenAdmitting(CLOSE_WITHIN_MS));
+    // Let guests resume at the next owner before the map is closed.
+    const resumed = this.whenAdmitting(CLOSE_WITHIN_MS).then(async () => {
+      if (this.admission.target instanceof RemoteVolume) await pause(this.context.clock, CLOSE_DELAY_MS);
+    });
+    this.closing.begin(served, resumed);
   }
 
   private async startForwarding(node: string, epoch: Epoch): Promise<void> {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { Cluster, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
 import type { Epoch, VolumeId } from '../../src/base/index.ts';
+import { CLOSE_DELAY_MS } from '../../src/volume/opening.ts';
 
 /** A volume 'v' on node a, whose store closes under the test's control. */
 class SlowToClose {
@@ -46,7 +47,7 @@ class SlowToClose {
   }
 }
 
-test("guests reach the next owner before the previous owner's map is closed", async () => {
+test("guests resume at the next owner before the previous owner's map is closed", async () => {
   const story = new SlowToClose();
   const { cluster } = story;
   await story.own('a');
@@ -61,8 +62,12 @@ test("guests reach the next owner before the previous owner's map is closed", as
   expect(story.beganToClose).toBe(false);
   cluster.node('b').behind = null;
   for (const see of behind) see();
-  await cluster.until(moved);
-  await cluster.until(write(a, 0, 2));
+  const written = write(a, 0, 2);
+  // No time passes in these turns.
+  await cluster.turns(100);
+  await Promise.all([moved, written]);
+  expect(story.beganToClose).toBe(false);
+  await cluster.turns(5, CLOSE_DELAY_MS);
   expect(story.beganToClose).toBe(true);
   expect(await cluster.until(read(a, 0))).toBe(2);
   story.closed();
