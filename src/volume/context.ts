@@ -8,6 +8,7 @@ import type { CompletedChanges, DedupWindows } from './forwarding/sequences.ts';
 import type { Lease } from './lease.ts';
 import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
+import type { BlockBudget } from './serving/block-budget.ts';
 import type { MergeRateLimiter } from './serving/merge.ts';
 
 /** The interface through which volumes change the registry. */
@@ -56,6 +57,7 @@ export interface VolumeContext {
   /** Staggers takeovers, because all volumes of a failed node need one at the same time. */
   readonly takeovers: Turns;
   readonly pageCache: PageCache;
+  readonly blockBudget?: BlockBudget;
   /** The lease of the current liveness epoch. A volume acquired now is served only while this lease is valid. */
   readonly lease: () => Lease;
   readonly bootId: string;

@@ -363,6 +363,7 @@ export class Volume {
       mergePolicy: createMergePolicy(context, this.records, this.record.id, checkpoint),
       fencing: { clock: context.clock, log },
       meter: context.meter ?? null,
+      blockBudget: context.blockBudget,
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();

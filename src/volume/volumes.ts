@@ -211,10 +211,18 @@ export class Volumes implements DeviceDirectory {
   private openSnapshot(record: VolumeRecord): OpenSnapshot {
     let opened = this.snapshots.get(record.id);
     if (!opened) {
-      const { blockStore, pageCache, meter = null } = this.context;
+      const { blockStore, pageCache, blockBudget, meter = null } = this.context;
       const pages = new PagedTree(blockStore, record.root, pageCache);
       const { sizeBytes, blockSizeBytes } = record;
-      const served = new ServedVolume({ blockStore, pages, owned: null, sizeBytes, blockSizeBytes, meter });
+      const served = new ServedVolume({
+        blockStore,
+        pages,
+        owned: null,
+        sizeBytes,
+        blockSizeBytes,
+        meter,
+        blockBudget,
+      });
       opened = { served, clients: 0, removed: false };
       this.snapshots.set(record.id, opened);
     }

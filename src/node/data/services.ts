@@ -8,6 +8,7 @@ import type { Link } from '../../net/index.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
+  BlockBudget,
   ClockedMergeRateLimiter,
   NodeLease,
   type RegistryPort,
@@ -58,6 +59,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     registry,
     blockStore: store,
     pageCache: new PageCache(),
+    blockBudget: new BlockBudget(),
     lease: () => lease.current,
     mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
     ioTimeoutMs: config.ioTimeoutMs,

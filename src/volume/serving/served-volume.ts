@@ -14,6 +14,7 @@ import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import { findExtents } from './allocation.ts';
 import { Block } from './block.ts';
+import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
 import { needsCopy } from './copy-on-write.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
@@ -32,9 +33,6 @@ import { Responses } from './responses.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 
-/** Cached blocks per volume. Each holds up to two open block objects. */
-const MAX_BLOCKS = 4096;
-
 export interface ServedVolumeOptions {
   readonly blockStore: BlockStore;
   readonly pages: PagedTree;
@@ -47,6 +45,8 @@ export interface ServedVolumeOptions {
   /** Needed for background fencing and for waiting for free space. Without it, no I/O waits for free space. */
   readonly fencing?: FenceOptions;
   readonly meter?: IoMeter | null;
+  /** The process-wide bound on cached blocks. Without it, the volume has a bound of its own. */
+  readonly blockBudget?: BlockBudget | undefined;
 }
 
 export class ServedVolume implements SplitOwner {
@@ -57,6 +57,7 @@ export class ServedVolume implements SplitOwner {
   private readonly subBlockBytes: number;
   private readonly blockStore: BlockStore;
   private readonly blocks = new Map<number, Block>();
+  private readonly blockBudget: BlockBudget;
   readonly merger: Merger | null;
   /**
    * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
@@ -72,6 +73,7 @@ export class ServedVolume implements SplitOwner {
 
   constructor(options: ServedVolumeOptions) {
     this.blockStore = options.blockStore;
+    this.blockBudget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
     this.pages = options.pages;
     this.owned = options.owned;
     this.meter = options.meter ?? null;
@@ -306,9 +308,10 @@ export class ServedVolume implements SplitOwner {
   }
 
   private remember(index: number, generation: number): Block {
-    if (this.blocks.size >= MAX_BLOCKS) this.forgetUnused();
+    if (this.blockBudget.isExhaustedFor(this.blocks.size)) this.forgetUnused();
     const block = new Block(index);
     this.blocks.set(index, block);
+    this.blockBudget.record(1);
     if (generation === MISSING) {
       this.load(block);
     } else {
@@ -338,7 +341,7 @@ export class ServedVolume implements SplitOwner {
   }
 
   private loadFailed(block: Block, error: ArchipelagoError): void {
-    this.blocks.delete(block.index);
+    this.forget(block.index);
     for (let io = block.queue.shift(); io !== null; io = block.queue.shift()) this.complete(io, error);
   }
 
@@ -386,12 +389,16 @@ export class ServedVolume implements SplitOwner {
     this.responses.ended();
   }
 
+  private forget(index: number): void {
+    if (this.blocks.delete(index)) this.blockBudget.record(-1);
+  }
+
   /** Second-chance eviction: blocks used since the last pass stay for one more. */
   private forgetUnused(): void {
     for (const [index, block] of this.blocks) {
       if (block.idle && !block.used) {
         block.releaseObjects();
-        this.blocks.delete(index);
+        this.forget(index);
       }
       block.used = false;
     }
@@ -492,6 +499,7 @@ export class ServedVolume implements SplitOwner {
       assert(block.idle, 'cached blocks are dropped only after a drain');
       block.releaseObjects();
     }
+    this.blockBudget.record(-this.blocks.size);
     this.blocks.clear();
   }
 
