@@ -26,9 +26,9 @@ import type { ObjectFile, ObjectOwner } from './object-file.ts';
 import { ObjectTable } from './object-table.ts';
 import type { FileStoreParts } from './parts.ts';
 import { closeKept, PendingSync, syncAndClose, syncPending } from './pending-sync.ts';
+import { RecentFailedSyncs } from './recent-failed-syncs.ts';
 import { discardCopy, settle } from './settling.ts';
 import { checkFenceOnServer } from './shared-fence.ts';
-import { failedSyncs } from './syncfs.ts';
 import { recordCache, recordFailures, recordOwner, successor, type TakenLog } from './takeover.ts';
 import { writeAll, writeWholeSync } from './transfer.ts';
 
@@ -63,6 +63,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private readonly objects: ObjectTable;
   private readonly journal: Journal;
   private readonly rounds: CoalescedRuns;
+  private readonly failedSyncs: RecentFailedSyncs;
   private readonly observer: VolumeStoreObserver;
   private pending = new PendingSync();
   /** True if a caller of the next sync needs the journal to be durable too. */
@@ -115,6 +116,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       log.segments.map(({ number, bytes }) => [number, bytes.byteLength]),
     );
     this.rounds = new CoalescedRuns(() => this.syncRound());
+    this.failedSyncs = new RecentFailedSyncs(parts);
     this.hasUnsyncedMarker = log.unsynced;
     this.knownFailures = log.knownFailures;
     this.adoptedFailures = log.adoptedFailures;
@@ -258,7 +260,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private async syncRound(): Promise<void> {
     await this.logSettled();
     if (this.failure !== null) throw this.failure;
-    const failures = failedSyncs(this.parts);
+    const failures = this.failedSyncs.read();
     // The markers describe the whole log, so they may change only after a sync that includes the journal.
     const changesMarkers = failures > this.knownFailures || this.lost !== null || this.hasUnsyncedMarker;
     const includesJournal = this.isJournalDue || changesMarkers;

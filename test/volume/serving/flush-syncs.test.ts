@@ -38,7 +38,8 @@ async function openMap(blockStore: BlockStore, number = 1, bootId = 'boot'): Pro
 /** A volume on the file store, whose first block is written and flushed. */
 async function serve() {
   const [directory, syncs] = [freshDirectory(), new FaultySyncs()];
-  const blockStore = await openFiles(directory, { files: syncs.files });
+  const clock = new ManualClock();
+  const blockStore = await openFiles(directory, { files: syncs.files, clock });
   const map = await openMap(blockStore);
   cleanups.push(async () => {
     syncs.resume();
@@ -46,7 +47,7 @@ async function serve() {
     await blockStore.close();
     removeDirectory(directory);
   });
-  const lease = new Lease(new ManualClock());
+  const lease = new Lease(clock);
   lease.extend(Number.POSITIVE_INFINITY);
   const owned = { map, epoch: 1 as Epoch, lease };
   const sizes = { sizeBytes: 100 * BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES };
@@ -80,7 +81,7 @@ async function serve() {
       await flush();
     }
   };
-  return { served, map, syncs, write, flush, count, repeat };
+  return { clock, served, map, syncs, write, flush, count, repeat };
 }
 
 const ANY = /./;
@@ -148,6 +149,17 @@ test('a failed early sync stops the volume, and a drain waits for it', async () 
   await served.stopAdmitting();
   expect([reports, map.failed?.code]).toEqual([1, 'io-error']);
   await expect(map.flush()).rejects.toThrow('durability is unknown');
+});
+
+test('frequent flushes list the failed syncfs calls only a few times in 100 ms', async () => {
+  const { clock, syncs, repeat } = await serve();
+  const readdir = vi.spyOn(syncs.files, 'readdirSync');
+  const countListings = () => readdir.mock.calls.filter(([path]) => path.endsWith('/syncs')).length;
+  await repeat(20, 1);
+  expect(countListings()).toBe(7);
+  clock.advance(100);
+  await repeat(1, 1);
+  expect(countListings()).toBe(8);
 });
 
 test('most flushes of a new map entry sync the journal once', async () => {
