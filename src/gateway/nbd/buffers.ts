@@ -6,6 +6,8 @@ import { assert } from '../../base/index.ts';
 
 /** The size of a buffer that holds many small requests or replies. */
 export const SMALL_BUFFER_BYTES = 256 * 1024;
+/** The smallest size class. With a larger one, the 64 KiB replies of a boot storm overflow the pool. */
+const MIN_BUFFER_BYTES = 64 * 1024;
 /** Added to each size, so that a power-of-two payload fits together with its header. */
 const HEADER_ALLOWANCE_BYTES = 4096;
 /** The maximum number of cached views per buffer, indexed by their position. */
@@ -62,7 +64,7 @@ export class BufferPool {
 
   /** Returns a buffer of at least `size` bytes, with one reference. */
   take(size: number): PooledBuffer {
-    const power = 32 - Math.clz32(Math.max(size - HEADER_ALLOWANCE_BYTES, SMALL_BUFFER_BYTES) - 1);
+    const power = 32 - Math.clz32(Math.max(size - HEADER_ALLOWANCE_BYTES, MIN_BUFFER_BYTES) - 1);
     const found = this.free[power]!.pop();
     if (found !== undefined) this.freeBytes -= found.size;
     const buffer = found ?? new PooledBuffer(2 ** power + HEADER_ALLOWANCE_BYTES);
