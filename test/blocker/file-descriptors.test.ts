@@ -162,6 +162,8 @@ describe('small transfers', () => {
     expect(await writes(again, 0, 4 * KIB)).toBe(false);
     // A partial page is read before it is written; a whole page is not.
     expect(await writes(again, 8 * KIB, 4 * KIB)).toBe(true);
+    // Writes of whole pages skip the bookkeeping.
+    expect(await writes(again, 8 * KIB, 512)).toBe(false);
     expect(await writes(again, 16 * KIB, 512)).toBe(false);
     expect(await writes(again, 16 * KIB, 512)).toBe(true);
     expect(await writes(again, 256 * KIB, 512)).toBe(true);

@@ -92,7 +92,7 @@ suite('a write-back failure', () => {
     expectBytes(readFileSync(pathOf(1)), pattern(1, WRITTEN));
   });
 
-  it('is reported to an owner that has closed the object, although another program has synced the file system', async () => {
+  it('is reported for a closed object, although another program has synced the file system', async () => {
     const its = await prepared(await open({ maxDescriptors: 2, takeovers: new Turns() }), 1);
     const others = [2, 3, 4, 5].map((index) => its.object(generationOf(1), index));
     for (const other of others) await done((waiter) => other.create(0, pattern(1, BLOCK), waiter));

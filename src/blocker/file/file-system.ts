@@ -79,9 +79,9 @@ export interface FileSystem {
   mountOf(path: string): string;
   /**
    * Makes durable everything that any process has written to the file system that holds `path`, and removes the file
-   * `marker` on success. The sync continues if this process dies. Without `fd`, it reports the write-back errors that no
-   * earlier call of any program has reported. With `fd`, a descriptor of `path`, it also reports all errors since that
-   * was opened or last used here.
+   * `marker` on success. The sync continues if this process dies. Without `fd`, it reports the write-back errors that
+   * no earlier call of any program has reported. With `fd`, a descriptor of `path`, it also reports all errors since
+   * that was opened or last used here.
    */
   syncfs(path: string, marker: string, fd?: number): Promise<void>;
 }

@@ -371,7 +371,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     const end = offset + length;
     const startedMs = this.parts.clock.nowMs();
     // A partial write to a page that is on disk but not cached makes the kernel read the page first.
-    const fills = ((offset | length) & PAGE_MASK) !== 0 && offset < this.size && !this.residency.covers(offset, length);
+    const isPartial = ((offset | length) & PAGE_MASK) !== 0;
+    const fills = isPartial && offset < this.size && !this.residency.covers(offset, length);
     if (offset > this.size) this.residency.markHole(this.size, offset);
     if (end > this.size) this.size = end;
     const { reserve, dataFiles } = this.parts;
@@ -389,7 +390,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       return refuse(waiter, this.failed('writing', error));
     }
     this.parts.backoff.took(startedMs, this.parts.clock.nowMs());
-    this.residency.mark(offset, length);
+    // Only partial writes consult the bitmap, and its CPU cache misses would slow down scattered whole pages.
+    if (isPartial) this.residency.mark(offset, length);
     this.recordChange();
     return true;
   }

@@ -80,7 +80,7 @@ export interface FileStoreOptions {
   readonly maxDescriptors?: number;
   /** The number of unsynced objects at which writes to other objects wait. */
   readonly maxUnsynced?: number;
-  /** Whether unsynced objects may be closed. By default only with `takeovers`, and if syncfs(2) reports their errors. */
+  /** Whether unsynced objects may be closed. By default only with `takeovers`, where syncfs(2) reports errors. */
   readonly closesUnsynced?: boolean;
   /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;

@@ -21,7 +21,7 @@ export function runSyncfs(path: string, marker: string, fd?: number): Promise<vo
   return run('setsid', ['sh', '-c', script, path, marker], fd);
 }
 
-/** Returns true if `runSyncfs` accepts a descriptor on this host. The probe passes an invalid one, so it syncs nothing. */
+/** Returns true if `runSyncfs` accepts a descriptor on this host. The probe's is invalid, so it syncs nothing. */
 export async function canSyncfsByDescriptor(): Promise<boolean> {
   if (SYSCALL === undefined) return false;
   const probe = `syscall(${SYSCALL}, -1); exit($! == ${constants.errno.EBADF} ? 0 : 1)`;

@@ -1,7 +1,7 @@
 /**
  * Runs syncfs(2) to make durable the data that dead owners left in the page cache, and objects that were closed before
- * their sync. The kernel reports a write-back error only to the first caller; the next syncfs succeeds although the data
- * is lost. The processes that use a store therefore share the outcomes through marker files:
+ * their sync. The kernel reports a write-back error only to the first caller; the next syncfs succeeds although the
+ * data is lost. The processes that use a store therefore share the outcomes through marker files:
  *
  *     syncs/running.<process>.<number>     exists from before a sync starts until it succeeds or is counted as failed
  *     syncs/failed.<count>                 the number of syncs that failed or ended without an outcome
@@ -53,7 +53,7 @@ export class FileSystemSyncs {
   private begun = 0;
   /** The error of this process's last failed sync, for messages. */
   private reason: unknown = null;
-  /** A descriptor of the store directory that is older than all writes of this process, and so receives their errors. */
+  /** A descriptor of the store directory that is older than this process's writes, and so receives their errors. */
   private errorDescriptor: number | null;
   private nextUsesErrorDescriptor = false;
   /** The marker of a failed sync until it is counted. The kernel will not report that error again. */
