@@ -34,7 +34,7 @@ const LONG_ONLY = [
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,platforms,reconnecting,restored-nodes,shared-directory}',
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{deduplication,image-clones,pithos-cluster,scrub-faults,upgraded-objects,versions-and-quotas}',
-    'blocker/file-variants',
+    'blocker/file-{read-helper,variants}',
     'raft/catch-up',
     'volume/random-operations',
   ),
@@ -43,7 +43,7 @@ const LONG_ONLY = [
 export const SYSTEM = [
   ...without(files('e2e/*'), MAIN_JOB, SYSTEM_ON_CEPH, LONG_ONLY),
   ...files(
-    'blocker/file-{gluster,read-helper,remount,space,write-back}',
+    'blocker/file-{gluster,remount,space,write-back}',
     'chaos/recorded-seeds/*',
     'docs/alerts',
     'gateway/cli/{attaching-qemu,transfer-qcow2}',
