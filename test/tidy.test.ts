@@ -33,6 +33,14 @@ const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; rea
     may: ['turns'],
     because: 'batches the frames of one iteration; no decision depends on the timing',
   },
+  'src/blocker/rados/change-queue.ts': {
+    may: ['turns'],
+    because: 'joins the writes of one iteration; no decision depends on the timing',
+  },
+  'src/gateway/nbd/server.ts': {
+    may: ['turns'],
+    because: 'batches the replies of one iteration; no decision depends on the timing',
+  },
 };
 
 interface Rule {
