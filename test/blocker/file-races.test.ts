@@ -2,7 +2,7 @@
  * Races with other processes, which require a second check: in a takeover, in a reader of a log, and at the end of an
  * owner's sync.
  */
-import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
@@ -214,6 +214,14 @@ describe('an owner', () => {
     expect(isDurable).toBe(false);
     rmSync(marker);
     await sync;
+  });
+
+  it('does not count a sync that a power failure interrupted as failed', async () => {
+    await owner(store, 1, 1);
+    writeFileSync(`${directory}/syncs/running.earlier-boot.pid:[1].1.1.another.1`, '');
+    const next = await owner(store, 1, 2, false);
+    await next.sync();
+    expect(readdirSync(`${directory}/syncs`).filter((name) => /failed|earlier-boot/.test(name))).toEqual([]);
   });
 
   it('closes only after its operations in flight have completed', async () => {

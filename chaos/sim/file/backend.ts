@@ -64,6 +64,10 @@ export class FileBackend implements StorageBackend {
     return this.disk.operations;
   }
 
+  get hasFailedSync(): boolean {
+    return [...(this.below('syncs')?.entries.keys() ?? [])].some((name) => name.startsWith('failed.'));
+  }
+
   open(seed: number): SteppedStore {
     const { isShared = false, plant } = this.options;
     const pid = ++this.lastPid;

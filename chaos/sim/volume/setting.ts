@@ -47,6 +47,8 @@ export interface StorageBackend {
   readonly operations: number;
   /** True if write-backs can fail. The page cache keeps the data for a while. */
   readonly losesWrites: boolean;
+  /** True once a file system sync counts as failed, as it does if its process died before it had a result. */
+  readonly hasFailedSync?: boolean;
   open(seed: number): SteppedStore;
   hasHeader(volume: VolumeId): boolean;
   /** Writes back a random subset. Returns true if the page cache has dropped data whose write-back failed. */

@@ -112,7 +112,7 @@ export class VolumeSimulation {
    * result.
    */
   get mayFail(): boolean {
-    return this.options.faults || this.abortedTakeovers > 0;
+    return this.options.faults || this.abortedTakeovers > 0 || this.disk.hasFailedSync === true;
   }
 
   get merges(): number {

@@ -130,7 +130,11 @@ export class FileSystemSyncs {
       for (const name of running) {
         const runner = runnerOf(name);
         if (runner === null || runner.store === process.store) running.delete(name);
-        else if (clock.nowMs() - sinceMs > (isDead(runner) ? ORPHAN_WAIT_MS : LONGEST_WAIT_MS)) {
+        else if (runner.bootId !== process.bootId) {
+          // The data that this sync covered went with the page cache, so its result says nothing about ours.
+          await files.promises.rm(`${this.directory}/${name}`, { force: true });
+          running.delete(name);
+        } else if (clock.nowMs() - sinceMs > (isDead(runner) ? ORPHAN_WAIT_MS : LONGEST_WAIT_MS)) {
           await this.countAsFailed(`${this.directory}/${name}`);
           running.delete(name);
         }
