@@ -81,7 +81,7 @@ export class DescriptorCache {
   private readonly holders = new Set<DescriptorHolder>();
   /**
    * The position of the oldest holder. A new iterator would first have to skip the gaps that all earlier evictions have
-   * left in the set. An iterator that stands still retains the set's old tables, so other removals discard it.
+   * left in the set. An idle iterator retains the set's old tables, so other removals discard it.
    */
   private oldest: Iterator<DescriptorHolder> | null = null;
   /** The number of descriptors that are open outside the cache, at its expense. */
