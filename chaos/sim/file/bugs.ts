@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 102,
+    seed: 23,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -55,7 +55,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 57,
+    seed: 14,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -70,7 +70,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 20,
+    seed: 60,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -94,7 +94,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 5,
+    seed: 3,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
@@ -108,7 +108,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 57,
+    seed: 194,
     caughtBy: 'corrupt',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -136,7 +136,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 125,
+    seed: 303,
     caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
@@ -147,7 +147,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 2,
+    seed: 27,
     caughtBy: 'corrupt',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -158,7 +158,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'remount-not-noticed',
     mistake: 'the page cache is assumed to be intact until a reboot, even after a remount',
-    seed: 3,
+    seed: 29,
     caughtBy: 'corrupt',
     calls(calls) {
       calls.mountOf = () => 'the same';
@@ -167,7 +167,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'mount-noted-too-early',
     mistake: 'a copied log is marked with the current mount before its owner has recorded the takeover',
-    seed: 69,
+    seed: 26,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -179,7 +179,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'failed-whole-sync-forgotten',
     losesWrites: true,
     mistake: 'a file system sync does not check whether another process has consumed a write-back error',
-    seed: 15,
+    seed: 234,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -190,8 +190,8 @@ export const BUGS: readonly FileBug[] = [
     name: 'unsynced-object-closed',
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
-    seed: 111,
-    caughtBy: 'snapshots-never-change',
+    seed: 363,
+    caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
         const store = map.store as FileVolumeStore;
@@ -203,7 +203,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'damaged-copy-used',
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
-    seed: 408,
+    seed: 30,
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -227,7 +227,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'other-host-taken-for-dead',
     isShared: true,
     mistake: 'an owner counts as dead because its log names another boot',
-    seed: 7,
+    seed: 34,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);

@@ -17,7 +17,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'write-answered-before-its-record',
     mistake: 'a change is recorded after its write was acknowledged',
-    seed: 6,
+    seed: 5,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -71,7 +71,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-syncs-journal-only',
     mistake: 'a flush syncs the journal and not the data',
-    seed: 4,
+    seed: 12,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -129,7 +129,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'handover-forgets-unsynced',
     mistake: "the new owner does not sync the previous owner's writes",
-    seed: 11,
+    seed: 13,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

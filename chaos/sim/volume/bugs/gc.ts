@@ -33,7 +33,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
-    seed: 1,
+    seed: 16,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -81,7 +81,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'removed-volume-leaves-its-log',
     mistake: 'GC does not delete the log of a volume that was removed while its owner crashed',
-    seed: 4,
+    seed: 1,
     caughtBy: 'all-dead-objects-freed',
     hooks: {
       collection(collection) {

@@ -113,7 +113,7 @@ export const RANDOMIZED_LEASE_BUGS: readonly RandomizedBug[] = [
   {
     name: 'lease-before-applied',
     mistake: 'a node uses a lease before it has applied the entries committed before the grant',
-    seed: 11,
+    seed: 37,
     caughtBy: 'guest-errors',
     control: (bugTarget) =>
       wrap(
