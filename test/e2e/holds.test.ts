@@ -50,6 +50,7 @@ requireTools(['qemu-io'])('open modes of a volume', () => {
       });
 
       // One node can open and close the volume on behalf of any other.
+      await cluster.ready('n1');
       const n3 = new RawAdminClient(cluster.node('n3').adminSocket, systemClock);
       const openFor = (node: string) => n3.call('POST', '/v1/volumes/disk/open', { sticky: true, node });
       await expect(openFor('n9')).rejects.toMatchObject({ code: 'not-found' });
