@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 23,
+    seed: 68,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
