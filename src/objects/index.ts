@@ -1,3 +1,4 @@
+export { parseAccessKey, type Signer, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl } from './auth/acl.ts';
 export { Authentication, type Identity, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';

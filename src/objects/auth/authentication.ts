@@ -1,6 +1,7 @@
-/** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token. */
+/** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token or signature. */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/index.ts';
+import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
 import { KeyChecks } from './key-checks.ts';
 import { DUMMY_HASH, verifyGeneratedKey, verifyKey } from './keys.ts';
 import { fingerprintKey, readToken, signToken } from './tokens.ts';
@@ -40,9 +41,17 @@ export interface UserRecord {
   readonly changedAtMs: number;
 }
 
+/** A user with the secrets of the cluster. */
+export interface UserSecrets {
+  readonly user: UserRecord;
+  readonly tokenSecret: string;
+  /** Absent or null until the first S3 keys are issued. */
+  readonly s3Secret?: string | null;
+}
+
 export interface UserDirectory {
-  /** Returns the user and the token secret, or null for an unknown user. Fails with `unavailable` without a quorum. */
-  user(account: string, name: string): Promise<{ user: UserRecord; tokenSecret: string } | null>;
+  /** Returns null for an unknown user. Fails with `unavailable` without a quorum. */
+  user(account: string, name: string): Promise<UserSecrets | null>;
   hasUsers(account: string): Promise<boolean>;
   /** Null while the cluster has no user. */
   tokenSecret(): Promise<string | null>;
@@ -60,6 +69,8 @@ export class Authentication {
   /** The expiry time of each verified key, by a digest that discloses neither the key nor its hash. */
   private readonly verified = new Map<string, number>();
   private readonly identified = new Map<string, { readonly identity: Identity; readonly untilMs: number }>();
+  /** By access key. */
+  private readonly signers = new Map<string, { readonly signer: Signer; readonly untilMs: number }>();
   /** Until when each account is known to have a user. */
   private readonly openAccounts = new Map<string, number>();
   private readonly checks = new KeyChecks();
@@ -116,6 +127,37 @@ export class Authentication {
     if (identity !== null && token !== undefined)
       this.identified.set(token, { identity, untilMs: nowMs + REVOCATION_MS });
     return identity;
+  }
+
+  /**
+   * Returns the user of an S3 access key, if `isSignedWith` accepts that user's secret key. An acceptance may be stale
+   * by up to `REVOCATION_MS`. A refusal never is, so a new key works at once.
+   */
+  async identifySigner(
+    accessKey: string,
+    isSignedWith: (secretKey: string) => boolean,
+  ): Promise<Signer | 'unknown' | 'mismatch'> {
+    const nowMs = this.clock.nowMs();
+    const known = this.signers.get(accessKey);
+    if (known !== undefined && known.untilMs > nowMs && isSignedWith(known.signer.secretKey)) return known.signer;
+    const signer = await this.findSigner(accessKey);
+    if (signer === null) return 'unknown';
+    if (!isSignedWith(signer.secretKey)) return 'mismatch';
+    if (this.signers.size >= MAX_REMEMBERED) this.signers.clear();
+    this.signers.set(accessKey, { signer, untilMs: nowMs + REVOCATION_MS });
+    return signer;
+  }
+
+  /** Returns the current rights of a signer, or null if its keys are no longer valid. Bypasses the cache. */
+  async confirmSigner({ accessKey, secretKey }: Signer): Promise<Identity | null> {
+    const current = await this.findSigner(accessKey);
+    return current?.secretKey === secretKey ? current.identity : null;
+  }
+
+  private async findSigner(accessKey: string): Promise<Signer | null> {
+    const parsed = parseAccessKey(accessKey);
+    const found = parsed && (await this.users.user(parsed.account, parsed.name));
+    return found?.s3Secret ? { ...s3KeysOf(found.s3Secret, found.user), identity: identityFor(found.user) } : null;
   }
 
   /** Whether the account has a user. The removal of its last user is noticed within `REVOCATION_MS`. */

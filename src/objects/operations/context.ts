@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../base/index.ts';
+import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
@@ -23,6 +24,8 @@ export interface ObjectCore {
 
 export interface Credentials {
   readonly token: string | undefined;
+  /** The user whose S3 keys signed the request. It takes the place of a token. */
+  readonly signer?: Signer;
   /** For a temporary URL: tests whether `key` signed this request, and the URL is valid at `wallMs`. */
   readonly isSignedWith: ((key: string, wallMs: number) => boolean) | null;
   readonly referer: string | undefined;
@@ -160,7 +163,9 @@ export async function confirmAuthorized(context: RequestContext): Promise<void> 
   if (core.clock.nowMs() - context.openedMs <= REVOCATION_MS) return;
   const wallMs = context.wallMs - REVOCATION_MS;
   const [identity, found] = await Promise.all([
-    core.authentication.identifyAt(credentials.token, wallMs),
+    credentials.signer
+      ? core.authentication.confirmSigner(credentials.signer)
+      : core.authentication.identifyAt(credentials.token, wallMs),
     lookUp(core, resource, context.principal),
   ]);
   await admit({ ...context, found, principal: principalOf({ ...context, found }, identity, wallMs) }).catch((error) => {

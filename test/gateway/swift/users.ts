@@ -1,6 +1,7 @@
 /** The cluster's users in memory, behind the real `Authentication`. */
 import { scryptSync } from 'node:crypto';
 import type { Clock } from '../../../src/base/index.ts';
+import { s3KeysOf } from '../../../src/objects/auth/access-keys.ts';
 import { Authentication, type UserDirectory, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import type { RequestHeaders } from './client.ts';
 
@@ -12,6 +13,7 @@ const COST = 2;
 /** Users are named `ACCOUNT:USER`. */
 export class Users implements UserDirectory {
   readonly authentication: Authentication;
+  s3Secret = 'ef'.repeat(32);
   private readonly users = new Map<string, UserRecord>();
   private salts = 0;
 
@@ -21,7 +23,7 @@ export class Users implements UserDirectory {
 
   async user(account: string, name: string): ReturnType<UserDirectory['user']> {
     const user = this.users.get(`${account}:${name}`);
-    return user === undefined ? null : { user, tokenSecret: TOKEN_SECRET };
+    return user === undefined ? null : { user, tokenSecret: TOKEN_SECRET, s3Secret: this.s3Secret };
   }
 
   async hasUsers(account: string): Promise<boolean> {
@@ -43,6 +45,12 @@ export class Users implements UserDirectory {
       scryptSync(key, salt, 32, { cost: COST }).toString('base64url'),
     ].join(':');
     this.users.set(user, { account, name, role, keyHash, changedAtMs: 0 });
+  }
+
+  /** Returns a user's current S3 keys, in the form that the AWS SDK takes. */
+  s3Keys(user: string): { accessKeyId: string; secretAccessKey: string } {
+    const { accessKey, secretKey } = s3KeysOf(this.s3Secret, this.users.get(user)!);
+    return { accessKeyId: accessKey, secretAccessKey: secretKey };
   }
 
   remove(user: string): void {

@@ -1,0 +1,32 @@
+/**
+ * The access keys of S3. A signature can be verified only with the secret key itself, which is therefore derived from
+ * the user's record and a secret of the cluster. Nothing is stored for it, and it changes with the user's key.
+ */
+import { createHmac } from 'node:crypto';
+import type { Identity, UserRecord } from './authentication.ts';
+
+/** Neither account names nor user names can contain a `~`, and URLs need not escape it. */
+const ACCESS_KEY = /^([\w.-]{1,64})~([\w.-]{1,64})$/;
+/** The length of AWS's secret keys. In hexadecimal digits, which need no quoting anywhere, that makes 160 bits. */
+const SECRET_KEY_LENGTH = 40;
+
+export interface S3Keys {
+  readonly accessKey: string;
+  readonly secretKey: string;
+}
+
+/** The user who signed a request, with the keys that were valid then. */
+export interface Signer extends S3Keys {
+  readonly identity: Identity;
+}
+
+export function s3KeysOf(s3Secret: string, { account, name, keyHash }: UserRecord): S3Keys {
+  const digest = createHmac('sha256', Buffer.from(s3Secret, 'hex')).update(`${account}\n${name}\n${keyHash}`);
+  return { accessKey: `${account}~${name}`, secretKey: digest.digest('hex').slice(0, SECRET_KEY_LENGTH) };
+}
+
+/** Returns null for a key that no user can have. */
+export function parseAccessKey(accessKey: string): { account: string; name: string } | null {
+  const match = ACCESS_KEY.exec(accessKey);
+  return match && { account: match[1]!, name: match[2]! };
+}
