@@ -1,37 +1,24 @@
 /**
  * The NBD listening sockets. This process binds and holds them, and each data process in turn accepts from them. A
  * client that connects between two data processes waits in the listen backlog instead of being refused.
- *
- * Node has no documented way to hold a socket without accepting from it. This file uses the same internal function as
- * Node's cluster module.
  */
-import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
-import net from 'node:net';
-import { getSystemErrorName } from 'node:util';
 import { ArchipelagoError } from '../../base/index.ts';
+import { type BoundSocket, bindPath, bindPort } from '../../gateway/sockets/bound-socket.ts';
 import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
 import type { NbdEndpoints } from './messages.ts';
 
-interface BoundHandle {
-  readonly fd: number;
-  close(): void;
-}
-
-/** Returns a negative errno on failure. Port and family are -1 for a Unix socket. */
-type CreateServerHandle = (address: string, port: number, family: number) => BoundHandle | number;
-
 export class NbdSockets {
   /** The sockets by address, in the order in which data processes inherit them: the Unix socket first. */
-  private bound = new Map<string, BoundHandle>();
+  private bound = new Map<string, BoundSocket>();
 
   /** Binds exactly these sockets, and keeps those that are already bound. */
   async bind({ socket, access, listen }: NbdEndpoints): Promise<void> {
     const before = this.bound;
     // A change of group or mode requires a new socket.
     const unix = `${socket} ${access.group} ${access.mode}`;
-    const wanted = new Map<string, () => Promise<BoundHandle>>([
-      [unix, () => bindUnixSocket(socket, async () => bind(socket, -1, -1), access)],
+    const wanted = new Map<string, () => Promise<BoundSocket>>([
+      [unix, () => bindUnixSocket(socket, async () => bindPath(socket), access)],
     ]);
     if (listen !== null) wanted.set(`${listen.host} port ${listen.port}`, () => bindTcp(listen));
     for (const [place, handle] of before) {
@@ -40,7 +27,7 @@ export class NbdSockets {
       handle.close();
       before.delete(place);
     }
-    const bound = new Map<string, BoundHandle>();
+    const bound = new Map<string, BoundSocket>();
     for (const [place, make] of wanted) {
       const handle = before.get(place) ?? (await make());
       before.set(place, handle);
@@ -60,10 +47,9 @@ export class NbdSockets {
   }
 }
 
-async function bindTcp({ host, port }: { readonly host: string; readonly port: number }): Promise<BoundHandle> {
+async function bindTcp({ host, port }: { readonly host: string; readonly port: number }): Promise<BoundSocket> {
   try {
-    const { address, family } = await lookup(host);
-    return bind(address, port, family);
+    return await bindPort({ host, port });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const message = `cannot serve NBD on ${host} port ${port}: ${code}`;
@@ -72,11 +58,4 @@ async function bindTcp({ host, port }: { readonly host: string; readonly port: n
       cause: error,
     });
   }
-}
-
-function bind(address: string, port: number, family: number): BoundHandle {
-  const { _createServerHandle: create } = net as unknown as { _createServerHandle: CreateServerHandle };
-  const handle = create(address, port, family);
-  if (typeof handle !== 'number') return handle;
-  throw Object.assign(new Error(`bind ${getSystemErrorName(handle)} ${address}`), { code: getSystemErrorName(handle) });
 }
