@@ -303,12 +303,15 @@ export class Cluster {
 
   /** Returns the pid of a node's object gateway. */
   filesPid(name: string): number | null {
+    return this.gatewayPids(name)[0] ?? null;
+  }
+
+  /** Returns the pids of all processes of a node's object gateway. */
+  gatewayPids(name: string): number[] {
     const { pid } = this.daemon(name);
-    return (
-      livingProcesses().find(
-        ({ group, commandLine }) => group === pid && commandLine.includes('/src/node/objects/main.ts'),
-      )?.pid ?? null
-    );
+    return livingProcesses()
+      .filter(({ group, commandLine }) => group === pid && commandLine.includes('/src/node/objects/main.ts'))
+      .map((each) => each.pid);
   }
 
   /** Kills a node's data process with SIGKILL and returns its pid. The control process starts a new one. */

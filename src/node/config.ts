@@ -17,6 +17,7 @@ const DEFAULT_DRIFT_PART = 1 / 20;
 /** The election timeout must span this many heartbeats, or a single lost one would depose the leader. */
 const MIN_HEARTBEATS_PER_ELECTION = 3;
 const MAX_ERROR_CHARACTERS = 2_000;
+const HOST_LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i;
 
 export const nodeName = z
   .string()
@@ -102,8 +103,15 @@ const addressRange = z
     'must be an IP address or a CIDR range such as 10.0.0.0/24',
   );
 
+const domain = z
+  .string()
+  .refine(
+    (name) => name.length <= 253 && isIP(name) === 0 && name.split('.').every((label) => HOST_LABEL.test(label)),
+    'must be a host name such as s3.example.org, without a scheme or a port',
+  );
+
 const objectsSchema = z.strictObject({
-  listen: hostAndPort.optional().describe('HOST:PORT of the object gateway (Swift API). Disabled when absent'),
+  listen: hostAndPort.optional().describe('HOST:PORT of the object gateway (S3 and Swift). Disabled when absent'),
   cert: path.optional().describe('The TLS certificate chain, in PEM'),
   key: path.optional().describe('The private key of `cert`, in PEM'),
   insecure: z
@@ -120,6 +128,16 @@ const objectsSchema = z.strictObject({
       'IP addresses and CIDR ranges of proxies whose `X-Forwarded-Proto`, `-Host` and `-For` are trusted. ' +
         'When absent, loopback peers may set the first two',
     ),
+  domain: domain
+    .optional()
+    .describe('The host name under which S3 clients address a bucket as `BUCKET.DOMAIN`. Only path style when absent'),
+  processes: z.int().min(1).max(64).default(1).describe('The number of gateway processes, which share the port'),
+  accountRequestsPerSecond: z
+    .int()
+    .min(1)
+    .max(1_000_000)
+    .optional()
+    .describe("The rate limit for each account's requests to this node, over all processes. No limit when absent"),
   accessLog: path.optional().describe('File to which the gateway appends one JSON line per request. Off when absent'),
 });
 
@@ -272,6 +290,10 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
         tls: TlsFiles | null;
         publicUrl: string | null;
         trustedProxies: string[] | null;
+        /** In lower case. */
+        domain: string | null;
+        processes: number;
+        accountRequestsPerSecond: number | null;
         accessLog: string | null;
       })
     | null;
@@ -351,6 +373,9 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       publicUrl:
         given.objects.publicUrl === undefined ? null : new URL(given.objects.publicUrl).href.replace(/\/+$/, ''),
       trustedProxies: given.objects.trustedProxies ?? null,
+      domain: given.objects.domain?.toLowerCase() ?? null,
+      processes: given.objects.processes,
+      accountRequestsPerSecond: given.objects.accountRequestsPerSecond ?? null,
       accessLog: given.objects.accessLog === undefined ? null : absolute(given.objects.accessLog),
     },
     lease: derivedLease(given.lease),
@@ -419,6 +444,8 @@ function relationProblem({
     return "'objects.cert' and 'objects.key' belong together: set both or neither";
   if (objects.publicUrl !== undefined && objects.listen === undefined)
     return "'objects.publicUrl' needs 'objects.listen'";
+  if (objects.processes > 1 && store.kind === 'memory')
+    return "'objects.processes' must be 1 with the store 'memory', which processes cannot share";
   const gatewayHost = hostPort(objects.listen)?.host ?? 'localhost';
   if (!isLoopback(gatewayHost) && objects.cert === undefined && !objects.insecure) {
     return (

@@ -3,6 +3,7 @@ export { normalizeAcl } from './auth/acl.ts';
 export { Authentication, type Identity, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
+export { RateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
 export type {
   Committed,
   DeleteTarget,
@@ -92,6 +93,7 @@ export {
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
 export { setAccountQuota } from './operations/quotas.ts';
+export { countRequest } from './operations/rate-limit.ts';
 export * from './operations/sharing.ts';
 export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
 export * from './operations/versions.ts';

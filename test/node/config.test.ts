@@ -223,6 +223,13 @@ describe('node.toml', () => {
       `${TOP}${STORE}[objects]\nlisten = "0.0.0.0:80"`,
       "'objects.listen' on a non-loopback address needs",
     ],
+    ['a domain with a port', `${TOP}${STORE}[objects]\ndomain = "s3.example.org:80"`, 'must be a host name'],
+    ['an IP address as the domain', `${TOP}${STORE}[objects]\ndomain = "10.0.0.1"`, 'must be a host name'],
+    [
+      'several gateway processes on a store in memory',
+      `${TOP}[store]\nkind = "memory"\n[objects]\nprocesses = 2`,
+      "'objects.processes' must be 1",
+    ],
     [
       'HTTP on TCP without a token',
       `${TOP}${STORE}[http]\nlisten = "0.0.0.0:80"`,

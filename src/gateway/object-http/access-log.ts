@@ -2,7 +2,7 @@
  * The access log of the object gateway: one JSON line for each request, appended to a file in batches. Requests never
  * wait for it. If the file is slow or cannot be written, lines are dropped and counted.
  */
-import { appendFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { abbreviate, type Clock, escapeJsonControls, type Log } from '../../base/index.ts';
 import { split } from './exchange.ts';
 import type { RequestRecord } from './monitor.ts';
@@ -70,7 +70,7 @@ export class AccessLog {
     this.pendingLength = 0;
     try {
       // A failed write may have left half a line.
-      await appendFile(file, `${this.hasFailed ? '\n' : ''}${lines.join('\n')}\n`, { mode: 0o640 });
+      await append(file, Buffer.from(`${this.hasFailed ? '\n' : ''}${lines.join('\n')}\n`));
       this.hasFailed = false;
     } catch (error) {
       this.droppedLines += lines.length;
@@ -79,6 +79,16 @@ export class AccessLog {
     }
     this.isFlushing = false;
     this.schedule();
+  }
+}
+
+/** `appendFile` splits its data into several writes, between which another gateway process could append its lines. */
+async function append(file: string, bytes: Buffer): Promise<void> {
+  const handle = await open(file, 'a', 0o640);
+  try {
+    for (let at = 0; at < bytes.byteLength; ) at += (await handle.write(bytes, at)).bytesWritten;
+  } finally {
+    await handle.close();
   }
 }
 

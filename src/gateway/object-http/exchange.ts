@@ -41,9 +41,10 @@ export interface HttpResponse {
   readonly user?: string | null;
 }
 
-/** A plain text response. Status 503 asks the client to retry after a second. */
+/** A plain text response. Statuses 429 and 503 ask the client to retry after a second. */
 export function text(status: number, body: string, more: HttpResponse['headers'] = {}): HttpResponse {
-  const headers = { 'content-type': 'text/plain; charset=utf-8', ...(status === 503 && { 'retry-after': 1 }), ...more };
+  const isBusy = status === 429 || status === 503;
+  const headers = { 'content-type': 'text/plain; charset=utf-8', ...(isBusy && { 'retry-after': 1 }), ...more };
   return { status, headers, body: `${body}\n` };
 }
 

@@ -40,6 +40,8 @@ const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Se
 export interface ObjectServerOptions extends ProxyOptions {
   readonly host: string;
   readonly port: number;
+  /** An inherited socket that is bound to the address. Other processes may accept from it too. */
+  readonly fd?: number;
   /** Null for plain HTTP. */
   readonly tls: TlsFiles | null;
   readonly handler: ProtocolHandler;
@@ -129,7 +131,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   server.setTimeout(IDLE_TIMEOUT_MS, (socket) =>
     paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy(),
   );
-  const boundPort = await listenAt(server, { host, port }, 'objects.listen');
+  const boundPort = await listenAt(server, options, 'objects.listen');
   return { port: boundPort, countConnections: () => connections.count, reload, close: () => close(server) };
 }
 

@@ -61,21 +61,28 @@ export async function listenOnTcp(
   };
 }
 
-/** Resolves to the bound port. `key` is the setting in node.toml that the error names. */
+/**
+ * Resolves to the bound port. `key` is the setting in node.toml that the error names. With `fd`, the server uses that
+ * socket, which another process has bound to the address.
+ */
 export async function listenAt(
   server: Server,
-  { host, port }: { host: string; port: number },
+  { host, port, fd }: { host: string; port: number; fd?: number | undefined },
   key: string,
 ): Promise<number> {
   try {
-    await listen(server, { host, port });
+    await listen(server, fd === undefined ? { host, port } : { fd });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
-      throw ArchipelagoError.from(error, `cannot listen on ${host} port ${port}`);
-    const hint = `change ${key} in node.toml, or stop the other program`;
-    throw new ArchipelagoError('in-use', `port ${port} on ${host} is in use`, { hint, cause: error });
+    throw listenError(error, { host, port }, key);
   }
   return (server.address() as AddressInfo).port;
+}
+
+export function listenError(error: unknown, { host, port }: { host: string; port: number }, key: string) {
+  if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
+    return ArchipelagoError.from(error, `cannot listen on ${host} port ${port}`);
+  const hint = `change ${key} in node.toml, or stop the other program`;
+  return new ArchipelagoError('in-use', `port ${port} on ${host} is in use`, { hint, cause: error });
 }
 
 /** Compares in constant time. */
@@ -99,7 +106,7 @@ function refusalLog(log: Log): (request: IncomingMessage) => void {
   };
 }
 
-function listen(server: Server, where: ListenOptions): Promise<void> {
+function listen(server: Server, where: ListenOptions | { fd: number }): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen(where, () => {

@@ -44,6 +44,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'bad-range': [416, 'A copy takes a single range, which must be within the source.'],
   'md5-mismatch': [422, 'The ETag of the request does not match the MD5 of its body.'],
   'hashmap-mismatch': [422, 'The ETag of the request is neither the ETag nor the Merkle hash of the hashmap.'],
+  'rate-limited': [429, 'The account has exceeded its request rate. Send the request again later.'],
   'needs-upgrade': [501, 'This feature is available after an administrator has run `cluster upgrade --finish`.'],
   'stale-source': [503, 'The source of the data changed during the request. Send it again.'],
   'hashmaps-busy': [503, 'Too many requests with long hashmaps are in flight. Send it again.'],

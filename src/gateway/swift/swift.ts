@@ -143,8 +143,10 @@ export class Swift implements http.ProtocolHandler {
       return unauthorized(prefixed.account, 'X-Auth-Token is missing, invalid or expired. Authenticate at /auth/v1.0.');
     if (!hasPrefix) throw new core.ObjectError('forbidden');
     const resource = { ...prefixed, account: prefixed.account.slice(ACCOUNT_PREFIX.length) };
-    if (identity !== null && resource.container !== null && resource.name === null && isBlockUpload(request))
+    if (identity !== null && resource.container !== null && resource.name === null && isBlockUpload(request)) {
+      await core.countRequest(this.core, identity.account);
       return handleBlockUpload(request, this.core, identity);
+    }
     const ignoresSignature = method !== 'COPY' && core.isVirtual(this.core, resource);
     const isSignedWith = ignoresSignature ? null : signatureTest(request, resource);
     const context = await core.openRequest(

@@ -58,7 +58,7 @@ import { ControlCounts } from './metrics/counts.ts';
 import { NodeMetrics } from './metrics/metrics.ts';
 import { StoreSpace } from './metrics/store-space.ts';
 import { nodeHandlers } from './node-handlers.ts';
-import { ObjectChild } from './object-child.ts';
+import { ObjectGateway } from './object-gateway.ts';
 import { proposeUntilKnown } from './proposing.ts';
 
 /** The timeout of the read barrier in `settle`. */
@@ -129,7 +129,7 @@ class ControlProcess {
   private readonly scrubSchedule: ScrubSchedule;
   private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
-  private readonly objectGateway: ObjectChild;
+  private readonly objectGateway: ObjectGateway;
   private readonly callIndex: IndexCaller;
   private readonly initialLevel: InitialLevel | null;
   /** True if the node has been drained since its start. */
@@ -159,7 +159,7 @@ class ControlProcess {
     });
     const { request } = this.child;
     this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
-    this.objectGateway = new ObjectChild({ ...shared, barrier });
+    this.objectGateway = new ObjectGateway({ ...shared, barrier });
     this.liveness = new NodeLiveness({
       ...shared,
       leases: () => this.leases,
@@ -361,10 +361,7 @@ class ControlProcess {
       isReady: () => this.ready,
       store: () => this.store(),
       dataStatistics: () => child.request('figures', {}),
-      gatewayStatistics: () =>
-        this.config.objects === null || registry.tokenSecret === null
-          ? null
-          : this.objectGateway.request('statistics', {}),
+      gatewayStatistics: () => this.objectGateway.statistics(),
     });
   }
 
@@ -468,7 +465,7 @@ class ControlProcess {
         reaches: ({ node }) => this.links.isConnected(node),
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
         collectNow: () => this.gcSchedule.collectNow(),
-        releaseGenerations: () => this.objectGateway.request('releaseGenerations', {}),
+        releaseGenerations: () => this.objectGateway.releaseGenerations(),
         heartbeat: (heartbeat) => this.leases?.renew(heartbeat) ?? null,
       },
     });

@@ -1,18 +1,14 @@
-/** Supervises the object gateway. It starts with the first user, because no client can authenticate before that. */
+/** Supervises one process of the object gateway, and serves its queries. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
+import type { ArchipelagoError, Clock, Log } from '../../base/index.ts';
+import type { RequestBudgets } from '../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import {
-  type GatewayControlMethods,
-  type GatewayMethods,
-  type LayoutRequest,
-  OBJECT_GATEWAY,
-  type ObjectDisk,
-} from '../objects/methods.ts';
+import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../objects/methods.ts';
 import { OBJECT_NODE_FLAGS } from '../runtime.ts';
+import type { GatewaySocket } from './gateway-socket.ts';
 import { Supervisor } from './supervisor.ts';
 
 export interface ObjectChildOptions {
@@ -24,38 +20,53 @@ export interface ObjectChildOptions {
   readonly log: Log;
 }
 
+/** What the processes of a gateway share. */
+interface GatewayGroup {
+  readonly socket: GatewaySocket;
+  /** Null without a rate limit. */
+  readonly budgets: RequestBudgets | null;
+  /** Called after a process has exited and released the socket. */
+  readonly exited: (child: ObjectChild) => void;
+}
+
 export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethods> {
   protected readonly peer = OBJECT_GATEWAY;
   private readonly options: ObjectChildOptions;
-  private isLaunched = false;
+  private readonly group: GatewayGroup | null;
 
-  constructor(options: ObjectChildOptions) {
+  /** Without a group, it only serves queries. */
+  constructor(options: ObjectChildOptions, group: GatewayGroup | null = null) {
     super(options);
     this.options = options;
+    this.group = group;
   }
 
-  /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
-  update(): void {
-    const { config, registry } = this.options;
-    if (config.objects === null || registry.tokenSecret === null || this.isLaunched || this.stopping) return;
-    this.isLaunched = true;
-    this.launch().catch(() => undefined); // logged, and the next attempt follows
-  }
-
-  /** Makes the gateway lay out the disk in a stored object. */
-  async layOut(request: LayoutRequest): Promise<ObjectDisk | null> {
-    if (this.options.config.objects === null) {
-      throw new ArchipelagoError('unavailable', 'this node runs no object gateway', {
-        hint: "use another node, or set 'objects.listen' in node.toml",
-      });
-    }
-    return this.request('layOut', request);
+  start(): void {
+    if (!this.stopping) this.launch().catch(() => undefined); // logged, and the next attempt follows
   }
 
   protected async spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: MessagePort }> {
-    const child = fork(new URL('../objects/main.ts', import.meta.url), { execArgv: [...OBJECT_NODE_FLAGS], env });
-    await once(child, 'spawn');
-    return { pid: child.pid!, port: child };
+    const { socket, exited } = this.group!;
+    const fd = await socket.acquire();
+    try {
+      const child = fork(new URL('../objects/main.ts', import.meta.url), {
+        execArgv: [...OBJECT_NODE_FLAGS],
+        env,
+        // The last entry becomes `LISTENER_DESCRIPTOR`.
+        stdio: ['inherit', 'inherit', 'inherit', 'ipc', fd],
+      });
+      await once(child, 'spawn');
+      child.once('disconnect', () => {
+        socket.release();
+        exited(this);
+      });
+      // The node may have begun to stop during the waits.
+      if (this.stopping) child.kill('SIGKILL');
+      return { pid: child.pid!, port: child };
+    } catch (error) {
+      socket.release();
+      throw error;
+    }
   }
 
   /** Does not wait for `start`: the gateway holds back requests until it has opened the store. */
@@ -69,11 +80,6 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     );
   }
 
-  /** Makes the object gateway reload its certificate. */
-  reload(): void {
-    this.channel?.notify('reload', {});
-  }
-
   stop(): void {
     this.stopping = true;
     this.kill();
@@ -85,6 +91,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       const user = registry.user(account, name);
       return user === null || registry.tokenSecret === null ? null : { user, tokenSecret: registry.tokenSecret };
     },
+    takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     level: () => this.options.registry.level,
     hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
     tokenSecret: async () => (await this.current()).tokenSecret,

@@ -76,7 +76,8 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
       await this.initialize(channel);
       if (this.child === child) this.channel = channel;
     } catch (error) {
-      this.log.error({ error: String(error) }, `${this.peer.name} could not be started`);
+      const details = error instanceof ArchipelagoError && { code: error.code, hint: error.hint };
+      this.log.error({ error: String(error), ...details }, `${this.peer.name} could not be started`);
       // Once a child has been spawned, only its exit schedules the next one.
       if (spawned === null) this.launchLater();
       else if (this.child === spawned) this.kill();

@@ -1,6 +1,6 @@
 /**
- * The object gateway. It accesses the store directly, so that volume I/O never waits behind a download. It owns nothing
- * and may crash at any time: the control process supervises it and serves its registry queries.
+ * A process of the object gateway. It accesses the store directly, so that volume I/O never waits behind a download. It
+ * owns nothing and may crash at any time: the control process supervises it and serves its registry queries.
  */
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -15,6 +15,7 @@ import {
   GatewayGenerations,
   ObjectData,
   objectCalls,
+  RateLimiter,
   RECEIPTS_LEVEL,
   upgradeCheck,
 } from '../../objects/index.ts';
@@ -27,7 +28,13 @@ import { openStore } from '../open-store.ts';
 import { VERSION } from '../version.ts';
 import { DiskLayouts } from './disk-layouts.ts';
 import { IndexClient } from './index-client.ts';
-import { FILES_SOCKET, GATEWAY_CONTROL, type GatewayControlMethods, type GatewayMethods } from './methods.ts';
+import {
+  FILES_SOCKET,
+  GATEWAY_CONTROL,
+  type GatewayControlMethods,
+  type GatewayMethods,
+  LISTENER_DESCRIPTOR,
+} from './methods.ts';
 import { SnapshotObjects } from './snapshot-objects.ts';
 
 /** The total buffer memory of all uploads. Further uploads wait. */
@@ -37,6 +44,7 @@ const UPLOAD_BYTES = 128 << 20;
 const disks = Promise.withResolvers<DiskLayouts>();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
+let rateLimiter: RateLimiter | undefined;
 let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
@@ -49,9 +57,11 @@ const handlers: Handlers<GatewayMethods> = {
     const droppedLogLines = accessLog?.droppedLines ?? null;
     const checksumMismatches = data.reader.mismatches;
     return {
+      processes: 1,
       connections: server.countConnections(),
       droppedLogLines,
       checksumMismatches,
+      rateLimited: rateLimiter?.refusals ?? null,
       operations: monitor.statistics(),
     };
   },
@@ -96,14 +106,16 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   });
   releaseGenerations = () => data.retireSharedGeneration().then(() => generations.report());
   const authentication = new Authentication(users, systemClock);
-  const core = { authentication, index, data, virtual, clock: systemClock };
+  const objects = config.objects!;
+  if (objects.accountRequestsPerSecond !== null)
+    rateLimiter = new RateLimiter((budget) => send('takeRequests', { budget }), systemClock);
+  const core = { authentication, rateLimiter, index, data, virtual, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
   const isUpgraded = async () => (await send('level', {})) >= RECEIPTS_LEVEL;
   const handler = new Swift(core, VERSION, isUpgraded);
-  const objects = config.objects!;
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
-  const server = await startObjectServer({ ...objects, handler, log, monitor });
+  const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor });
   listening = { server, monitor, accessLog, data };
   log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
   return { port: server.port };

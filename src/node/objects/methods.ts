@@ -1,6 +1,6 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 import type { OperationStatistics } from '../../gateway/object-http/monitor.ts';
-import type { DiskMap, DiskQuery } from '../../objects/index.ts';
+import type { DiskMap, DiskQuery, RequestGrant } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -19,6 +19,8 @@ export const GATEWAY_CONTROL = {
     user: method<{ account: string; name: string }, { user: User; tokenSecret: string } | null>(LOOKUP),
     /** The feature level that this node has applied. It needs no quorum. */
     level: method<None, number>(LOOKUP),
+    /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */
+    takeRequests: method<{ budget: string }, RequestGrant>({ timeoutMs: Number.POSITIVE_INFINITY }),
     hasUsers: method<{ account: string }, boolean>(LOOKUP),
     /** Returns null while the cluster has no user. */
     tokenSecret: method<None, string | null>(LOOKUP),
@@ -34,6 +36,9 @@ export const GATEWAY_CONTROL = {
  * limited.
  */
 export const FILES_SOCKET = 'files.sock';
+
+/** The listening socket that a gateway process inherits, after stdio and the IPC channel. */
+export const LISTENER_DESCRIPTOR = 4;
 
 export const OBJECT_GATEWAY = {
   name: 'the object gateway of this node',
@@ -58,10 +63,13 @@ export type GatewayControlMethods = typeof GATEWAY_CONTROL.methods;
 export type GatewayMethods = typeof OBJECT_GATEWAY.methods;
 
 export interface GatewayStatistics {
+  readonly processes: number;
   readonly connections: number;
   /** Null if the access log is off. */
   readonly droppedLogLines: number | null;
   readonly checksumMismatches: number;
+  /** The requests that the rate limit has refused. Null if it is off. */
+  readonly rateLimited: number | null;
   readonly operations: readonly OperationStatistics[];
 }
 

@@ -8,13 +8,17 @@ import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
+import type { RateLimiter } from '../auth/rate-limit.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
 import type { ObjectData } from '../data/object-data.ts';
 import type { SharingChange } from '../sharing/calls.ts';
+import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
 
 export interface ObjectCore {
   readonly authentication: Authentication;
+  /** Absent without a rate limit. */
+  readonly rateLimiter?: RateLimiter | undefined;
   /** The owner of the object index, which has the records. The bytes go straight to the store through `data`. */
   readonly index: ObjectCalls;
   readonly data: ObjectData;
@@ -56,6 +60,7 @@ export async function openRequest(
   identity: Identity | null,
   { action, resource, mayDefer }: { action: Action; resource: Resource; mayDefer: boolean },
 ): Promise<RequestContext> {
+  if (core.rateLimiter !== undefined && identity !== null) await countRequest(core, identity.account);
   const { isSignedWith, referer } = credentials;
   const unsigned = { identity, temporaryUrl: null, referer };
   const request = { core, credentials, principal: unsigned, action, resource, found: NOT_LOOKED_UP };
@@ -64,7 +69,14 @@ export async function openRequest(
   const principal = principalOf({ ...request, found }, identity, core.clock.wallMs());
   if (isSignedWith !== null && principal.temporaryUrl === null)
     throw new ObjectError('bad-signature', resource.account);
-  return admit({ ...request, principal, found });
+  const admitted = admit({ ...request, principal, found });
+  return core.rateLimiter === undefined || identity !== null ? admitted : admitted.then(countWithoutIdentity);
+}
+
+async function countWithoutIdentity(context: RequestContext): Promise<RequestContext> {
+  const { core, principal, resource } = context;
+  await (principal.temporaryUrl === null ? countAnonymousRequest : countRequest)(core, resource.account);
+  return context;
 }
 
 /** Opens another resource for the same principal, such as the other end of a copy. */

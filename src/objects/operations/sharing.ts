@@ -16,6 +16,7 @@ import { enforce, isOwner, type ObjectCore, type RequestContext, requireUpgrade 
 import { openLargeObjectAsWriter } from './large/open.ts';
 import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
+import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
 const TOKEN_BYTES = 20;
@@ -77,6 +78,7 @@ async function openLink(core: ObjectCore, token: string): Promise<ObjectContext>
   const found = resource && (await core.index.lookShared({ ...resource, reader: null }));
   if (!resource || found?.sharing?.link !== token || !(await core.authentication.isOpen(resource.account)))
     throw new ObjectError('no-object');
+  await countAnonymousRequest(core, resource.account);
   return {
     core,
     credentials: { token: undefined, isSignedWith: null, referer: undefined },
@@ -138,6 +140,7 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
 
 /** Lists the accounts that share something with the user, after `marker`. */
 export async function listSharers(core: ObjectCore, identity: Identity, { marker, limit }: ListQuery) {
+  await countRequest(core, identity.account);
   await requireUpgrade(core);
   const found: Sharer[] = [];
   let next: string | null = marker;

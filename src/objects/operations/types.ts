@@ -12,7 +12,7 @@ import type { ObjectRecord } from '../core/records.ts';
 export type ObjectErrorReason =
   | Refusal
   | ('manifest-by-url' | 'bad-manifest' | 'too-many-segments')
-  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade')
+  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade' | 'rate-limited')
   | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range')
   | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy' | 'manifest-account');
 

@@ -1,13 +1,15 @@
 /**
- * The metrics of the object gateway. Its counters restart at 0 with the process, which Prometheus treats as a reset.
+ * The metrics of the object gateway. Its counters restart at 0 when all of its processes have exited, which Prometheus
+ * treats as a reset.
  */
 import type { OperationStatistics } from '../../../gateway/object-http/monitor.ts';
 import type { GatewayStatistics } from '../../objects/methods.ts';
 import { counter, gauge, histogram, type MetricFamily } from './exposition.ts';
 
-/** `request` is null on a node that runs no gateway. It must have a timeout. */
+/** `request` is null on a node that runs no gateway. It must have a timeout, and never reject. */
 export async function objectGatewayMetrics(request: Promise<GatewayStatistics> | null): Promise<MetricFamily[]> {
-  const statistics = await request?.catch(() => undefined); // reported as object_gateway_up 0
+  const totals = await request;
+  const statistics = totals !== null && totals.processes > 0 ? totals : undefined;
   const operations = statistics?.operations ?? [];
   const byOperation = (value: (each: OperationStatistics) => number) =>
     operations.map((each) => ({ value: value(each), labels: { op: each.operation } }));
@@ -18,9 +20,10 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
   return [
     gauge(
       'object_gateway_up',
-      '1 if the object gateway responded to this scrape.',
+      '1 if a process of the object gateway responded to this scrape.',
       request === null ? [] : Number(statistics !== undefined),
     ),
+    gauge('object_gateway_processes', 'Gateway processes that responded to this scrape.', statistics?.processes ?? []),
     gauge('object_connections', 'Open client connections of the object gateway.', statistics?.connections ?? []),
     counter('object_requests_total', 'Object requests that have ended.', requests),
     histogram('object_request_seconds', 'Duration of object requests, including their bodies.', latencies),
@@ -44,6 +47,7 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
       'Reads of object data that failed their checksum.',
       statistics?.checksumMismatches ?? [],
     ),
+    counter('object_rate_limited_total', 'Requests that the rate limit refused.', statistics?.rateLimited ?? []),
     counter(
       'object_access_log_dropped_total',
       'Access log lines that were dropped.',

@@ -200,10 +200,11 @@ it('reports the object gateway, and only that it is down while it does not respo
     receivedBytes: 5,
     sentBytes: 6,
   };
-  expect(
-    await scrape(async () => ({ connections: 7, droppedLogLines: 8, checksumMismatches: 9, operations: [put] })),
-  ).toMatchObject({
+  const totals = { connections: 7, droppedLogLines: 8, checksumMismatches: 9, rateLimited: 10, operations: [put] };
+  expect(await scrape(async () => ({ ...totals, processes: 2 }))).toMatchObject({
     gateway_up: 1,
+    gateway_processes: 2,
+    rate_limited_total: 10,
     access_log_dropped_total: 8,
     checksum_mismatches_total: 9,
     connections: 7,
@@ -214,6 +215,6 @@ it('reports the object gateway, and only that it is down while it does not respo
     'received_bytes_total{op="put_object"}': 5,
     'sent_bytes_total{op="put_object"}': 6,
   });
-  expect(await scrape(() => Promise.reject(new ArchipelagoError('timeout', 'no response')))).toEqual({ gateway_up: 0 });
+  expect(await scrape(async () => ({ ...totals, processes: 0 }))).toEqual({ gateway_up: 0 });
   expect(await scrape(() => null), 'a node that runs no gateway').toEqual({});
 });

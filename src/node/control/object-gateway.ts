@@ -1,0 +1,69 @@
+/** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { RequestBudgets } from '../../objects/index.ts';
+import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../objects/methods.ts';
+import { GatewaySocket } from './gateway-socket.ts';
+import { GatewayTotals } from './metrics/gateway-totals.ts';
+import { ObjectChild, type ObjectChildOptions } from './object-child.ts';
+
+export class ObjectGateway {
+  private readonly options: ObjectChildOptions;
+  private readonly totals = new GatewayTotals<ObjectChild>();
+  private readonly children: readonly ObjectChild[] = [];
+  private isStarted = false;
+
+  constructor(options: ObjectChildOptions) {
+    this.options = options;
+    const { objects } = options.config;
+    if (objects === null) return;
+    const { processes, accountRequestsPerSecond: rate } = objects;
+    const socket = new GatewaySocket(objects);
+    const budgets = rate === null ? null : new RequestBudgets(rate, processes, options.clock);
+    const exited = (child: ObjectChild) => (socket.isOpen ? this.totals.retire(child) : this.totals.reset());
+    this.children = Array.from({ length: processes }, () => new ObjectChild(options, { socket, budgets, exited }));
+  }
+
+  /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
+  update(): void {
+    if (this.isStarted || this.options.registry.tokenSecret === null) return;
+    this.isStarted = true;
+    for (const child of this.children) child.start();
+  }
+
+  /** Lays out the disk in a stored object. One process gets all requests, so that concurrent ones share the work. */
+  async layOut(request: LayoutRequest): Promise<ObjectDisk | null> {
+    const child = this.children.find(({ channel }) => channel !== null) ?? this.children[0];
+    if (child !== undefined) return child.request('layOut', request);
+    throw new ArchipelagoError('unavailable', 'this node runs no object gateway', {
+      hint: "use another node, or set 'objects.listen' in node.toml",
+    });
+  }
+
+  /** Resolves when all processes have responded or failed. The blocks of those that failed wait for a later cycle. */
+  async releaseGenerations(): Promise<void> {
+    await Promise.allSettled(this.children.map((child) => child.request('releaseGenerations', {})));
+  }
+
+  /** Returns null if this node runs no gateway. */
+  statistics(): Promise<GatewayStatistics> | null {
+    if (!this.isStarted || this.children.length === 0) return null;
+    const responding: ObjectChild[] = [];
+    const requests = this.children.map(async (child) => {
+      const { channel } = child;
+      const statistics = await child.request('statistics', {});
+      if (child.channel !== channel) return;
+      this.totals.report(child, statistics);
+      responding.push(child);
+    });
+    return Promise.allSettled(requests).then(() => this.totals.sum(responding));
+  }
+
+  /** Makes all processes reload the certificate. */
+  reload(): void {
+    for (const child of this.children) child.channel?.notify('reload', {});
+  }
+
+  stop(): void {
+    for (const child of this.children) child.stop();
+  }
+}
