@@ -3,6 +3,7 @@
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
+import { type BucketCalls, REPEATABLE_BUCKET_CALLS } from './buckets/calls.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { HashmapSubject } from './core/hashmaps.ts';
@@ -27,6 +28,8 @@ export type Refusal =
   | 'unmet'
   /** The container still has objects or old versions. */
   | 'not-empty'
+  /** Another account has claimed the bucket name, or it is reserved. */
+  | 'name-taken'
   /** The metadata would exceed `HEADER_LIMITS`. */
   | 'too-many-headers'
   /** The account or the container would exceed its quota. */
@@ -158,6 +161,8 @@ export interface ContainerChange {
   readonly mayCreate: boolean;
   /** Sent from feature level 4. False suspends versioning. */
   readonly isVersioning?: boolean;
+  /** Sent from feature level 4. A new container must get the claim of its name. An existing one only tries to. */
+  readonly isBucket?: true;
 }
 
 interface ObjectVersion extends ObjectKey {
@@ -280,7 +285,7 @@ export interface HashmapCalls {
   ): Promise<Refused | null>;
 }
 
-export interface ObjectCalls extends ShareCalls, VersionCalls, PostedCalls, PieceCalls, HashmapCalls {
+export interface ObjectCalls extends BucketCalls, ShareCalls, VersionCalls, PostedCalls, PieceCalls, HashmapCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -336,6 +341,7 @@ export const CHANGES = {
   changeObject: { idempotent: true },
   remove: { idempotent: true },
   changeSharing: { idempotent: true },
+  changeConfiguration: { idempotent: true },
   removeVersion: { idempotent: false },
   postBlock: { idempotent: true },
   // A second bulk delete could remove a newer object with the same name.
@@ -453,6 +459,7 @@ const REPEATABLE = [
   'claimBlocks',
   'forgetBlock',
   ...REPEATABLE_SHARE_CALLS,
+  ...REPEATABLE_BUCKET_CALLS,
   'findHashes',
   'reserveBlocks',
   'takeBlocks',

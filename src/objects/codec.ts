@@ -41,6 +41,8 @@ const containers = recordCodec<ContainerRecord>('container', {
   ...VERSION_COUNTS,
   versioning: { id: 8, type: 'string' },
   hasShares: { id: 30, type: 'bool' },
+  hasClaim: { id: 40, type: 'bool' },
+  configurations: headers(41),
 });
 const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
   size: { id: 1, type: 'double' },
@@ -92,6 +94,8 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...versionCountsOf(stored),
     ...(versioning && { versioning }),
     ...(hasShares && { hasShares }),
+    ...(stored.hasClaim && { hasClaim: true }),
+    ...(Object.keys(stored.configurations!).length > 0 && { configurations: stored.configurations! }),
   };
 }
 

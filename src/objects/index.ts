@@ -52,6 +52,8 @@ export { ObjectService, type ObjectServiceOptions } from './index/object-service
 export type { ObjectRange } from './index/piece-maps.ts';
 export { IndexRequests, upgradeCheck } from './index-requests.ts';
 export { snapshotTag } from './object-codec.ts';
+export * from './operations/buckets.ts';
+export * from './operations/configurations.ts';
 export * from './operations/containers.ts';
 export {
   enforce,

@@ -37,6 +37,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'no-object': [404, 'The object does not exist.'],
   'read-only': [405, 'This resource is read-only.'],
   'not-empty': [409, 'The container is not empty: it has objects or old versions.'],
+  'name-taken': [409, 'Another account has a bucket with this name.'],
   unmet: [412, 'A precondition of the request failed.'],
   'over-quota': [413, 'Upload exceeds quota.'],
   'too-large': [413, 'An object must not exceed 5 TiB.'],

@@ -2,11 +2,13 @@
  * The key layout of the object index. Keys sort bytewise, so a listing is one key range:
  *
  *     a ACCOUNT
+ *     b BUCKET                                 the account that has claimed a bucket name; from feature level 4
  *     c ACCOUNT 0 CONTAINER
  *     o ACCOUNT 0 CONTAINER 0 NAME
  *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    an overwritten or deleted object, see `Tombstone`
  *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk layout of an object that has been cloned
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
+ *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy; from feature level 4
  *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
  *     m ...                                    a page of a computed hashmap, see `hashmaps.ts`; from feature level 4
@@ -56,6 +58,10 @@ export const diskKey = ({ account, container, name }: ObjectKey, upload: string,
   key('d', account, container, name, upload, reading);
 export const expiryKey = (seconds: number, { account, container, name }: ObjectKey): Uint8Array =>
   key('x', digits(seconds), account, container, name);
+
+export const bucketKey = (bucket: string): Uint8Array => key('b', bucket);
+export const configurationKey = (kind: string, { account, container }: Omit<ObjectKey, 'name'>): Uint8Array =>
+  key('k', kind, account, container);
 
 export const hashKey = (sha256: string, account: string): Uint8Array =>
   key('h', Buffer.from(sha256, 'hex').toString('base64url'), account);

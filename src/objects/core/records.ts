@@ -1,6 +1,7 @@
 /** The records of the object index. They are sent between processes as JSON. */
 import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
+import type { ConfigurationKind } from '../buckets/records.ts';
 import type { PieceContent } from './pieces.ts';
 
 /** Metadata that clients have set, by lower-case HTTP header name. Each character of a value is one byte. */
@@ -41,6 +42,10 @@ export interface ContainerRecord extends Counts {
   readonly versioning?: 'enabled' | 'suspended';
   /** Without it, no request looks for shares or links. */
   readonly hasShares?: true;
+  /** The container holds the claim of its name as a bucket. */
+  readonly hasClaim?: true;
+  /** The revision of each stored configuration. */
+  readonly configurations?: Readonly<Partial<Record<ConfigurationKind, string>>>;
   readonly headers: Headers;
   readonly createdAtMs: number;
   /** The time of the last metadata change. */

@@ -1,6 +1,7 @@
 /** The steps that change accounts and containers. */
 
 import { assert, type Clock } from '../../base/index.ts';
+import { claimBucket, claimName, isTaken, releaseBucket } from '../buckets/bucket-steps.ts';
 import type { Refused, Request } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
 import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
@@ -34,12 +35,15 @@ export function changeAccount(
 export function changeContainer(
   step: Step,
   clock: Clock,
-  { account, container, headers, mayCreate, isVersioning }: Request<'changeContainer'>,
+  { account, container, headers, mayCreate, isBucket, isVersioning }: Request<'changeContainer'>,
 ): Refused | { isNew: boolean } {
   const key = containerKey(account, container);
   const before = containerOf(step.get(key));
   const isNew = before === null;
   if (isNew && !mayCreate) return { refused: 'no-container' };
+  const place = { account, container };
+  if (isBucket && !isNew) return claimBucket(step, place) ?? { isNew };
+  if (isBucket && isTaken(step, place)) return { refused: 'name-taken' };
   const now = clock.wallMs();
   const after: ContainerRecord = {
     ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
@@ -51,7 +55,8 @@ export function changeContainer(
   };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();
-  step.put(containerEntry(key, after));
+  const wantsClaim = isBucket || headers['x-container-read'] || headers['x-container-write'];
+  step.put(containerEntry(key, wantsClaim ? claimName(step, place, after) : after));
   if (isNew) countContainer(step, clock, account, 1);
   return { isNew };
 }
@@ -66,6 +71,7 @@ export function removeContainer(
   if (before === null) return { refused: 'no-container' };
   if (before.objects > 0 || before.versions) return { refused: 'not-empty' };
   step.remove(key);
+  releaseBucket(step, { account, container }, before);
   countContainer(step, clock, account, -1);
   return null;
 }

@@ -5,6 +5,7 @@
 
 import { assert, type Clock } from '../../base/index.ts';
 import { type Table, toText } from '../../mapper/index.ts';
+import { BucketIndex } from '../buckets/bucket-index.ts';
 import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
   type Attempt,
@@ -85,6 +86,7 @@ export class ObjectService implements ObjectCalls {
   readonly lists: PieceLists;
   readonly tombstones: Tombstones;
   private readonly shares: ShareIndex;
+  private readonly buckets: BucketIndex;
   readonly posted: PostedBlocks;
   readonly commits = new ObjectCommits(this);
   private readonly claims: HashClaims;
@@ -106,6 +108,7 @@ export class ObjectService implements ObjectCalls {
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
     this.posted = new PostedBlocks(options, this.steps, this.hashes);
     this.shares = new ShareIndex(options, this.steps);
+    this.buckets = new BucketIndex(table, this.steps);
     this.recordedMs = this.indexClock.beganMs;
   }
 
@@ -180,6 +183,12 @@ export class ObjectService implements ObjectCalls {
   changeSharing(request: Request<'changeSharing'>, attempt: Attempt | null = null) {
     return this.shares.change(request, attempt);
   }
+
+  findBucket = (request: Request<'findBucket'>) => this.buckets.find(request);
+  claimBucket = (request: Request<'claimBucket'>) => this.buckets.claim(request);
+  configuration = (request: Request<'configuration'>) => this.buckets.configuration(request);
+  changeConfiguration = (request: Request<'changeConfiguration'>, attempt: Attempt | null = null) =>
+    this.buckets.changeConfiguration(request, attempt);
 
   versions = (request: Request<'versions'>): ReturnType<ObjectCalls['versions']> => listVersions(this, request);
 

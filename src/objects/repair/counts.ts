@@ -4,6 +4,7 @@
  */
 import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { accountEntry, containerEntry } from '../codec.ts';
+import { bucketFieldsOf } from './buckets.ts';
 import type { Findings } from './findings.ts';
 import { END_OF_KEYS, type IndexRecord, type Kind, pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
@@ -30,6 +31,7 @@ const emptyTotals = (key: ByteString): Totals => ({
 
 export class CountsStep implements RebuildStep {
   private readonly findings: Findings;
+  private readonly records: StepContext['records'];
   private readonly containers: Merge<'c'>;
   private readonly accounts: Merge<'a'>;
   /** Containers that were not compared yet. More objects may follow for the last one. */
@@ -43,6 +45,7 @@ export class CountsStep implements RebuildStep {
 
   constructor({ records, findings }: StepContext) {
     this.findings = findings;
+    this.records = records;
     this.versions = versionTotals(records);
     this.containers = new Merge(records.all('c'), (totals, stored) => this.compareContainer(totals, stored));
     this.accounts = new Merge(records.all('a'), async (totals, stored) => this.compareAccount(totals, stored));
@@ -89,9 +92,10 @@ export class CountsStep implements RebuildStep {
   private async compareContainer(totals: Totals, stored: RecordOf<'c'>['value'] | null): Promise<void> {
     const { key, objects, bytes, versions, versionBytes, oldestMs } = totals;
     const versioning = totals.isVersioned && ({ versioning: 'enabled' } as const);
-    // Without headers a container has no access rules, so it serves only its account.
+    const bucket = stored === null && (await bucketFieldsOf(this.records, key.slice(1).split('\0')));
+    // Without headers a container has no ACLs, so only a surviving policy admits other accounts.
     const record = {
-      ...(stored ?? { headers: {}, createdAtMs: oldestMs, modifiedAtMs: oldestMs, ...versioning }),
+      ...(stored ?? { headers: {}, createdAtMs: oldestMs, modifiedAtMs: oldestMs, ...versioning, ...bucket }),
       objects,
       bytes,
       versions,

@@ -5,6 +5,7 @@
 
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
+import { claimantOf, configurationOf } from '../buckets/records.ts';
 import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
 import { hashmapPageOf } from '../index/stored-hashmaps.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
@@ -16,10 +17,12 @@ import { historyOf, oldVersionOf } from '../version-codec.ts';
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {
   a: { title: 'accounts', parts: 1, decode: accountOf },
+  b: { title: 'bucket claims', parts: 1, decode: claimantOf },
   c: { title: 'containers', parts: 2, decode: containerOf },
   d: { title: 'unpacked images', parts: 5, decode: diskOf },
   g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
   h: { title: 'block hashes', parts: 2, decode: hashOf },
+  k: { title: 'bucket configurations', parts: 3, decode: configurationOf },
   l: { title: 'piece lists', parts: 2, decode: listOrPageOf },
   m: { title: 'computed hashmaps', parts: 5, decode: hashmapPageOf },
   n: { title: 'posted blocks', parts: 3, decode: postedOf },

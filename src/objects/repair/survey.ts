@@ -12,6 +12,7 @@ import {
   sortChanges,
   type TableState,
 } from '../../mapper/index.ts';
+import { bucketsStep } from './buckets.ts';
 import { CountsStep } from './counts.ts';
 import { expiriesStep } from './expiries.ts';
 import { Findings } from './findings.ts';
@@ -29,6 +30,7 @@ const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
   unpackedImagesStep,
   expiriesStep,
   (context) => new SharesStep(context),
+  bucketsStep,
   historiesStep,
   listsStep,
   hashesStep,

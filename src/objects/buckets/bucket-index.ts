@@ -1,0 +1,43 @@
+/** The index owner's side of the calls about bucket claims and configurations. */
+import type { Table } from '../../mapper/index.ts';
+import type { Attempt, Request } from '../calls.ts';
+import { bucketKey, configurationKey, containerKey } from '../core/keys.ts';
+import type { Steps } from '../index/step.ts';
+import { changeConfiguration, claimBucket, readConfiguration } from './bucket-steps.ts';
+import type { ConfigurationName } from './calls.ts';
+import { claimantOf } from './records.ts';
+
+export class BucketIndex {
+  private readonly table: Table;
+  private readonly steps: Steps;
+
+  constructor(table: Table, steps: Steps) {
+    this.table = table;
+    this.steps = steps;
+  }
+
+  async find({ bucket, account }: Request<'findBucket'>): Promise<string | null> {
+    if (account !== null && (await this.table.get(containerKey(account, bucket))) !== null) return account;
+    return claimantOf(await this.table.get(bucketKey(bucket)));
+  }
+
+  claim(place: Request<'claimBucket'>) {
+    const keys = [containerKey(place.account, place.container), bucketKey(place.container)];
+    return this.steps.run(null, keys, (step) => claimBucket(step, place));
+  }
+
+  /** A step, because the container's record and the configuration must be read at one moment. */
+  configuration(name: Request<'configuration'>) {
+    return this.steps.run(null, keysOf(name), (step) => readConfiguration(step, name));
+  }
+
+  changeConfiguration(request: Request<'changeConfiguration'>, attempt: Attempt | null) {
+    const keys = [...keysOf(request), bucketKey(request.container)];
+    return this.steps.run(attempt, keys, (step) => changeConfiguration(step, request));
+  }
+}
+
+const keysOf = (name: ConfigurationName) => [
+  containerKey(name.account, name.container),
+  configurationKey(name.kind, name),
+];

@@ -1,0 +1,26 @@
+/** The calls about bucket claims and stored configurations. They are sent from feature level 4. */
+import type { Refused } from '../calls.ts';
+import type { ContainerName } from '../sharing/records.ts';
+import type { Configuration, ConfigurationKind } from './records.ts';
+
+export interface ConfigurationName extends ContainerName {
+  readonly kind: ConfigurationKind;
+}
+
+export interface BucketCalls {
+  /** Returns `account` if it has a container with this name, else the account that has claimed the name, or null. */
+  findBucket(request: { readonly bucket: string; readonly account: string | null }): Promise<string | null>;
+  /** Claims the name of an existing container, unless it is taken. */
+  claimBucket(request: ContainerName): Promise<Refused | null>;
+  /** Returns null if the container has no such configuration. Fails with `corrupt` if it has lost it. */
+  configuration(request: ConfigurationName): Promise<Configuration | null>;
+  /** Null removes the configuration. */
+  changeConfiguration(request: ConfigurationName & { readonly text: string | null }): Promise<Refused | null>;
+}
+
+/** `changeConfiguration` needs a receipt, and is not among them. */
+export const REPEATABLE_BUCKET_CALLS = [
+  'findBucket',
+  'claimBucket',
+  'configuration',
+] as const satisfies (keyof BucketCalls)[];

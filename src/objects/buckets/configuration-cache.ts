@@ -1,0 +1,55 @@
+/** A gateway's cache of configurations. An entry is used only for its own revision, so none is ever stale. */
+import type { BucketCalls, ConfigurationName } from './calls.ts';
+import type { Configuration } from './records.ts';
+
+/** In characters of text. The parsed values take a small multiple of that. */
+const CAPACITY = 4 << 20;
+/** The cost of an entry besides its text. */
+const OVERHEAD = 512;
+
+type Parser = (text: string) => unknown;
+
+interface Entry extends Configuration {
+  readonly parsed: WeakMap<Parser, unknown>;
+}
+
+export class ConfigurationCache {
+  private readonly index: Pick<BucketCalls, 'configuration'>;
+  /** Oldest first. */
+  private readonly entries = new Map<string, Entry>();
+  private size = 0;
+
+  constructor(index: Pick<BucketCalls, 'configuration'>) {
+    this.index = index;
+  }
+
+  /** Returns the configuration with this revision if it is cached, and otherwise the current one. */
+  async read<Value>(name: ConfigurationName, revision: string, parse: (text: string) => Value): Promise<Value | null> {
+    const key = `${name.kind}/${name.account}/${name.container}`;
+    const cached = this.entries.get(key);
+    const entry = cached?.revision === revision ? cached : await this.load(key, name);
+    if (entry === null) return null;
+    if (!entry.parsed.has(parse)) entry.parsed.set(parse, parse(entry.text));
+    return entry.parsed.get(parse) as Value;
+  }
+
+  private async load(key: string, name: ConfigurationName): Promise<Entry | null> {
+    const stored = await this.index.configuration(name);
+    this.drop(key);
+    if (stored === null) return null;
+    const entry = { ...stored, parsed: new WeakMap() };
+    this.entries.set(key, entry);
+    this.size += entry.text.length + OVERHEAD;
+    for (const oldest of this.entries.keys()) {
+      if (this.size <= CAPACITY) break;
+      this.drop(oldest);
+    }
+    return entry;
+  }
+
+  private drop(key: string): void {
+    const entry = this.entries.get(key);
+    if (entry !== undefined) this.size -= entry.text.length + OVERHEAD;
+    this.entries.delete(key);
+  }
+}

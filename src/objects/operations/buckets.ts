@@ -1,0 +1,40 @@
+/** Operations on bucket names. All accounts share them, whereas each account has its own container names. */
+import type { Identity } from '../auth/authentication.ts';
+import { RESERVED_BUCKETS } from '../buckets/bucket-steps.ts';
+import type { ContainerChange } from '../calls.ts';
+import { type ContainerContext, checkContainerName } from './containers.ts';
+import { enforce, type ObjectCore, requireUpgrade } from './context.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+
+/** The settings that a bucket has from its first moment. */
+export type BucketSettings = Omit<ContainerChange, 'account' | 'container' | 'mayCreate' | 'isBucket'>;
+
+/**
+ * Returns the caller's account if that has a container with this name, else the account that has claimed the name, or
+ * null. Needs feature level 4. The result must not be cached: the name may pass to another tenant at any time.
+ */
+export async function resolveBucket(core: ObjectCore, identity: Identity | null, bucket: string) {
+  const account = identity?.account ?? null;
+  return core.virtual.has(bucket) ? account : core.index.findBucket({ bucket, account });
+}
+
+/**
+ * Creates the container and claims its name in one step, or fails with `name-taken`. If the account has the container
+ * already, that keeps its settings, and claims its name if it is free.
+ */
+export async function createBucket(context: ContainerContext, settings: BucketSettings) {
+  const { account, container } = context.resource;
+  enforce(context, 'administer');
+  checkContainerName(container);
+  if (RESERVED_BUCKETS.has(container) && context.found.container === null) throw new ObjectError('name-taken');
+  await requireUpgrade(context.core);
+  const change = { ...settings, account, container, mayCreate: true, isBucket: true } as const;
+  return unlessRefused(await context.core.index.changeContainer(change));
+}
+
+/** Claims the container's name if it is free. The caller must have authorized a change that admits other clients. */
+export async function claimBucket({ core, resource: { account, container }, found }: ContainerContext): Promise<void> {
+  if (found.container?.hasClaim) return;
+  await requireUpgrade(core);
+  unlessRefused(await core.index.claimBucket({ account, container }));
+}
