@@ -19,6 +19,7 @@ packages=(
   e2fsprogs xfsprogs util-linux   # mke2fs, e2fsck; mkfs.xfs; mount, losetup
   etcd-server etcd-client         # the peer of the raft benchmark
   python3-swiftclient rclone      # clients of object storage
+  awscli python3-boto3 s3cmd restic # clients of S3
   procps iproute2 iptables        # ps, pgrep; ip, tc and iptables, for hosts that exist for one test
   curl openssl                    # used by the commands in docs/
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)

@@ -14,6 +14,7 @@ export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'python3-libnbd': ['python3', '-c', 'import nbd'],
+  'python3-boto3': ['/usr/bin/python3', '-c', 'import boto3'],
   // Ganeti's disk classes, in either location.
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
