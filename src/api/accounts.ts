@@ -12,11 +12,21 @@ const userView = (z: Zod) =>
     keyChangedAt: timestamp(z),
   });
 
+export type S3KeysView = Infer<typeof s3KeysView>;
+const s3KeysView = (z: Zod) =>
+  z.object({
+    endpoint: z.string().nullable().describe('the URL of the responding node; null if it has no object gateway'),
+    region: z.string().describe('for clients that need one; every region is accepted'),
+    accessKey: z.string(),
+    secretKey: z.string(),
+  });
+
 export type KeyView = Infer<typeof keyView>;
 const keyView = (z: Zod) =>
   userView(z).extend({
     key: z.string().describe('shown only in this response'),
     authUrl: z.string().nullable().describe('the auth URL of the responding node; null if it has no object gateway'),
+    s3: s3KeysView(z).exactOptional().describe('absent below feature level 4'),
   });
 
 const indexCount = (z: Zod) => z.number().nullable().describe('null while the object index is unavailable');
@@ -68,6 +78,8 @@ const purgeView = (z: Zod) =>
 const userParams = (z: Zod) => z.strictObject({ account: z.string(), user: z.string() });
 const userKey = (z: Zod) => z.string().min(1).max(1024).nullable().default(null).describe('default: a generated key');
 
+const UPGRADE_HINT = 'upgrade all nodes, then run `archipelago cluster upgrade --finish`';
+
 export const accountOperations = {
   listUsers: {
     route: 'GET /v1/users',
@@ -93,11 +105,19 @@ export const accountOperations = {
   },
   changeKey: {
     route: 'POST /v1/users/:account/:user/key',
-    summary: "Replace a user's key, which invalidates the previous key and its tokens",
+    summary: "Replace a user's key, which invalidates the previous key, its tokens and its S3 secret key",
     role: 'admin',
     params: userParams,
     body: (z) => z.strictObject({ key: userKey(z) }),
     response: keyView,
+  },
+  issueS3Keys: {
+    route: 'POST /v1/users/:account/:user/s3',
+    summary: "Return a user's S3 keys, which stay the same until the user's key or the S3 secret is replaced",
+    role: 'admin',
+    params: userParams,
+    response: (z) => userView(z).extend({ s3: s3KeysView(z) }),
+    olderNodeHint: UPGRADE_HINT,
   },
   removeUser: {
     route: 'DELETE /v1/users/:account/:user',
@@ -112,7 +132,14 @@ export const accountOperations = {
     role: 'admin',
     response: (z) =>
       z.object({ rotated: z.boolean().describe('false if the cluster never had a user, and thus has no secret') }),
-    olderNodeHint: 'upgrade all nodes, then run `archipelago cluster upgrade --finish`',
+    olderNodeHint: UPGRADE_HINT,
+  },
+  rotateS3Secret: {
+    route: 'POST /v1/cluster/rotate-s3-secret',
+    summary: 'Replace the S3 secret; after the response, no node accepts an earlier secret key or presigned URL',
+    role: 'admin',
+    response: (z) => z.object({ rotated: z.boolean().describe('false if no S3 keys had been issued') }),
+    olderNodeHint: UPGRADE_HINT,
   },
   listAccounts: {
     route: 'GET /v1/accounts',

@@ -64,6 +64,7 @@ const adoptionView = (z: Zod) =>
       .exactOptional()
       .describe('changes from a registry backup that is newer than the recovered state; since 0.4.0'),
     secretRotated: z.boolean().exactOptional().describe('that backup has a newer token signing secret; since 0.4.0'),
+    s3SecretChanged: z.boolean().exactOptional().describe('that backup has a newer S3 secret; since 0.4.0'),
     collects: z.boolean().describe('GC is enabled again'),
   });
 

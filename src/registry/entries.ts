@@ -13,10 +13,10 @@ import {
   nodeRecord,
   type RemovedNode,
   removedNode,
+  type SecretRecord,
   type StoredVolume,
+  secretRecord,
   storedVolume,
-  type TokenSecret,
-  tokenSecret,
   type User,
   userRecord,
 } from './records.ts';
@@ -36,7 +36,8 @@ export interface Entries {
   readonly node: NodeRecord;
   readonly removedNode: RemovedNode;
   readonly scrub: ScrubRecord;
-  readonly tokenSecret: TokenSecret;
+  readonly s3Secret: SecretRecord;
+  readonly tokenSecret: SecretRecord;
   readonly user: User;
   readonly volume: StoredVolume;
 }
@@ -48,7 +49,8 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
   scrub: { schema: scrubRecord, keyOf: () => 'h' },
-  tokenSecret: { schema: tokenSecret, keyOf: () => 's' },
+  s3Secret: { schema: secretRecord, keyOf: () => 'k' },
+  tokenSecret: { schema: secretRecord, keyOf: () => 's' },
   user: { schema: userRecord, keyOf: ({ account, name }) => `u/${account}/${name}` },
   volume: { schema: storedVolume, keyOf: ({ record }) => `v/${hex16(record.id)}` },
 };
@@ -58,6 +60,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   g: 'collection',
   h: 'scrub',
   i: 'invitation',
+  k: 's3Secret',
   n: 'node',
   r: 'removedNode',
   s: 'tokenSecret',

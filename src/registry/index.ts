@@ -17,5 +17,5 @@ export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
-export { ROTATION_LEVEL } from './users.ts';
+export { ROTATION_LEVEL, S3_LEVEL } from './users.ts';
 export { ACCOUNT_LABEL } from './volumes.ts';

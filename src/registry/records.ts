@@ -189,10 +189,10 @@ export const userRecord = z.strictObject({
 
 export type User = Frozen<z.output<typeof userRecord>>;
 
-/** The secret that signs the object gateway's tokens, as hex. */
-export const tokenSecret = z.strictObject({ secret: z.string() });
+/** A secret of the cluster, as hex. One signs the object gateway's tokens, and S3 keys are derived from another. */
+export const secretRecord = z.strictObject({ secret: z.string() });
 
-export type TokenSecret = Frozen<z.output<typeof tokenSecret>>;
+export type SecretRecord = Frozen<z.output<typeof secretRecord>>;
 
 /** The objects that a GC cycle deleted from the store. */
 export const freed = {

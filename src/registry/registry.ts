@@ -203,6 +203,11 @@ export class Registry implements StateMachine {
     return this.state.tokenSecret;
   }
 
+  /** The secret from which the users' S3 keys are derived. Null until the first ones are issued. */
+  get s3Secret(): string | null {
+    return this.state.s3Secret;
+  }
+
   /** Returns the name of a clone's parent or a snapshot's source volume. Null if it has none or that was removed. */
   originName(record: VolumeRecord): string | null {
     return record.originId === null ? null : (this.byId(record.originId)?.name ?? null);

@@ -54,6 +54,7 @@ export class State {
   /** Indexed by entry key. */
   private readonly users = new Map<string, User>();
   private secret: string | null = null;
+  private secretForS3: string | null = null;
   /** The volumes that each node owns or imports, so that a node start does not scan all volumes. */
   private readonly volumesByNode = new Map<string, Set<VolumeId>>();
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -74,6 +75,7 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'user') state.users.set(keyOf('user', value), freeze(value));
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
+    for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
     for (const { kind, value } of stored) if (kind === 'volume') state.loadVolume(value);
     return state;
   }
@@ -88,6 +90,7 @@ export class State {
       { kind: 'collection', value: this.cycles },
       ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
+      ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
       ...Array.from(this.users.values(), (value) => ({ kind: 'user', value }) as const),
@@ -294,6 +297,16 @@ export class State {
   putTokenSecret(secret: string): void {
     this.secret = secret;
     this.write('tokenSecret', { secret });
+  }
+
+  /** Null until the first S3 keys are issued. */
+  get s3Secret(): string | null {
+    return this.secretForS3;
+  }
+
+  putS3Secret(secret: string): void {
+    this.secretForS3 = secret;
+    this.write('s3Secret', { secret });
   }
 
   /** Returns and clears the changes since the last call. */

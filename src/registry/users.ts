@@ -10,6 +10,7 @@ import { ACCOUNT_LABEL, volumeCommands } from './volumes.ts';
 /** The feature level that introduces these commands. */
 const LEVEL = 3;
 export const ROTATION_LEVEL = 4;
+export const S3_LEVEL = 4;
 const KEY_HASH = /^[!-~]{1,255}$/;
 const HEX_256 = /^[0-9a-f]{64}$/;
 
@@ -62,6 +63,23 @@ export const userCommands = {
       return { rotated };
     },
     ROTATION_LEVEL,
+  ),
+
+  /**
+   * Sets the secret from which S3 keys are derived. Without `replace`, an existing one stays, so two nodes can issue the
+   * cluster's first keys at once. The result has the secret that is in effect.
+   */
+  setS3Secret: command(
+    { secret: z.string(), replace: z.boolean() },
+    z.strictObject({ secret: z.string(), rotated: z.boolean() }),
+    (state, { secret, replace }) => {
+      if (!HEX_256.test(secret)) throw refusal('invalid-argument', 'the secret for S3 is not 64 hexadecimal digits');
+      const previous = state.s3Secret;
+      if (previous !== null && !replace) return { secret: previous, rotated: false };
+      state.putS3Secret(secret);
+      return { secret, rotated: previous !== null };
+    },
+    S3_LEVEL,
   ),
 
   /** Like `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */

@@ -187,6 +187,7 @@ export const anyCommand = fc.oneof(
   }),
   shape({ type: fc.constant('changeKey'), account: text, name: text, keyHash: text, changedAtMs: counter }),
   shape({ type: fc.constant('rotateSecret'), tokenSecret: text }),
+  shape({ type: fc.constant('setS3Secret'), secret: text, replace: fc.boolean() }),
   shape({ type: fc.constant('removeUser'), account: text, name: text }),
   shape({ type: fc.constant('createTable'), createdAt: text }),
   shape({ type: fc.constant('keepSnapshot'), ...held, snapshotId: volume, createdAt: text }),
@@ -281,6 +282,7 @@ const TYPES: [Command['type'], number][] = [
   ['changeKey', 4],
   ['removeUser', 2],
   ['rotateSecret', 1],
+  ['setS3Secret', 1],
   ['beginScrub', 2],
   ['recordScrub', 2],
   ['finishScrub', 1],
@@ -468,6 +470,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, account: node, name, keyHash: `k${intent.size}`, changedAtMs: intent.size };
     case 'rotateSecret':
       return { type, tokenSecret: hashOf(name) };
+    case 'setS3Secret':
+      return { type, secret: hashOf(name), replace: intent.size % 2 === 0 };
     case 'removeUser':
       return { type, account: node, name };
     case 'beginScrub':

@@ -158,7 +158,7 @@ export function snapshotOf(registry: Registry): unknown {
   const held = nodes.map(({ name }) => [name, registry.volumesOf(name).map((record) => record.id)]);
   for (const record of volumes) expect(registry.byId(record.id)).toBe(record);
   const collection = registry.collection();
-  const files = { users: registry.users(), secret: registry.tokenSecret };
+  const files = { users: registry.users(), secret: registry.tokenSecret, s3Secret: registry.s3Secret ?? undefined };
   return JSON.parse(
     JSON.stringify({
       volumes,

@@ -73,6 +73,18 @@ it('rotates the token signing secret from level 4 on, if there is one', () => {
   expect(harness.registry.user('demo', 'anna')).toEqual(anna);
 });
 
+it('keeps the first S3 secret until it is replaced, from level 4 on', () => {
+  const harness = atLevel3();
+  const setting = (name: string, replace: boolean) => ({ type: 'setS3Secret', secret: hashOf(name), replace }) as const;
+  harness.refuse(setting('first', false), 'conflict', /needs feature level 4/);
+  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.refuse({ ...setting('first', false), secret: 'short' }, 'invalid-argument', /secret/);
+  for (const name of ['first', 'second'])
+    expect(harness.do(setting(name, false))).toEqual({ secret: hashOf('first'), rotated: false });
+  expect(harness.do(setting('third', true))).toEqual({ secret: hashOf('third'), rotated: true });
+  expect([harness.registry.s3Secret, harness.registry.tokenSecret]).toEqual([hashOf('third'), null]);
+});
+
 it('needs level 3', () => {
   const harness = new RegistryHarness();
   harness.startNode('a');

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import type { AccountView, KeyView, UserView } from '../../api/admin.ts';
+import type { AccountView, KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { type Result, sheet, table } from '../../terminal/output.ts';
@@ -15,6 +15,8 @@ import { progressOf } from './progress.ts';
 const FIRST_USER = 'admin';
 const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
 
+const NO_GATEWAY = "none: objects.listen is not set in this node's node.toml";
+
 const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
 const keyOption = () =>
   new Option('--key-file <file>', 'read the key from a file (- for standard input) instead of generating one');
@@ -23,7 +25,9 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   addLeaf<{ user: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
     usage: 'create <account>',
     summary: 'Create an account, or add a user to one, and print the key',
-    details: 'The key is shown only once. By default the user has full access to the account.',
+    details:
+      'The key is shown only once; `account s3` prints the S3 keys again. ' +
+      'By default the user has full access to the account.',
     options: [
       new Option('--user <name>', 'user name').default(FIRST_USER),
       new Option('--operator', 'create a cluster operator, with access to all accounts and snapshots'),
@@ -69,7 +73,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     summary: "Rotate a user's key and print the new one",
     details:
       `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
-      'The old key and all tokens issued for it become invalid.',
+      'The old key, its tokens, its S3 secret key and its presigned URLs become invalid.',
     options: [userOption(), keyOption()],
     examples: ['account key demo:anna', 'account key demo --user anna'],
     async run({ args, options, api }) {
@@ -78,6 +82,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       return { json: view, text: keySheet(view) };
     },
   });
+  addS3Command(account, session);
   addLeaf<{ user?: string; purge?: true }>(account, session, {
     usage: 'rm <user>',
     summary: 'Remove a user, or purge an account',
@@ -97,6 +102,27 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       if (options.purge) return purge(args[0]!, call);
       const view = await api('removeUser', await findUser(api, args[0]!, options.user, null));
       return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
+    },
+  });
+}
+
+function addS3Command(account: Command, session: CliSession): void {
+  addLeaf<{ user?: string }>(account, session, {
+    usage: 's3 <user>',
+    summary: "Print a user's S3 keys and client settings",
+    details:
+      `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
+      'The secret key changes only with `account key` and `cluster rotate-secret --s3`. Requires feature level 4.',
+    options: [userOption()],
+    examples: ['account s3 demo:anna', 'account s3 demo --json'],
+    async run({ args, options, api }) {
+      const view = await api('issueS3Keys', await findUser(api, args[0]!, options.user, FIRST_USER));
+      const rows = sheet([
+        ['user', fullName(view)],
+        ...s3Rows(view.s3),
+        ['S3 endpoint', view.s3.endpoint ?? NO_GATEWAY],
+      ]);
+      return { json: view, text: [rows, ...s3Settings(view.s3)].join('\n\n') };
     },
   });
 }
@@ -183,17 +209,34 @@ function keyFrom(file: string | undefined): string | null {
   throw new ArchipelagoError('invalid-argument', `there is no key in ${source}`);
 }
 
-function keySheet({ account, user, key, authUrl }: KeyView): string {
+function keySheet({ account, user, key, authUrl, s3 }: KeyView): string {
   const credentials = sheet([
     ['user', `${account}:${user}`],
     ['key', key],
-    ['auth URL', authUrl ?? "none: objects.listen is not set in this node's node.toml"],
+    ['auth URL', authUrl ?? NO_GATEWAY],
+    ...(s3 === undefined ? [] : s3Rows(s3)),
   ]);
   if (authUrl === null) return credentials;
-  return (
-    `${credentials}\n\nexport ST_AUTH=${quoted(authUrl)} ST_USER=${quoted(`${account}:${user}`)} ` +
-    `ST_KEY=${quoted(key)}`
-  );
+  const swiftSettings = exportLine({ ST_AUTH: authUrl, ST_USER: `${account}:${user}`, ST_KEY: key });
+  return `${credentials}\n\n${[swiftSettings, ...(s3 === undefined ? [] : s3Settings(s3))].join('\n')}`;
+}
+
+const s3Rows = ({ accessKey, secretKey }: S3KeysView): [string, string][] => [
+  ['S3 access key', accessKey],
+  ['S3 secret key', secretKey],
+];
+
+/** Returns nothing without an endpoint, because a client would then send its requests to AWS. */
+function s3Settings({ endpoint, region, accessKey, secretKey }: S3KeysView): string[] {
+  if (endpoint === null) return [];
+  const keys = { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
+  // boto3 reads only the second name of the region, and the JavaScript SDK only the first.
+  return [exportLine({ ...keys, AWS_ENDPOINT_URL: endpoint, AWS_REGION: region, AWS_DEFAULT_REGION: region })];
+}
+
+function exportLine(variables: Readonly<Record<string, string>>): string {
+  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}`);
+  return `export ${assignments.join(' ')}`;
 }
 
 /** A user with the usage of the whole account, or an account without users. */

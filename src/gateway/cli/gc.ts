@@ -77,6 +77,7 @@ function adoptionReport({
   doubtful = [],
   users = [],
   secretRotated,
+  s3SecretChanged,
   collects,
 }: AdoptionView): string {
   const taken = (name: string, was: string) => (name === was ? 'adopted' : `adopted; formerly '${was}'`);
@@ -102,6 +103,7 @@ function adoptionReport({
       change === 'key' ? 'key updated' : change,
     ]),
     ...(secretRotated ? [['token signing secret', 'secret', '-', 'value updated']] : []),
+    ...(s3SecretChanged ? [['S3 secret', 'secret', '-', 'value updated']] : []),
   ];
   return [
     ...problems.map((problem) => `Not used: ${visible(problem)}`),

@@ -89,7 +89,8 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     user: async ({ account, name }) => {
       const registry = await this.current();
       const user = registry.user(account, name);
-      return user === null || registry.tokenSecret === null ? null : { user, tokenSecret: registry.tokenSecret };
+      const { tokenSecret, s3Secret } = registry;
+      return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret };
     },
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     level: () => this.options.registry.level,

@@ -16,7 +16,10 @@ const LOOKUP = { timeoutMs: Number.POSITIVE_INFINITY, idempotent: true };
 export const GATEWAY_CONTROL = {
   name: 'the control process of this node',
   methods: {
-    user: method<{ account: string; name: string }, { user: User; tokenSecret: string } | null>(LOOKUP),
+    user: method<
+      { account: string; name: string },
+      { user: User; tokenSecret: string; s3Secret: string | null } | null
+    >(LOOKUP),
     /** The feature level that this node has applied. It needs no quorum. */
     level: method<None, number>(LOOKUP),
     /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */

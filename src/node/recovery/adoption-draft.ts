@@ -16,6 +16,7 @@ import {
   propose,
   Registry,
   ROTATION_LEVEL,
+  S3_LEVEL,
   type VolumeRecord,
 } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
@@ -24,7 +25,9 @@ import type { UserChange } from './registry-backup/newer-changes.ts';
 import { withoutTransientFields } from './registry-backup/update-known.ts';
 
 export interface Step {
-  readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' }> | UserChange;
+  readonly command:
+    | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' }>
+    | UserChange;
   /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;
 }
@@ -39,7 +42,7 @@ export interface Plan {
   /** Data that would be discarded without proof that it had been removed. The operator must accept these losses. */
   readonly losses: string[];
   readonly outcome: Required<
-    Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated'>
+    Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated' | 's3SecretChanged'>
   >;
 }
 
@@ -59,7 +62,15 @@ export class AdoptionDraft {
     additions: [],
     marks: [],
     losses: [],
-    outcome: { adopted: [], changed: [], gone: [], doubtful: [], users: [], secretRotated: false },
+    outcome: {
+      adopted: [],
+      changed: [],
+      gone: [],
+      doubtful: [],
+      users: [],
+      secretRotated: false,
+      s3SecretChanged: false,
+    },
   };
   private readonly options: PlannerOptions;
 
@@ -101,6 +112,18 @@ export class AdoptionDraft {
     }
     await this.change<'rotateSecret'>({ type: 'rotateSecret', tokenSecret });
     this.result.outcome.secretRotated = true;
+  }
+
+  /** The S3 keys that users have were derived from this secret. */
+  async setS3Secret(secret: string): Promise<void> {
+    if (this.registry.level < S3_LEVEL) {
+      return this.risk(
+        'S3 keys were issued after the recovered state, and become invalid unless you run ' +
+          '`archipelago cluster upgrade --finish` first',
+      );
+    }
+    await this.change<'setS3Secret'>({ type: 'setS3Secret', secret, replace: true });
+    this.result.outcome.s3SecretChanged = true;
   }
 
   /** Records a possible loss that the operator must accept. */

@@ -27,6 +27,7 @@ import { USERS_LOST_LABEL } from './lost-users.ts';
 import { planAdoption } from './registry-backup/adoption-plan.ts';
 import {
   labelChanges,
+  newerS3Secret,
   newerSecret,
   type States,
   type UserChange,
@@ -97,6 +98,8 @@ export class AdoptionPlanner {
     }
     const secret = newerSecret(states);
     if (secret !== null) await this.draft.rotateSecret(secret);
+    const s3Secret = newerS3Secret(states);
+    if (s3Secret !== null) await this.draft.setS3Secret(s3Secret);
     for (const command of userChanges(states)) {
       const { account, name } = await this.draft.change<UserChange['type']>(command);
       this.draft.reportUser({ account, name, change: USER_CHANGES[command.type] });

@@ -67,6 +67,7 @@ const NOTHING = {
   doubtful: [],
   users: [],
   secretRotated: false,
+  s3SecretChanged: false,
 } satisfies Partial<AdoptionView>;
 
 function backupsIn(

@@ -298,7 +298,10 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
       user,
       key: key ?? 'made',
       authUrl: 'http://127.0.0.1:8080/auth/v1.0',
+      s3: s3Keys(account, user),
     }),
+    issueS3Keys: async ({ account, user }) => ({ ...anna, account, user, s3: s3Keys(account, user) }),
+    rotateS3Secret: async () => ({ rotated: true }),
     removeUser: async ({ account, user }) => ({ ...anna, account, user }),
     rotateSecret: async () => ({ rotated: true }),
     listAccounts: async () => [
@@ -390,4 +393,13 @@ function handlersOf(implementations: Implementations, state: State): AdminHandle
     return kind === 'job' ? startJob(method, run) : run();
   };
   return Object.fromEntries(ROUTES.map(({ id }) => [id, handlerOf(id)])) as unknown as AdminHandlers;
+}
+
+function s3Keys(account: string, user: string) {
+  return {
+    endpoint: 'http://127.0.0.1:8080',
+    region: 'us-east-1',
+    accessKey: `${account}~${user}`,
+    secretKey: 'secret',
+  };
 }

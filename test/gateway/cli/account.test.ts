@@ -65,6 +65,21 @@ it('prints the credentials as a shell command, for any key', async () => {
   );
 });
 
+it.each(['key', 's3'])('prints the S3 settings as a shell command with `account %s`', async (command) => {
+  const { stdout } = await run('account', command, 'demo:anna');
+  const names = 'AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_ENDPOINT_URL AWS_REGION AWS_DEFAULT_REGION';
+  const script = `${/^export AWS.*/m.exec(stdout)?.[0]}; printenv ${names}`;
+  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(
+    'demo~anna\nsecret\nhttp://127.0.0.1:8080\nus-east-1\nus-east-1\n',
+  );
+});
+
+it('rotates only the S3 secret with --s3', async () => {
+  const [tokens, s3] = [vi.spyOn(node.admin, 'rotateSecret'), vi.spyOn(node.admin, 'rotateS3Secret')];
+  expect((await run('cluster', 'rotate-secret', '--s3')).stdout).toContain('Replaced the S3 secret');
+  expect([tokens.mock.calls.length, s3.mock.calls.length]).toEqual([0, 1]);
+});
+
 it('purges in steps, and only by account name', async () => {
   const step = await node.admin.request('purgeAccount', { account: 'demo', body: { resume: false } });
   const purge = vi.spyOn(node.admin, 'purgeAccount').mockResolvedValueOnce({ ...step, done: false });

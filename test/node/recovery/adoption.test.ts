@@ -21,7 +21,14 @@ import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { bareEntry } from '../../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
 import { objectEntry } from '../../../src/objects/object-codec.ts';
-import { doubtLabel, doubtOf, LOG_IS_MISSING, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
+import {
+  type Command,
+  doubtLabel,
+  doubtOf,
+  LOG_IS_MISSING,
+  logOf,
+  type VolumeRecord,
+} from '../../../src/registry/index.ts';
 import { GcFixture } from '../../mapper/gc/fixture.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
@@ -546,7 +553,7 @@ describe('a token signing secret that was rotated after the recovered state', ()
   const [LEAKED, ROTATED, NEWEST] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string];
 
   /** The recovered cluster is at level 3. */
-  async function lostAfterRotation(): Promise<Lost> {
+  async function lostAfterRotation(rotation: Command = { type: 'rotateSecret', tokenSecret: ROTATED }): Promise<Lost> {
     const lost = new Lost();
     const before = lost.harness.registry;
     before.do({
@@ -556,7 +563,7 @@ describe('a token signing secret that was rotated after the recovered state', ()
     });
     await lost.backUpAsBase();
     before.do({ type: 'raiseLevel', level: 4 });
-    before.do({ type: 'rotateSecret', tokenSecret: ROTATED });
+    before.do(rotation);
     await lost.copy();
     lost.recover();
     return lost;
@@ -571,6 +578,21 @@ describe('a token signing secret that was rotated after the recovered state', ()
     lost.finishUpgrade();
     expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: true });
     expect(lost.here.registry.tokenSecret).toBe(ROTATED);
+  });
+
+  it('includes the S3 secret, unless S3 keys were issued since the recovery', async () => {
+    const lostWithKeys = () => lostAfterRotation({ type: 'setS3Secret', secret: ROTATED, replace: false });
+    const lost = await lostWithKeys();
+    await expect(lost.adopt()).rejects.toMatchObject({ message: expect.stringContaining('S3 keys were issued') });
+    lost.finishUpgrade();
+    expect(await lost.adoptAsPlanned()).toMatchObject({ s3SecretChanged: true, secretRotated: false });
+    expect(lost.here.registry.s3Secret).toBe(ROTATED);
+
+    const reissued = await lostWithKeys();
+    reissued.finishUpgrade();
+    reissued.here.do({ type: 'setS3Secret', secret: NEWEST, replace: false });
+    expect(await reissued.adoptAsPlanned()).toMatchObject({ s3SecretChanged: false });
+    expect(reissued.here.registry.s3Secret).toBe(NEWEST);
   });
 
   it('does not replace one that was rotated since the recovery', async () => {

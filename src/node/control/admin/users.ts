@@ -1,17 +1,19 @@
 /** The handlers for the users of the object store. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import type { KeyView, UserView } from '../../../api/admin.ts';
+import type { KeyView, S3KeysView, UserView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, pause } from '../../../base/index.ts';
-import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS } from '../../../objects/index.ts';
-import type { User } from '../../../registry/index.ts';
+import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../../objects/index.ts';
+import { S3_LEVEL, type User } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { beforeUserRemoval } from '../../recovery/lost-users.ts';
 import type { AccountRemoval } from './account-removal.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 const SECRET_BYTES = 32;
+/** The default of most clients. */
+const S3_REGION = 'us-east-1';
 /** Version 0.3.0 reads only scrypt hashes. */
 const FAST_HASH_LEVEL = 4;
 /** HTTP forbids control characters in a header value, and strips white space from its ends. */
@@ -20,7 +22,24 @@ const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
 export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal: AccountRemoval) {
   const { registry, clock } = cluster;
   const now = () => Math.floor(clock.wallMs());
-  const keyView = (user: User, key: string): KeyView => ({ ...userView(user), key, authUrl: authUrl(config.objects) });
+  const endpoint = () => gatewayUrl(config.objects);
+  const s3View = (secret: string, user: User): S3KeysView => ({
+    endpoint: endpoint(),
+    region: S3_REGION,
+    ...s3KeysOf(secret, user),
+  });
+  /** The secret is created with the first S3 keys, which also covers the users of an upgraded cluster. */
+  const s3Secret = async () =>
+    registry.s3Secret ?? (await cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace: false })).secret;
+  /** Nothing that can fail follows `commit`, because the key cannot be shown again. */
+  async function issueKey(key: string, commit: () => Promise<User>): Promise<KeyView> {
+    await cluster.barrier();
+    const secret = registry.level < S3_LEVEL ? null : await s3Secret();
+    const user = await commit();
+    const url = endpoint();
+    const authUrl = url === null ? null : `${url}/auth/v1.0`;
+    return { ...userView(user), key, authUrl, ...(secret !== null && { s3: s3View(secret, user) }) };
+  }
   return {
     async listUsers() {
       await cluster.barrier();
@@ -32,13 +51,24 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
         throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
       const role = operator ? 'operator' : member ? 'member' : 'owner';
       const { key, keyHash } = await prepareKey(body.key, registry.level);
-      await removal.prepareForUser(account, name, body.reuse);
-      const user = { account, name, role, keyHash, changedAtMs: now() } as const;
-      return keyView(await cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() }), key);
+      return issueKey(key, async () => {
+        await removal.prepareForUser(account, name, body.reuse);
+        const user = { account, name, role, keyHash, changedAtMs: now() } as const;
+        return cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() });
+      });
     },
     async changeKey({ account, user: name, body }) {
       const { key, keyHash } = await prepareKey(body.key, registry.level);
-      return keyView(await cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() }), key);
+      return issueKey(key, () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() }));
+    },
+    async issueS3Keys({ account, user: name }) {
+      await cluster.barrier();
+      const user = registry.user(account, name);
+      if (user === null) {
+        const hint = 'list them with `archipelago account ls`';
+        throw new ArchipelagoError('not-found', `there is no user '${name}' in account '${account}'`, { hint });
+      }
+      return { ...userView(user), s3: s3View(await s3Secret(), user) };
     },
     async removeUser({ account, user: name }) {
       await beforeUserRemoval(cluster.raft, registry);
@@ -49,6 +79,12 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
       // The object gateways cache verified tokens.
       if (view.rotated) await pause(clock, REVOCATION_MS);
       return view;
+    },
+    async rotateS3Secret() {
+      const { rotated } = await cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace: true });
+      // The object gateways cache secret keys.
+      if (rotated) await pause(clock, REVOCATION_MS);
+      return { rotated };
     },
   } satisfies Partial<AdminHandlers>;
 }
@@ -76,11 +112,11 @@ function userView({ account, name, role, changedAtMs }: User): UserView {
   };
 }
 
-/** Returns this node's auth URL, or null if it has no object gateway. */
-function authUrl(objects: NodeConfig['objects']): string | null {
+/** Returns the URL of this node's object gateway, or null if it has none. */
+function gatewayUrl(objects: NodeConfig['objects']): string | null {
   if (objects === null) return null;
   const { host, port, tls, publicUrl } = objects;
-  if (publicUrl !== null) return `${publicUrl}/auth/v1.0`;
+  if (publicUrl !== null) return publicUrl;
   const name = host === '0.0.0.0' || host === '::' ? hostname() : host;
-  return `${tls === null ? 'http' : 'https'}://${name.includes(':') ? `[${name}]` : name}:${port}/auth/v1.0`;
+  return `${tls === null ? 'http' : 'https'}://${name.includes(':') ? `[${name}]` : name}:${port}`;
 }

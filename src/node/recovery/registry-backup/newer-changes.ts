@@ -1,5 +1,5 @@
 /**
- * Computes the changes to users, labels and the token secret that a backup has relative to the recovered state.
+ * Computes the changes to users, labels and secrets that a backup has relative to the recovered state.
  * Anything that was changed again since the recovery is kept.
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -42,6 +42,14 @@ export function userChanges({ base, newer, current }: States): UserChange[] {
 export function newerSecret({ base, newer, current }: States): string | null {
   const wasRotated = base.tokenSecret !== null && newer.tokenSecret !== base.tokenSecret;
   return wasRotated && current.tokenSecret === base.tokenSecret ? newer.tokenSecret : null;
+}
+
+/**
+ * Returns the S3 secret if it was created or rotated after the base. Returns null otherwise, or if that has happened
+ * again since the recovery, because the keys that were issued since must stay valid.
+ */
+export function newerS3Secret({ base, newer, current }: States): string | null {
+  return newer.s3Secret !== base.s3Secret && current.s3Secret === base.s3Secret ? newer.s3Secret : null;
 }
 
 /** Uses a Map, so that a key such as `constructor` does not find an inherited property. */

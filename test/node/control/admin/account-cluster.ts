@@ -74,7 +74,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     {
       user: async (account, name) => {
         const user = registry.user(account, name);
-        return user && { user, tokenSecret: registry.tokenSecret! };
+        return user && { user, tokenSecret: registry.tokenSecret!, s3Secret: registry.s3Secret };
       },
       hasUsers: async (account) => registry.users().some((user) => user.account === account),
       tokenSecret: async () => registry.tokenSecret,
@@ -164,6 +164,8 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     admin,
     handlers,
     registry,
+    raft,
+    authentication,
     clock,
     calls,
     swift,
