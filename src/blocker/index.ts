@@ -16,6 +16,7 @@ export type {
   IndexReserve,
   JournalSegment,
   NodeStore,
+  ObjectHold,
   ObjectName,
   RemovalResult,
   StatusRecordStore,

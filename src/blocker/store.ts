@@ -192,6 +192,13 @@ export interface UnsyncedWatch {
   close(): void;
 }
 
+export interface ObjectHold {
+  /** False if some objects could not be opened. The previous owner must then `sync` after its last write. */
+  readonly isComplete: boolean;
+  /** May be called more than once. */
+  release(): void;
+}
+
 /** The result of a takeover: the new owner's `VolumeStore` and the content of the volume log. */
 export interface Takeover {
   readonly store: VolumeStore;
@@ -344,10 +351,10 @@ export interface BlockStore {
   remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult>;
   /**
    * Keeps open the objects that another process on this host has left unsynced, so that the next `sync` receives any
-   * write-back error from now on. The next owner must call it before that process closes them. Returns a function that
-   * releases the objects. Absent if the driver does not need this.
+   * write-back error from now on. The next owner must call it before that process closes them. Absent if the driver
+   * does not need this.
    */
-  hold?(names: Iterable<ObjectName>): () => void;
+  hold?(names: Iterable<ObjectName>): ObjectHold;
   /** Closes cached descriptors that are idle. A removed object occupies space as long as any process has it open. */
   closeIdle(): void;
   /** Removes the log of a volume that has been deleted from the registry. */

@@ -17,6 +17,7 @@ export interface StoreRole {
   readonly takeovers?: Turns;
   readonly servesGuests?: false;
   readonly usesReadHelper?: true;
+  readonly errorDescriptor?: number | undefined;
 }
 
 /** With `exists`, a missing store is not created. */

@@ -42,3 +42,5 @@ export const DATA_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOO
  */
 export const CONTROL_DESCRIPTOR = 4;
 export const FIRST_NBD_DESCRIPTOR = 5;
+/** The environment variable with the number of the store descriptor, if the front has passed one after those. */
+export const STORE_DESCRIPTOR_VARIABLE = 'ARCHIPELAGO_STORE_DESCRIPTOR';

@@ -18,6 +18,7 @@ import {
   handOverCodec,
   PREPARE,
   prepareCodec,
+  SYNC_FIRST,
 } from './forwarding/wire.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
@@ -207,7 +208,8 @@ class HandOverSender {
       answered: encodeCompleted(this.completed.toHandOver()),
       placed: this.placed,
     });
-    await this.call(HAND_OVER, message, names.slice(names.length - rest));
+    const status = await this.call(HAND_OVER, message, names.slice(names.length - rest));
+    if (status === SYNC_FIRST) await this.map.store.sync();
   }
 
   end(): void {
@@ -218,7 +220,7 @@ class HandOverSender {
     for (let at = 0; at < names.length; at += IDS_PER_MESSAGE) await this.send(names.slice(at, at + IDS_PER_MESSAGE));
   }
 
-  private send(names: readonly ObjectName[]): Promise<void> {
+  private send(names: readonly ObjectName[]): Promise<unknown> {
     return this.call(
       PREPARE,
       prepareCodec.encode({ volume: this.volume, epoch: this.epoch, attempt: this.attempt, told: this.told }),
@@ -226,14 +228,16 @@ class HandOverSender {
     );
   }
 
-  private async call(type: number, message: Uint8Array, names: readonly ObjectName[]): Promise<void> {
+  /** Resolves to the status of a response that accepts the message. */
+  private async call(type: number, message: Uint8Array, names: readonly ObjectName[]): Promise<number> {
     const reply = await this.link
       .call(type, message, encodeObjectNames(names), { timeoutMs: SEND_TIMEOUT_MS })
       .catch((error: unknown) => {
         throw notAcceptedError(this.link.name, error);
       });
-    if (reply.status !== DONE) throw notAcceptedError(this.link.name, null);
+    if (reply.status !== DONE && reply.status !== SYNC_FIRST) throw notAcceptedError(this.link.name, null);
     this.told += names.length;
+    return reply.status;
   }
 }
 

@@ -4,7 +4,7 @@
  * rejected.
  */
 import type { Epoch, VolumeId } from '../base/index.ts';
-import { type BlockStore, type ObjectName, ObjectNames, type VolumeStore } from '../blocker/index.ts';
+import { type BlockStore, type ObjectHold, type ObjectName, ObjectNames, type VolumeStore } from '../blocker/index.ts';
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -25,8 +25,7 @@ export class Preparation {
   readonly epoch: Epoch;
   readonly names = new ObjectNames();
   private readonly blockStore: Pick<BlockStore, 'hold'>;
-  /** Functions that release the store's holds on these block objects. */
-  private held: (() => void)[] = [];
+  private held: ObjectHold[] = [];
   private readonly attempt: number;
   private told = 0;
   private tree: PagedTree | null = null;
@@ -36,6 +35,11 @@ export class Preparation {
     this.blockStore = blockStore;
     this.epoch = epoch;
     this.attempt = attempt;
+  }
+
+  /** False if a write-back error of some of the block objects might not reach this process. */
+  get holdsAll(): boolean {
+    return this.held.every(({ isComplete }) => isComplete);
   }
 
   /** An owner numbers its attempts in order, and a different owner has a different epoch. */
@@ -83,14 +87,14 @@ export class Preparation {
     const { held } = this;
     this.held = [];
     store.adoptUnsynced(this.names, () => {
-      for (const letGo of held) letGo();
+      for (const hold of held) hold.release();
     });
   }
 
   drop(): void {
     this.end();
     this.takeTree()?.close();
-    for (const letGo of this.held) letGo();
+    for (const hold of this.held) hold.release();
     this.held = [];
   }
 }

@@ -19,7 +19,7 @@ import { OwnershipLease } from './lease.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
-import { type AttemptMessage, Preparations } from './preparation.ts';
+import { type AttemptMessage, type Preparation, Preparations } from './preparation.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { dropShrunkSpace } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
@@ -174,15 +174,19 @@ export class Volume {
   }
 
   /**
-   * Handles the previous owner's final handover message, which precedes the registry entry. Returns false if it does
+   * Handles the previous owner's final handover message, which precedes the registry entry. Returns null if it does
    * not belong to the prepared attempt.
    */
-  receiveHandOver(message: AttemptMessage, names: readonly ObjectName[], state: FinalHandOverState): boolean {
+  receiveHandOver(
+    message: AttemptMessage,
+    names: readonly ObjectName[],
+    state: FinalHandOverState,
+  ): Preparation | null {
     const prepared = this.preparations.finish(message, names);
-    if (prepared === null) return false;
+    if (prepared === null) return null;
     this.handedOver?.prepared.drop();
     this.handedOver = { ...state, epoch: message.epoch, prepared };
-    return true;
+    return prepared;
   }
 
   /**

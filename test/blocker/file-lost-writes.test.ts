@@ -84,7 +84,7 @@ it('reports a loss to the next owner, although the previous one has closed its f
   const { store: before } = await takeOver(1);
   await create(before, 1);
   const unsynced = before.unsynced();
-  const release = store.hold?.(unsynced);
+  const release = store.hold?.(unsynced).release;
   await now(before.close());
   loseWrites();
   const { store: its } = await takeOver(2, true);

@@ -207,22 +207,32 @@ describe('a write-back error of a closed object', () => {
     store = startProcess();
     await expectCode(now((await own(1, 2, false)).sync()), 'io-error');
   });
+
+  it('reaches an older process after a crash, although another program has synced the file system', async () => {
+    const older = startProcess();
+    await volumeWith(40);
+    loseClosed();
+    syncByOtherProgram();
+    store.die();
+    store = older;
+    await expectCode(now((await own(1, 2, false)).sync()), 'io-error');
+  });
 });
 
 describe('a handover', () => {
-  /** Moves the volume to a new process with that many descriptors. `meanwhile` runs before the takeover. */
-  async function handOver(from: VolumeStore, descriptors: number, meanwhile = async () => {}): Promise<VolumeStore> {
+  /** Moves the volume to a new process with that many descriptors. */
+  async function handOver(from: VolumeStore, descriptors: number): Promise<VolumeStore> {
     bounds.maxDescriptors = descriptors;
     const [next, watch] = [startProcess(), from.watchUnsynced()];
     await now(watch.seal?.() as Promise<void>);
     const names = from.unsynced();
-    const release = next.hold?.(names);
+    const hold = next.hold?.(names);
+    if (hold?.isComplete === false) await now(from.sync());
     await now(from.close());
     await stepUntil(() => !store.step());
-    await meanwhile();
     store = next;
     const to = await own(1, from.epoch + 1);
-    to.adoptUnsynced(names, release);
+    to.adoptUnsynced(names, hold?.release);
     return to;
   }
 
@@ -262,20 +272,28 @@ describe('a handover', () => {
     expect(openCount()).toBe(8);
   });
 
-  it.each(['another volume', 'another program'])('reports a loss that did not fit, after a sync by %s', async (who) => {
-    const to = await handOver(await volumeWith(12), 8, async () => {
-      loseClosed();
-      if (who === 'another program') syncByOtherProgram();
-      else await expectCode(now((await volumeWith(40, 2)).sync()), 'io-error');
-    });
-    await expectCode(now(to.sync()), 'io-error');
+  it('fails for the loss of an object that the next owner cannot open, from before its start', async () => {
+    const from = await volumeWith(12);
+    backend.disk.failWriteBack(objects()[11] as SimFile);
+    syncByOtherProgram();
+    await expectCode(handOver(from, 8), 'io-error');
+  });
+
+  it('passes on a loss that a sync of the file system has received, if the next owner dies', async () => {
+    const from = await volumeWith(3);
+    backend.disk.failWriteBack(objects()[0] as SimFile);
+    await expectCode(now((await volumeWith(40, 2)).sync()), 'io-error');
+    await handOver(from, 1000);
+    store.die();
+    store = startProcess();
+    await expectCode(now((await own(1, 3, false)).sync()), 'io-error');
   });
 
   it('of many small volumes stays within the descriptor limit', async () => {
     const names = (await volumeWith(40)).unsynced();
     store.die();
     store = startProcess();
-    for (const name of names) store.hold?.([name]);
+    expect(names.filter((name) => store.hold?.([name]).isComplete)).toHaveLength(DESCRIPTORS);
     expect(openCount()).toBe(DESCRIPTORS);
   });
 

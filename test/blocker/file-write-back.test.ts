@@ -3,9 +3,10 @@
  * any time.
  */
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { openSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Turns } from '../../src/base/index.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import type { BlockStore, FileStoreOptions, VolumeStore } from '../../src/blocker/index.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../support/overcommitted-disk.ts';
@@ -27,6 +28,12 @@ suite('a write-back failure', () => {
     stores = [];
     disk = new OvercommittedDisk(`${directory}/backing`, `${directory}/mounted`);
   });
+
+  /** XFS keeps no count of its errors, so only a descriptor can show them. */
+  function useXfs(): void {
+    disk.unmount();
+    disk = new OvercommittedDisk(`${directory}/xfs-backing`, `${directory}/xfs`, 'xfs');
+  }
 
   afterEach(async () => {
     await closeAll();
@@ -77,6 +84,82 @@ suite('a write-back failure', () => {
     for (const volume of volumes) await (await owner(other, volume, 3, false)).sync();
   });
 
+  /** Leaves no trace of the error but in descriptors that are open now, and in the counter of ext4. */
+  async function loseAndDie(dying: BlockStore): Promise<void> {
+    const its = await prepared(dying, 1);
+    disk.fill();
+    await write(its, 1);
+    expect(disk.syncByOtherProgram()).toBe(false);
+    disk.makeRoom();
+    await dying.close();
+    spawnSync('sync', ['-d', pathOf(1)]);
+    expect(disk.syncByOtherProgram()).toBe(true);
+  }
+
+  it('of a dead owner reaches a running process, although another program has received it', async () => {
+    useXfs();
+    const running = await open();
+    await loseAndDie(await open());
+    await expectCode((await owner(running, 1, 2, false)).sync(), 'io-error');
+    await (await owner(running, 1, 3, false)).sync();
+  });
+
+  it('of a dead owner reaches a later process through an inherited descriptor', async () => {
+    useXfs();
+    const errorDescriptor = openSync(disk.path, 'r');
+    await loseAndDie(await open());
+    await expectCode((await owner(await open({ errorDescriptor }), 1, 2, false)).sync(), 'io-error');
+  });
+
+  it('of a dead owner reaches a later process on ext4 without any descriptor, and only once', async () => {
+    await loseAndDie(await open());
+    await (await open()).close();
+    await expect((await owner(await open(), 1, 2, false)).sync()).rejects.toThrow(/could not be written back/);
+    await (await owner(await open(), 1, 3, false)).sync();
+    await (await owner(await open(), 1, 4, false)).sync();
+  });
+
+  it('is counted by the first sync if the process could not count it at its start', async () => {
+    await loseAndDie(await open());
+    const markers = `${disk.path}/store/syncs`;
+    let isFull = true;
+    const writeFile: FileSystem['promises']['writeFile'] = (path, ...rest) =>
+      isFull && path.startsWith(markers)
+        ? Promise.reject(new Error('full'))
+        : systemFiles.promises.writeFile(path, ...rest);
+    const store = await open({ files: { ...systemFiles, promises: { ...systemFiles.promises, writeFile } } });
+    isFull = false;
+    await expect((await owner(store, 1, 2, false)).sync()).rejects.toThrow(/ext4 has logged a warning/);
+  });
+
+  it('from before the start of a dead owner is not reported for its volumes', async () => {
+    disk.fill();
+    writeFileSync(`${disk.path}/other`, pattern(1, WRITTEN));
+    expect(disk.syncByOtherProgram()).toBe(false);
+    disk.makeRoom();
+    await write(await prepared(await open(), 1), 1);
+    await closeAll();
+    await (await owner(await open(), 1, 2, false)).sync();
+  });
+
+  it('is reported on a file system that has replaced a detached one', async () => {
+    const running = await open();
+    const detached = disk;
+    disk = new OvercommittedDisk(`${directory}/xfs-backing`, `${directory}/xfs`, 'xfs');
+    spawnSync('mount', ['--bind', disk.path, detached.path]);
+    try {
+      const its = await prepared(await open(), 1);
+      disk.fill();
+      await write(its, 1);
+      spawnSync('sync', ['-d', pathOf(1)]);
+      disk.makeRoom();
+      await expectCode((await owner(running, 1, 2, false)).sync(), 'io-error');
+    } finally {
+      spawnSync('umount', ['-l', detached.path]);
+      detached.unmount();
+    }
+  });
+
   it('loses no readable data once it has been reported and space is free again', async () => {
     const store = await open();
     const its = await prepared(store, 1);
@@ -101,7 +184,7 @@ suite('a write-back failure', () => {
     await write(its, 1);
     for (const other of [...others, ...others]) await done((waiter) => other.write(0, pattern(2, BLOCK), waiter));
     expect(openPaths()).not.toContain(pathOf(1));
-    spawnSync('sync', ['-f', disk.path]);
+    disk.syncByOtherProgram();
     // This takes the error from the inode, as its eviction would.
     spawnSync('sync', ['-d', pathOf(1)]);
     disk.makeRoom();
@@ -114,7 +197,7 @@ suite('a write-back failure', () => {
     const its = await prepared(store, 1);
     disk.fill();
     await write(its, 1);
-    spawnSync('sync', ['-f', disk.path]);
+    disk.syncByOtherProgram();
     disk.makeRoom();
     forgetPages(1);
     await expectCode(its.sync(), 'io-error');

@@ -2,7 +2,8 @@
 import { afterEach, expect, test } from 'vitest';
 import { BLOCK_BYTES, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import { flush, read, write } from '../../chaos/sim/ownership/io.ts';
-import { ArchipelagoError, type Epoch } from '../../src/base/index.ts';
+import { ArchipelagoError, type Epoch, type Generation } from '../../src/base/index.ts';
+import type { VolumeStore } from '../../src/blocker/index.ts';
 import { IO_WRITE, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { ATTACH, HAND_OVER, PREPARE } from '../../src/volume/forwarding/wire.ts';
 import { attach, cluster, handOver, ownedByA, startCluster, target, volumeAt, volumeId } from './ownership-support.ts';
@@ -201,6 +202,26 @@ test('the store syncs what it cannot pass on, and a failure of that sync ends th
   expect(steps).toEqual([['prepare', true, true], ['seal', true, false], 'close']);
   expect(cluster.record('v').owner?.node).toBe('a');
 });
+
+test.each([true, false])(
+  'the owner syncs in the pause unless the next one holds all objects: %s',
+  async (isComplete) => {
+    await ownedByA();
+    Object.assign(cluster.node('b').store, { hold: () => ({ isComplete, release: () => undefined }) });
+    const { served } = volumeAt('a');
+    const store = served?.map.store as VolumeStore;
+    const sync = store.sync.bind(store);
+    store.watchUnsynced = () => ({ take: () => [{ generation: 1 as Generation, index: 0 }], close: () => undefined });
+    const ownersAtSync: unknown[] = [];
+    store.sync = async () => {
+      await sync();
+      if (served?.admits === false) ownersAtSync.push(cluster.record('v').owner?.node);
+    };
+    await cluster.until(handOver('a', 'b'));
+    expect(ownersAtSync).toEqual(isComplete ? [] : ['a']);
+    expect(cluster.record('v').owner?.node).toBe('b');
+  },
+);
 
 // Counterexample: the next owner has restarted since the preparation, and has lost the list of unsynced objects.
 test('a handover fails if its final message is rejected', async () => {

@@ -28,9 +28,10 @@ test('the store holds the received objects until they are synced or the attempt 
   const hold = (names: Iterable<{ readonly index: number }>) => {
     const its = Array.from(names, ({ index }) => index);
     for (const index of its) held.add(index);
-    return () => {
+    const release = () => {
       for (const index of its) held.delete(index);
     };
+    return { isComplete: true, release };
   };
   const given = new Preparation(message(1, 0), { hold });
   given.add(message(1, 0), [name(1)]);

@@ -28,7 +28,9 @@ async function diedOverAHandover(): Promise<void> {
   const { preparations, record } = volumeAt('b');
   const message = { volume: record.id, epoch: (record.epoch + 1) as Epoch, attempt: 1, told: 0 };
   await cluster.until(preparations.prepare(message, [], record));
-  expect(volumeAt('b').receiveHandOver(message, [], { nextPageSequence: 0, completed: [], placed: false })).toBe(true);
+  expect(
+    volumeAt('b').receiveHandOver(message, [], { nextPageSequence: 0, completed: [], placed: false }),
+  ).not.toBeNull();
 }
 
 // Counterexample: b treats the acquisition as that handover, and does not fence the previous owner's writes in flight.

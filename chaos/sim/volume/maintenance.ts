@@ -69,7 +69,10 @@ export async function handOver(sim: VolumeSimulation, volume: Disk): Promise<voi
       if (watch.seal) await watch.seal();
       if (life !== sim.life) return;
       unsynced = map.store.unsynced();
-      letGo = sim.store.hold?.(unsynced);
+      const hold = sim.store.hold?.(unsynced);
+      letGo = hold?.release;
+      if (hold?.isComplete === false) await map.store.sync();
+      if (life !== sim.life) return;
     } finally {
       watch.close();
     }

@@ -80,8 +80,8 @@ export interface FileSystem {
   /**
    * Makes durable everything that any process has written to the file system that holds `path`, and removes the file
    * `marker` on success. The sync continues if this process dies. Without `fd`, it reports the write-back errors that
-   * no earlier call of any program has reported. With `fd`, a descriptor of `path`, it also reports all errors since
-   * that was opened or last used here.
+   * no earlier call of any program has reported. With `fd`, a descriptor on the same file system, it also reports all
+   * errors since that was opened or last used here, unless the host lacks the means (`syncfs-command.ts`).
    */
   syncfs(path: string, marker: string, fd?: number): Promise<void>;
 }

@@ -1,11 +1,10 @@
 /**
  * The unsynced objects of incoming handovers. The kernel may drop a file's write-back error once its last descriptor is
  * closed, so the next owner opens them before the previous owner closes them. These descriptors count against the
- * descriptor cache. For the objects that do not fit, the next owner must sync the whole file system.
+ * descriptor cache. If some objects do not fit, the previous owner must sync instead.
  */
 import { constants } from 'node:fs';
-import type { Generation } from '../../base/index.ts';
-import type { ObjectName } from '../store.ts';
+import type { ObjectHold, ObjectName } from '../store.ts';
 import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
 import { objectPath } from './layout.ts';
@@ -22,43 +21,30 @@ const MOST_SMALL_HOLD = 1024;
 
 export class HeldObjects {
   private readonly options: HeldObjectsOptions;
-  /** For each incomplete hold, the generations of the objects that it could not open. */
-  private readonly gaps = new Set<ReadonlySet<Generation>>();
 
   constructor(options: HeldObjectsOptions) {
     this.options = options;
   }
 
   /**
-   * The size up to which a hold takes precedence. A previous owner with more objects syncs them once the next owner is
-   * running, because a sync of the file system may miss errors from before the start of its process.
+   * The size up to which a hold takes precedence. A previous owner with more objects syncs them while it still serves
+   * I/O, so that it rarely has to during the pause.
    */
   get smallHoldSize(): number {
     return Math.min(MOST_SMALL_HOLD, this.options.descriptors.limit / 4);
   }
 
-  /** Returns the function that releases the objects. It may be called more than once. */
-  hold(names: Iterable<ObjectName>): () => void {
+  hold(names: Iterable<ObjectName>): ObjectHold {
     const { files, descriptors, closesUnsynced } = this.options;
     const all = [...names];
     const mostLent = closesUnsynced && all.length > this.smallHoldSize ? descriptors.limit / 2 : descriptors.limit;
     const opened: number[] = [];
-    const missed = new Set<Generation>();
-    for (const name of all) {
-      if (descriptors.lent >= mostLent || !this.open(name, opened)) missed.add(name.generation);
-    }
-    if (missed.size > 0) this.gaps.add(missed);
-    return () => {
-      this.gaps.delete(missed);
+    const isComplete = all.every((name) => descriptors.lent < mostLent && this.open(name, opened));
+    const release = () => {
       descriptors.takeBack(opened.length);
       closeAll(files, opened);
     };
-  }
-
-  /** Returns true if a current hold has left an object of this generation closed. */
-  hasGapIn(generation: Generation): boolean {
-    for (const generations of this.gaps) if (generations.has(generation)) return true;
-    return false;
+    return { isComplete, release };
   }
 
   /** Returns false if the object may exist and is not open. */

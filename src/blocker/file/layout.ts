@@ -18,7 +18,7 @@
  *       lost                             an owner's writes that failed write-back, until they have been copied
  *       claims/<generation>.<index>      copies that are about to replace objects, see `fence.ts`
  *     volumes/<id>/<epoch>.tmp/          an unfinished takeover
- *     syncs/                             markers of syncfs calls, see `syncfs.ts`
+ *     syncs/                             markers of syncfs calls, see `syncfs.ts` and `ext4-warnings.ts`
  *     notes/<node>                       node status records
  *     registry/<set>.<part>              the registry backup
  *     reserve/                           space reserved for a full file system, see `reserve.ts`

@@ -23,6 +23,7 @@ import type {
   BlockStore,
   CollectedKind,
   IndexReserve,
+  ObjectHold,
   ObjectName,
   RemovalResult,
   StoreStatus,
@@ -33,6 +34,7 @@ import { UploadGate } from '../upload-gate.ts';
 import { defaultDescriptorLimit, syncfsReportsErrors } from './descriptor-limits.ts';
 import { DescriptorCache } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
+import { Ext4Warnings } from './ext4-warnings.ts';
 import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
 import { HeldObjects } from './held-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
@@ -52,7 +54,7 @@ import { StallBackoff } from './stall-backoff.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
 import { defaultSyncLimits, SyncSlots } from './sync-slots.ts';
-import { FileSystemSyncs } from './syncfs.ts';
+import { FileSystemSyncs, SYNCS } from './syncfs.ts';
 import { canSyncfsByDescriptor } from './syncfs-command.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
@@ -82,6 +84,11 @@ export interface FileStoreOptions {
   readonly maxUnsynced?: number;
   /** Whether unsynced objects may be closed. By default only with `takeovers`, where syncfs(2) reports errors. */
   readonly closesUnsynced?: boolean;
+  /**
+   * A descriptor on the directory's file system that is older than this process. It receives the write-back errors of
+   * the data that earlier processes have left. The store closes it.
+   */
+  readonly errorDescriptor?: number | undefined;
   /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;
   /** The number of files that a volume syncs concurrently. The default follows the size of libuv's thread pool. */
@@ -115,6 +122,7 @@ export interface StoreHost {
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
   readonly space?: SpaceParts;
+  readonly warnings?: Ext4Warnings | undefined;
 }
 
 export async function openFileStore(options: FileStoreOptions, reserve: Reserve | null = null): Promise<BlockStore> {
@@ -136,24 +144,28 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
   const thread = options.takeovers !== undefined && options.files === undefined ? await LogThread.start() : null;
+  const mount = files.mountOf(directory);
   const closesUnsynced =
     options.closesUnsynced ??
-    (options.takeovers !== undefined &&
-      syncfsReportsErrors(files.mountOf(directory)) &&
-      (await canSyncfsByDescriptor()));
-  const host: StoreHost = { bootId, files, space, process, isDead: (owner) => isDead(owner, process) };
-  return storeIn({ ...options, closesUnsynced }, host, thread);
+    (options.takeovers !== undefined && syncfsReportsErrors(mount) && (await canSyncfsByDescriptor()));
+  const warnings = sharedDirectory ? undefined : new Ext4Warnings(files, `${directory}/${SYNCS}`, bootId, mount);
+  const host: StoreHost = { bootId, files, space, warnings, process, isDead: (owner) => isDead(owner, process) };
+  const parts = assembleParts({ ...options, closesUnsynced }, host);
+  await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
+    parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');
+  });
+  return new FileStore(thread, parts);
 }
 
 /**
  * Creates the store for a directory that has been prepared.
  * @public Simulated processes open their stores with it.
  */
-export function storeIn(
-  options: Omit<FileStoreOptions, 'bootId' | 'files'>,
-  host: StoreHost,
-  thread: LogThread | null = null,
-): BlockStore {
+export function storeIn(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost): BlockStore {
+  return new FileStore(null, assembleParts(options, host));
+}
+
+function assembleParts(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost): FileStoreParts {
   const { perVolume, total } = defaultSyncLimits();
   const { directory, clock, sharedDirectory, syncParallelism = perVolume, syncSlots = total } = options;
   const isShared = sharedDirectory === true;
@@ -162,7 +174,8 @@ export function storeIn(
   const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit(servesVolumes));
   const { maxUnsynced = closesUnsynced ? MAX_UNSYNCED : Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 2) } = options;
   const { files, space = { reserve: null, dataFiles: files, fenceFiles: files, pageFiles: files } } = host;
-  return new FileStore(thread, {
+  const { errorDescriptor } = options;
+  return {
     ...host,
     ...space,
     directory,
@@ -175,13 +188,13 @@ export function storeIn(
     descriptors,
     unsynced: new UnsyncedFiles({ limit: maxUnsynced, parallelism: syncParallelism, descriptors, closesUnsynced }),
     held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
-    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, closesUnsynced }),
+    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, errorDescriptor, isShared }),
     syncParallelism,
     syncSlots: new SyncSlots(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
     takeovers: options.takeovers ?? new Turns(),
     features: { sharesExtents: true },
-  });
+  };
 }
 
 class FileStore implements BlockStore, VolumeStoreObserver {
@@ -305,7 +318,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     return removed;
   }
 
-  hold(names: Iterable<ObjectName>): () => void {
+  hold(names: Iterable<ObjectName>): ObjectHold {
     return this.parts.held.hold(this.parts.isShared ? [] : names);
   }
 

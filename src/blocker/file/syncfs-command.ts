@@ -4,7 +4,7 @@
  *
  * The kernel tracks per descriptor which errors it has reported. `sync -f` of coreutils opens its own, so it misses an
  * error that another program has received. To use a descriptor of this process, the child inherits it and makes the
- * call with Perl, which is an essential package of Debian.
+ * call with Perl, which is an essential package of Debian. Where that is impossible, it falls back to `sync -f`.
  */
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -14,14 +14,15 @@ const SYSCALL = SYSCALL_NUMBERS[process.arch];
 
 const BY_PATH = 'sync -f "$0"';
 const BY_DESCRIPTOR = `perl -e 'syscall(${SYSCALL}, 3) == 0 or die "syncfs: $!\\n"'`;
+const BY_DESCRIPTOR_IF_POSSIBLE = `if command -v perl >/dev/null; then ${BY_DESCRIPTOR}; else ${BY_PATH}; fi`;
 
 /** See `FileSystem.syncfs`. */
 export function runSyncfs(path: string, marker: string, fd?: number): Promise<void> {
-  const script = `trap "" HUP INT TERM; ${fd === undefined ? BY_PATH : BY_DESCRIPTOR} && rm -f "$1"`;
-  return run('setsid', ['sh', '-c', script, path, marker], fd);
+  const sync = fd === undefined || SYSCALL === undefined ? BY_PATH : BY_DESCRIPTOR_IF_POSSIBLE;
+  return run('setsid', ['sh', '-c', `trap "" HUP INT TERM; ${sync} && rm -f "$1"`, path, marker], fd);
 }
 
-/** Returns true if `runSyncfs` accepts a descriptor on this host. The probe's is invalid, so it syncs nothing. */
+/** Returns true if `runSyncfs` uses a descriptor on this host. The probe's is invalid, so it syncs nothing. */
 export async function canSyncfsByDescriptor(): Promise<boolean> {
   if (SYSCALL === undefined) return false;
   const probe = `syscall(${SYSCALL}, -1); exit($! == ${constants.errno.EBADF} ? 0 : 1)`;

@@ -1,7 +1,8 @@
 /**
  * Runs syncfs(2) to make durable the data that dead owners left in the page cache, and objects that were closed before
- * their sync. The kernel reports a write-back error only to the first caller; the next syncfs succeeds although the
- * data is lost. The processes that use a store therefore share the outcomes through marker files:
+ * their sync. The kernel reports a write-back error once through each descriptor that was open at the time, and through
+ * a later one only if no program has received it yet. All syncs therefore use the oldest descriptor available, and the
+ * processes that use a store share the outcomes through marker files:
  *
  *     syncs/running.<process>.<number>     exists from before a sync starts until it succeeds or is counted as failed
  *     syncs/failed.<count>                 the number of syncs that failed or ended without an outcome
@@ -11,6 +12,7 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, type Clock, CoalescedRuns, hex16, pause } from '../../base/index.ts';
+import type { Ext4Warnings } from './ext4-warnings.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
 
@@ -31,8 +33,11 @@ export interface FileSystemSyncsOptions {
   readonly clock: Clock;
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
-  /** Enables `coverClosed`. */
-  readonly closesUnsynced: boolean;
+  /** A descriptor on the store's file system from before this process started. `close` closes it. */
+  readonly errorDescriptor?: number | undefined;
+  /** True if the server has every acknowledged write, so that nothing is ever synced here. */
+  readonly isShared: boolean;
+  readonly warnings?: Ext4Warnings | undefined;
 }
 
 /** Returns the number of failed syncs of all processes. They cannot affect data that was durable when it was read. */
@@ -53,19 +58,19 @@ export class FileSystemSyncs {
   private begun = 0;
   /** The error of this process's last failed sync, for messages. */
   private reason: unknown = null;
-  /** A descriptor of the store directory that is older than this process's writes, and so receives their errors. */
+  /** Receives every write-back error since it was opened, whichever other program has received it too. */
   private errorDescriptor: number | null;
-  private nextUsesErrorDescriptor = false;
+  /** The mount that the descriptor belongs to. */
+  private mount: string;
   /** The marker of a failed sync until it is counted. The kernel will not report that error again. */
   private uncounted: string | null = null;
 
   constructor(options: FileSystemSyncsOptions) {
     this.options = options;
     this.directory = `${options.directory}/${SYNCS}`;
-    const { files, directory, closesUnsynced } = options;
-    this.errorDescriptor = closesUnsynced
-      ? files.openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)
-      : null;
+    const { files, directory, errorDescriptor, isShared } = options;
+    this.errorDescriptor = errorDescriptor ?? (isShared ? null : this.openDirectory());
+    this.mount = files.mountOf(directory);
   }
 
   close(): void {
@@ -73,10 +78,16 @@ export class FileSystemSyncs {
     this.errorDescriptor = null;
   }
 
-  /** Like `cover`, but rejects for any error since this store was opened, even if another program has received it. */
-  coverClosed(known: number): Promise<void> {
-    this.nextUsesErrorDescriptor = true;
-    return this.cover(known);
+  /**
+   * Counts new warnings of the file system as a failed sync, because they may stand for errors that the descriptor
+   * misses. Each sync does that too, but a call at the start of a process spares the data that it writes.
+   */
+  async countWarnings(): Promise<void> {
+    if (this.uncounted === null && this.options.warnings?.findNew()) {
+      this.reason = new Error('ext4 has logged a warning, see dmesg');
+      this.uncounted = await this.createMarker();
+    }
+    await this.countOwnFailure();
   }
 
   /**
@@ -93,30 +104,58 @@ export class FileSystemSyncs {
   }
 
   private async round(): Promise<void> {
-    const { files, process, directory } = this.options;
-    const fd = (this.nextUsesErrorDescriptor ? this.errorDescriptor : null) ?? undefined;
-    this.nextUsesErrorDescriptor = false;
+    const { files, directory } = this.options;
     await this.countOwnFailure();
-    const marker = `${this.directory}/${markerName(process, ++this.begun)}`;
-    await files.promises.writeFile(marker, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
-      await files.promises.mkdir(this.directory, { recursive: true, mode: 0o700 });
-      await files.promises.writeFile(marker, '', { mode: 0o600 });
-    });
+    this.followMount();
+    const marker = await this.createMarker();
     try {
-      await files.syncfs(directory, marker, fd);
+      await files.syncfs(directory, marker, this.errorDescriptor ?? undefined);
     } catch (error) {
       this.reason = error;
       this.uncounted = marker;
       await this.countOwnFailure();
       return;
     }
+    if (this.options.warnings !== undefined) await this.countWarnings();
     await this.othersEnded();
   }
 
+  /** A descriptor of a detached file system would sync nothing of the one that has replaced it. */
+  private followMount(): void {
+    const mount = this.options.files.mountOf(this.options.directory);
+    // An empty id may only mean that sysfs could not be read.
+    if (mount === '' || mount === this.mount || this.errorDescriptor === null) return;
+    const fd = this.openDirectory();
+    this.close();
+    this.errorDescriptor = fd;
+    this.mount = mount;
+  }
+
+  private openDirectory(): number {
+    return this.options.files.openSync(this.options.directory, constants.O_RDONLY | constants.O_DIRECTORY);
+  }
+
+  private async createMarker(): Promise<string> {
+    const { promises } = this.options.files;
+    const marker = `${this.directory}/${markerName(this.options.process, ++this.begun)}`;
+    await promises.writeFile(marker, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+      await promises.mkdir(this.directory, { recursive: true, mode: 0o700 });
+      await promises.writeFile(marker, '', { mode: 0o600 });
+    });
+    return marker;
+  }
+
   private async countOwnFailure(): Promise<void> {
-    if (this.uncounted !== null) await this.countAsFailed(this.uncounted);
+    if (this.uncounted === null) return;
+    const { warnings } = this.options;
+    const warningCount = warnings?.findNew();
+    const isCountedHere = await this.countAsFailed(this.uncounted);
     this.uncounted = null;
+    if (!isCountedHere || !warningCount) return;
+    await warnings?.acknowledge(warningCount).catch(() => {
+      // Without the marker, the next process that starts counts these warnings again.
+    });
   }
 
   /**
@@ -146,8 +185,11 @@ export class FileSystemSyncs {
     }
   }
 
-  /** Uses a hard link, which needs no space: lack of space may be the cause of the failure. */
-  private async countAsFailed(marker: string): Promise<void> {
+  /**
+   * Uses a hard link, which needs no space: lack of space may be the cause of the failure. Returns false if the marker
+   * is gone.
+   */
+  private async countAsFailed(marker: string): Promise<boolean> {
     const { promises } = this.options.files;
     const pathOf = (count: number) => `${this.directory}/${countName(count)}`;
     let count = failedSyncs(this.options) + 1;
@@ -160,13 +202,14 @@ export class FileSystemSyncs {
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
         // The sync has completed after all, or another process has counted it.
-        if (code === 'ENOENT') return;
+        if (code === 'ENOENT') return false;
         if (code !== 'EEXIST') throw error;
       }
       count = Math.max(count, failedSyncs(this.options)) + 1;
     }
     if (count > 1) await promises.rm(pathOf(count - 1), { force: true });
     await promises.rm(marker, { force: true });
+    return true;
   }
 }
 

@@ -403,11 +403,15 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (names instanceof ObjectNames && pending.adopted.isEmpty) pending.adopted = names;
     else for (const name of names) pending.adopted.add(name);
     // Sync the directory entries too: the previous owner may have created the objects and their directories.
-    const generations = [...pending.adopted.generations()];
-    for (const generation of generations) this.addEntry(pending, generation);
-    if (!generations.some((generation) => this.parts.held.hasGapIn(generation))) return;
-    pending.hasClosedObjects = true;
-    this.knownFailures = Math.min(this.knownFailures, this.adoptedFailures);
+    for (const generation of pending.adopted.generations()) this.addEntry(pending, generation);
+    if (pending.adopted.isEmpty || this.adoptedFailures >= this.knownFailures) return;
+    // A sync that failed before the handover may have hit these objects. If this owner dies, only the count shows that.
+    this.knownFailures = this.adoptedFailures;
+    try {
+      recordFailures(this.parts.files, this.logDirectory, this.knownFailures);
+    } catch (error) {
+      this.fail(error, 'recording unsynced objects');
+    }
   }
 
   async abandon(): Promise<void> {

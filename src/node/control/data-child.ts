@@ -19,7 +19,7 @@ export type DataChannel = Channel<ControlMethods, DataMethods>;
 export interface DataChildOptions {
   /** Records the identity of the data process for the next control process. */
   readonly pidFile: string;
-  readonly config: Pick<NodeConfig, 'nbd' | 'ioTimeoutMs'>;
+  readonly config: Pick<NodeConfig, 'nbd' | 'ioTimeoutMs' | 'store'>;
   /** The front, which spawns the data process. */
   readonly front: () => FrontLink;
   readonly clock: Clock;
@@ -63,6 +63,7 @@ export class DataChild extends Supervisor<ControlMethods, DataMethods, LinePort>
 
   protected spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: LinePort }> {
     const { config, pidFile, front } = this.options;
+    const { store } = config;
     return front().launch({
       nbd: config.nbd,
       entry: new URL('../data/main.ts', import.meta.url).href,
@@ -71,6 +72,7 @@ export class DataChild extends Supervisor<ControlMethods, DataMethods, LinePort>
       env: { ...DATA_ENVIRONMENT, ...env },
       pidFile,
       keepMs: config.ioTimeoutMs,
+      storeDirectory: store.kind === 'file' && !store.sharedDirectory ? store.directory : undefined,
     });
   }
 

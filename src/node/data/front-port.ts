@@ -5,8 +5,11 @@
 import type { SendHandle } from 'node:child_process';
 import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
 import type { FromData, KeptClient, ToData } from '../front/messages.ts';
+import { STORE_DESCRIPTOR_VARIABLE } from '../runtime.ts';
 
 export class FrontPort {
+  /** See `front/store-descriptor.ts`. */
+  readonly storeDescriptor = Number(process.env[STORE_DESCRIPTOR_VARIABLE]) || undefined;
   private readonly keeping = new Map<number, () => void>();
   private lastNumber = 0;
   private take: (client: KeptClient, handle: SocketHandle) => void = () => undefined;
@@ -45,6 +48,11 @@ export class FrontPort {
       this.keeping.set(keep, resolve);
       this.send({ keep, client }, () => handle.close(), handle);
     });
+  }
+
+  /** Makes the front close its copy of the store descriptor, so that a stopped node does not prevent an unmount. */
+  async releaseStore(): Promise<void> {
+    if (this.storeDescriptor !== undefined) await new Promise<void>((sent) => this.send({ storeClosed: true }, sent));
   }
 
   private receive(message: ToData, handle: SocketHandle): void {

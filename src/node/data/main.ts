@@ -95,8 +95,9 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const log = openLog(config, 'data');
   dieOnBugs(log);
   const takeovers = new Turns();
+  const errorDescriptor = front.storeDescriptor;
   const [store, identity] = await Promise.all([
-    openStore(config, storeExists, log, { reserve: 'maintain', takeovers, usesReadHelper: true }),
+    openStore(config, storeExists, log, { reserve: 'maintain', takeovers, usesReadHelper: true, errorDescriptor }),
     loadOrCreateIdentity(config.identityFile),
     endLeftoverIndex({ config, clock: systemClock, log }),
   ]);
@@ -189,4 +190,5 @@ async function close(): Promise<void> {
   await index.stop();
   await net.stop();
   await store.close();
+  await front.releaseStore();
 }

@@ -16,8 +16,10 @@ import { LinePort } from '../../rpc/index.ts';
 import { wasRemoved } from '../local/layout.ts';
 import { identityOf, writePidFile } from '../local/processes.ts';
 import { listenForOwner } from '../own-socket.ts';
+import { FIRST_NBD_DESCRIPTOR, STORE_DESCRIPTOR_VARIABLE } from '../runtime.ts';
 import type { FromData, FrontRequest, FrontResponse, KeptClient, Launch, ToData } from './messages.ts';
 import { NbdSockets } from './nbd-sockets.ts';
+import { StoreDescriptor } from './store-descriptor.ts';
 
 interface Kept {
   readonly client: KeptClient;
@@ -36,6 +38,7 @@ export class Front {
   private readonly options: FrontOptions;
   private readonly server: Server;
   private readonly nbd = new NbdSockets();
+  private readonly store = new StoreDescriptor();
   /** The data process. `gone` resolves when it has exited and all its messages have been read. */
   private child: ChildProcess | null = null;
   private gone: Promise<unknown> = Promise.resolve();
@@ -61,6 +64,7 @@ export class Front {
   close(): void {
     this.server.close();
     this.nbd.close();
+    this.store.close();
     this.dropKept();
   }
 
@@ -102,17 +106,20 @@ export class Front {
   }
 
   private async launch(launch: Launch, socket: Socket): Promise<number> {
+    await this.store.open(launch.storeDirectory);
     await this.nbd.bind(launch.nbd);
     // The control process has already proved the previous one dead, or killed it.
     while (this.child !== null) await this.gone;
     if (socket.destroyed) throw new ArchipelagoError('unavailable', 'the control process has exited');
     const { entry, execPath, execArgv, env, pidFile, keepMs } = launch;
+    const { descriptors } = this.nbd;
+    const storeNumber = this.store.fd === null ? undefined : String(FIRST_NBD_DESCRIPTOR + descriptors.length);
     const child = fork(new URL(entry), [], {
       execPath,
       execArgv: [...execArgv],
       // The data process writes to the output of this process, not to that of the control process.
-      env: { ...env, JOURNAL_STREAM: process.env['JOURNAL_STREAM'] },
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc', socket, ...this.nbd.descriptors],
+      env: { ...env, JOURNAL_STREAM: process.env['JOURNAL_STREAM'], [STORE_DESCRIPTOR_VARIABLE]: storeNumber },
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc', socket, ...descriptors, this.store.fd ?? 'ignore'],
     });
     const { pid } = child;
     if (pid === undefined) throw new ArchipelagoError('io-error', 'the data process could not be started');
@@ -152,6 +159,8 @@ export class Front {
     } else if ('taken' in message) {
       this.leaving.get(message.taken)?.handle.close();
       this.leaving.delete(message.taken);
+    } else if ('storeClosed' in message) {
+      this.store.close();
     } else {
       for (const [number, kept] of this.kept) {
         this.leaving.set(number, kept);
@@ -177,7 +186,9 @@ export class Front {
         'no data process has taken over the NBD clients: disconnecting them',
       );
       this.dropKept();
-      if (this.child === null) this.nbd.close();
+      if (this.child !== null) return;
+      this.nbd.close();
+      this.store.close();
     });
   }
 

@@ -23,6 +23,8 @@ export interface Launch {
   readonly pidFile: string;
   /** How long clients wait for the next data process. */
   readonly keepMs: number;
+  /** The directory of a single-host `file` store, see `store-descriptor.ts`. Fronts up to 0.3.0 ignore it. */
+  readonly storeDirectory?: string | undefined;
 }
 
 /** One request per connection. After the response to `launch`, the connection belongs to the data process. */
@@ -41,12 +43,13 @@ export interface KeptClient extends MovingClient {
 
 /**
  * `keep` carries the client's socket, and a number that the response repeats. `taken` confirms that the data process
- * now serves the client.
+ * now serves the client. Only a data process that has inherited the store descriptor sends `storeClosed`.
  */
 export type FromData =
   | { readonly keep: number; readonly client: KeptClient }
   | { readonly fetch: true }
-  | { readonly taken: number };
+  | { readonly taken: number }
+  | { readonly storeClosed: true };
 
 /** `give` carries the client's socket. */
 export type ToData =

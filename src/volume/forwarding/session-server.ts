@@ -45,6 +45,7 @@ import {
   MOVED,
   PREPARE,
   prepareCodec,
+  SYNC_FIRST,
 } from './wire.ts';
 
 /** How long an attach waits for the volume to be served here before the sender gets `MOVED`. */
@@ -202,10 +203,11 @@ export class SessionServer implements Handler {
         const { nextPageSequence, answered, placed, ...message } = handOverCodec.decode(metadata);
         const attempt = message as AttemptMessage;
         const state = { nextPageSequence, completed: decodeCompleted(answered), placed };
-        const taken =
-          this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), state) ?? false;
+        const volume = this.lookup.volumeById(attempt.volume);
+        const prepared = volume?.receiveHandOver(attempt, decodeObjectNames(payload), state);
         // A new owner without the handover state could never serve the volume.
-        responder.reply(taken ? DONE : MOVED, EMPTY);
+        if (!prepared) responder.reply(MOVED, EMPTY);
+        else responder.reply(prepared.holdsAll ? DONE : SYNC_FIRST, EMPTY);
         return;
       }
       default:

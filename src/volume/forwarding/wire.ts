@@ -40,6 +40,11 @@ export const DONE = 0;
 export const MOVED = 1;
 /** The I/O failed; the metadata is an `ErrorMessage`. */
 export const FAILED = 2;
+/**
+ * The next owner accepts a `HAND_OVER`, but could not open all unsynced block objects, so the owner must sync them
+ * first. Versions up to 0.3.0 take this for a refusal.
+ */
+export const SYNC_FIRST = 3;
 
 export interface AttachMessage {
   volume: number;

@@ -29,7 +29,7 @@ createServer({ pauseOnConnect: true }, (accepted) => {
   holder._handle = null;
   serve({} as KeptClient, handle);
 }).listen({ fd: FIRST_NBD_DESCRIPTOR });
-control.on('close', () => process.exit(0)).resume();
+control.on('close', () => void front.releaseStore().then(() => process.exit(0))).resume();
 process.on('disconnect', () => process.exit(0));
 void front.fetch(serve);
 // Blocks without reading any message.

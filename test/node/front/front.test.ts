@@ -1,5 +1,5 @@
 /** The front across restarts of the data process. */
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +10,8 @@ import { Front } from '../../../src/node/front/front.ts';
 import { endFront, FrontLink } from '../../../src/node/front/link.ts';
 import type { Launch } from '../../../src/node/front/messages.ts';
 import { isRunning, readPidFile } from '../../../src/node/local/processes.ts';
+import { STORE_DESCRIPTOR_VARIABLE } from '../../../src/node/runtime.ts';
+import { openPaths } from '../../blocker/support.ts';
 
 const LONG_MS = 600_000;
 
@@ -43,6 +45,7 @@ async function startFront() {
       env: { ...process.env, ...environment },
       pidFile: join(directory, 'data.pid'),
       keepMs,
+      storeDirectory: join(directory, 'not/yet'),
     };
     const { pid, port } = await link.launch(given);
     onTestFinished(() => port.close());
@@ -103,6 +106,27 @@ it('a client that was passed back continues at the next data process; any other 
   const over = new Promise((resolve) => moves.once('close', () => resolve('ended')));
   await second.kill();
   expect(await over).toBe('ended');
+});
+
+it("keeps one descriptor on the store's file system across crashes, and not after a clean stop", async () => {
+  const { launch, directory } = await startFront();
+  const inherited = (pid: number) => {
+    const variables = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
+    const fd = variables.find((each) => each.startsWith(STORE_DESCRIPTOR_VARIABLE))?.split('=')[1];
+    return readlinkSync(`/proc/${pid}/fd/${fd}`);
+  };
+  const held = () => openPaths().filter((path) => [directory, join(directory, 'not/yet')].includes(path));
+  const first = await launch();
+  expect(inherited(first.pid)).toBe(directory);
+  mkdirSync(join(directory, 'not/yet'), { recursive: true });
+  await first.kill();
+  const second = await launch();
+  expect(inherited(second.pid)).toBe(directory);
+  second.port.close();
+  await expect.poll(held, { timeout: 10_000 }).toEqual([]);
+  // Without a successor, it is closed when the clients are disconnected.
+  await (await launch(1)).kill();
+  await expect.poll(held, { timeout: 10_000 }).toEqual([]);
 });
 
 it('clients that a data process did not confirm wait for the next one', async () => {
