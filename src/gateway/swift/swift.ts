@@ -7,6 +7,7 @@ import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '.
 import { handleAstakos, isAstakosPath } from './astakos.ts';
 import { handleBulkDelete, handleFolderDelete, isFolderDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
+import { handleCrossOrigin } from './cors.ts';
 import { handleBlockUpload, isBlockUpload } from './hashmaps.ts';
 import { infoOf } from './info.ts';
 import { handleObject, isSmallUpload, METHODS } from './objects.ts';
@@ -82,7 +83,9 @@ export class Swift implements http.ProtocolHandler {
     const prefixed = await this.resourceOf(segments);
     if (prefixed === null) return { ...text(412, ''), body: 'Invalid UTF8 or contains NULL' };
     if (prefixed.account === '') return { ...text(412, ''), body: 'Bad URL' };
-    return this.handleStorage({ ...request, query: new URLSearchParams(query) }, prefixed, client);
+    const parsed = { ...request, query: new URLSearchParams(query) };
+    if (request.headers.origin === undefined) return this.handleStorage(parsed, prefixed, client);
+    return handleCrossOrigin(request, this.core, prefixed, () => this.handleStorage(parsed, prefixed, client));
   }
 
   /**
@@ -95,7 +98,7 @@ export class Swift implements http.ProtocolHandler {
     // Version 0.3.0 could create a container with a slash in its name. Such a container stays reachable.
     const [first = '', second = ''] = names;
     const mayBeLegacy = second.includes('/') && first.startsWith(ACCOUNT_PREFIX);
-    const isLegacy = mayBeLegacy && (await core.hasContainer(this.core, first.slice(ACCOUNT_PREFIX.length), second));
+    const isLegacy = mayBeLegacy && (await core.peekContainer(this.core, first.slice(ACCOUNT_PREFIX.length), second));
     const [account = '', container, ...name] = isLegacy ? names : names.join('/').split('/');
     return { account, container: container || null, name: name.join('/') || null };
   }

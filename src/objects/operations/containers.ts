@@ -66,9 +66,9 @@ export async function getContainer(context: ContainerContext) {
   return { objects, bytes: bytes + versionBytes, record: { ...times, headers: visible }, list };
 }
 
-/** For parsing a path, before the resource is known and can be authorized. The result must not reach the client. */
-export async function hasContainer({ index }: ObjectCore, account: string, container: string): Promise<boolean> {
-  return (await index.look({ account, container, name: null })).container !== null;
+/** For decisions before authorization, such as parsing a path and CORS. The record must not reach the client. */
+export async function peekContainer(core: ObjectCore, account: string, container: string) {
+  return core.virtual.has(container) ? null : (await core.index.look({ account, container, name: null })).container;
 }
 
 export function checkContainerName(container: string): void {
