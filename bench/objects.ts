@@ -1,11 +1,15 @@
 /**
- * Object requests per second and server CPU time per request, compared with Swift or the Ceph Object Gateway.
+ * Object requests per second and server CPU time per request, compared with Swift, radosgw, MinIO or Garage.
  *
  * The peer is OpenStack Swift with one replica on the same disk (`apt-get install python3-swift memcached`). With
  * `--store rados` it is radosgw (`apt-get install radosgw`) on the same Ceph cluster, whose CPU time counts for the
  * system under test. CPU time excludes idle use. Each case runs for `--seconds` (3) on each system, `--turns` (3)
  * times, and the results are those of the median pair. 16 requests are in flight, or 2 large ones. `--only NAME` runs
  * the cases whose names contain NAME.
+ *
+ * With `--s3` one node runs against one node each of MinIO and Garage, over S3, for 1.5 seconds a turn. Both must be on
+ * the PATH (`micromamba create --prefix DIR --channel conda-forge minio-server garage`). Two more cases measure the
+ * gateway's peak memory during an upload of 5 GiB. `--processes N` sets `objects.processes`. It needs 20 GiB of space.
  *
  * With `--against FOLDER` the peer is another installed checkout of Archipelago, on the file store. Every measured PUT
  * has new content in each block, so deduplication saves nothing.
@@ -14,31 +18,46 @@
  * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency while 1,000
  * slow clients, 64 uploaders and one client that lists use its node, and while they use another cluster.
  */
-import { randomBytes, randomFillSync } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
 import { forEachBounded } from '../src/base/index.ts';
+import { nodePaths } from '../src/node/local/layout.ts';
 import { groupMembers } from '../src/node/local/processes.ts';
 import type { BenchResult } from './main.ts';
 import { cpuSeconds } from './support/cpu.ts';
-import { type Bar, figure, middlePair, type Pair } from './support/figures.ts';
+import { type Bar, figure, middlePair } from './support/figures.ts';
+import { interruptible } from './support/interruptible.ts';
+import { Bodies } from './support/objects/bodies.ts';
 import { ObjectClient } from './support/objects/client.ts';
 import { disks } from './support/objects/disks.ts';
 import { growth } from './support/objects/growth.ts';
 import { ACCOUNT, type Door, startRadosgw, startSwift, USER } from './support/objects/peers.ts';
+import { type S3Access, S3Client } from './support/objects/s3-client.ts';
+import { requireS3Peers, type S3Server, startGarage, startMinio, whenUp } from './support/objects/s3-peers.ts';
+import { uploadMemory } from './support/objects/upload-memory.ts';
 import { BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
 
 const SMALL_BYTES = 4096;
-const LARGE_BYTES = 64 << 20;
-/** A large body gets new random bytes at this distance, which is far less than a block. */
-const RENEWED_EVERY_BYTES = 128 << 10;
+const LARGE_BODIES = new Bodies(64 << 20);
 const LISTED = 300;
 const PREPARED = 2000;
-const IDLE_MS = 5000;
+const IDLE_MS = 2500;
+/** Each case first runs unmeasured for this long, so that compilers and caches are warm. */
+const WARM_UP_SECONDS = 1;
 
-interface System {
-  readonly client: ObjectClient;
+interface Client {
+  ask(method: string, path: string, body?: Uint8Array): Promise<unknown>;
+  close(): void;
+}
+
+interface System<Protocol extends Client = Client> {
+  /** Only if the run has several peers. */
+  readonly name?: string;
+  readonly client: Protocol;
   readonly pids: () => readonly number[];
   /** CPU use without requests, in cores. */
   readonly idle: number;
@@ -48,7 +67,13 @@ interface System {
 
 interface Bars {
   readonly cpu?: Bar;
-  readonly rate?: Bar;
+  readonly rate?: Bar | undefined;
+}
+
+interface Settings {
+  readonly only: string;
+  readonly seconds: number;
+  readonly turns: number;
 }
 
 interface Case {
@@ -57,6 +82,8 @@ interface Case {
   readonly besideSwift: Bars;
   /** The target for requests per second. */
   readonly besideRadosgw: Bar;
+  /** The targets for requests per second, by peer. Without it, the case does not run over S3. */
+  readonly overS3?: Readonly<Record<string, Bar>>;
   /** The target for requests per second, compared with another version. The default is `LEAST_OF_VERSION`. */
   readonly leastOfVersion?: number;
   readonly work: (system: System, place: number) => Promise<unknown>;
@@ -64,17 +91,8 @@ interface Case {
   readonly before?: Case['work'];
 }
 
-/** The large bodies that no request is sending. */
-const largeBodies: Buffer[] = [];
-
-async function putLarge(client: ObjectClient, name: string): Promise<void> {
-  const body = largeBodies.pop() ?? randomBytes(LARGE_BYTES);
-  for (let at = 0; at < LARGE_BYTES; at += RENEWED_EVERY_BYTES) randomFillSync(body, at, 16);
-  await client.ask('PUT', name, body);
-  largeBodies.push(body);
-}
-
-const putSmall = (client: ObjectClient, name: string) => client.ask('PUT', name, randomBytes(SMALL_BYTES));
+const putLarge = (client: Client, name: string) => LARGE_BODIES.use((body) => client.ask('PUT', name, body));
+const putSmall = (client: Client, name: string) => client.ask('PUT', name, randomBytes(SMALL_BYTES));
 
 const LEAST_OF_VERSION = 0.9;
 const most = (limit: number): Bar => ({ of: 'ratio', limit });
@@ -85,13 +103,15 @@ const CASES: readonly Case[] = [
     parallel: 16,
     besideSwift: { cpu: most(1 / 8), rate: least(3) },
     besideRadosgw: least(1.5),
-    work: ({ client }, place) => putSmall(client, `small/${place}`),
+    overS3: { MinIO: least(1.5) },
+    work: (system) => putSmall(system.client, `small/${system.made++}`),
   },
   {
     name: 'GET 4 KiB',
     parallel: 16,
     besideSwift: { cpu: most(1 / 10) },
     besideRadosgw: least(1),
+    overS3: { MinIO: least(1.5) },
     work: ({ client, made }, place) => client.ask('GET', `small/${place % made}`),
   },
   {
@@ -114,13 +134,19 @@ const CASES: readonly Case[] = [
     parallel: 16,
     besideSwift: { cpu: most(1 / 20) },
     besideRadosgw: least(1),
-    work: ({ client }) => client.ask('GET', `listed?format=json&limit=${LISTED}`),
+    overS3: { MinIO: least(1), Garage: least(1) },
+    work: ({ client }) =>
+      client.ask(
+        'GET',
+        `listed?${client instanceof S3Client ? 'list-type=2&max-keys' : 'format=json&limit'}=${LISTED}`,
+      ),
   },
   {
     name: 'PUT 64 MiB',
     parallel: 2,
     besideSwift: { cpu: most(1 / 1.5) },
     besideRadosgw: least(1),
+    overS3: { MinIO: least(0.9) },
     leastOfVersion: 0.75,
     work: ({ client }, place) => putLarge(client, `large/${place % 8}`),
   },
@@ -129,33 +155,34 @@ const CASES: readonly Case[] = [
     parallel: 2,
     besideSwift: { cpu: most(1 / 5) },
     besideRadosgw: least(1),
+    overS3: { MinIO: least(0.9) },
     work: ({ client }) => client.ask('GET', 'large/0'),
   },
 ];
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const options = {
-    seconds: { type: 'string', default: '3' },
+    seconds: { type: 'string' },
     turns: { type: 'string', default: '3' },
     only: { type: 'string', default: '' },
     store: { type: 'string', default: 'file' },
     against: { type: 'string' },
+    s3: { type: 'boolean', default: false },
+    processes: { type: 'string', default: '1' },
   } as const;
-  const { seconds, turns, only, store, against } = parseArgs({ args: [...args], options }).values;
+  const { only, store, against, s3, ...given } = parseArgs({ args: [...args], options }).values;
+  const settings = { only, seconds: Number(given.seconds ?? (s3 ? 1.5 : 3)), turns: Number(given.turns) };
+  if (s3) return overS3(settings, Number(given.processes));
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
     if (only === 'disks')
-      return withTwoClusters(directory, undefined, (first, second) =>
-        measureDisks(first, second, Number(seconds), Number(turns)),
-      );
+      return withTwoClusters(directory, undefined, (first, second) => measureDisks(first, second, settings));
     const cases = CASES.filter(({ name }) => name.includes(only));
     const compareAll = async (doors: readonly [Door, Door], bars: (each: Case) => Bars): Promise<BenchResult[]> => {
-      const [ours, peer] = [await prepare(doors[0]), await prepare(doors[1])];
+      const systems = [await prepareSwift(doors[0]), await prepareSwift(doors[1])];
       const results: BenchResult[] = [];
-      for (const each of cases)
-        results.push(...(await compare(each, bars(each), ours, peer, Number(seconds), Number(turns))));
-      ours.client.close();
-      peer.client.close();
+      for (const each of cases) results.push(...(await compare(each, () => bars(each), systems, settings)));
+      for (const { client } of systems) client.close();
       return results;
     };
     if (against !== undefined) return besideVersion(directory, against, compareAll);
@@ -163,11 +190,49 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
 }
 
+function overS3(settings: Settings, processes: number): Promise<BenchResult[]> {
+  requireS3Peers();
+  return interruptible(async ({ atEnd, signal }) => {
+    const directory = mkdtempSync(join(tmpdir(), 'bench-'));
+    atEnd(() => rmSync(directory, { recursive: true, force: true }));
+    const cases = CASES.filter(({ name, overS3: bars }) => name.includes(settings.only) && bars !== undefined);
+    const cluster = new BenchCluster(join(directory, 'data'));
+    await cluster.up(1);
+    atEnd(() => cluster.kill());
+    const servers = [await s3ServerOf(cluster, processes)];
+    if (cases.length > 0)
+      servers.push(
+        await startMinio(join(directory, 'minio'), atEnd),
+        await startGarage(join(directory, 'garage'), atEnd),
+      );
+    const systems = await Promise.all(servers.map((server) => prepareS3(server, signal)));
+    atEnd(() => systems.forEach(({ client }) => void client.close()));
+    const results: BenchResult[] = [];
+    for (const each of cases)
+      results.push(...(await compare(each, ({ name }) => ({ rate: each.overS3![name!] }), systems, settings)));
+    const { client, pids } = systems[0]!;
+    const gateways = pids().filter((pid) => readFileSync(`/proc/${pid}/cmdline`).includes('/node/objects/main.ts'));
+    return [...results, ...(await uploadMemory(client, gateways, settings.only))];
+  });
+}
+
+async function s3ServerOf(cluster: BenchCluster, processes: number): Promise<S3Server> {
+  const { name } = cluster.nodes[0]!;
+  if (processes > 1) {
+    const { config } = nodePaths(cluster.directory, name);
+    await cluster.down();
+    writeFileSync(config, readFileSync(config, 'utf8').replace('[objects]\n', `$&processes = ${processes}\n`));
+    await cluster.up(1);
+  }
+  const { s3 } = (await cluster.cli(0, 'account', 'create', ACCOUNT)) as { s3: S3Access };
+  return { name: 'Archipelago', ...s3, pids: () => groupMembers(cluster.processOf(name)) };
+}
+
 type CompareAll = (doors: readonly [Door, Door], bars: (each: Case) => Bars) => Promise<BenchResult[]>;
 
 async function measureGrowth(cluster: BenchCluster): Promise<BenchResult[]> {
   const door = await doorOf(cluster);
-  const ours = await prepare(door);
+  const ours = await prepareSwift(door);
   const results = await growth({ cluster, account: ACCOUNT, user: USER, ...door, ...ours });
   ours.client.close();
   return results;
@@ -176,11 +241,10 @@ async function measureGrowth(cluster: BenchCluster): Promise<BenchResult[]> {
 async function measureDisks(
   cluster: BenchCluster,
   other: BenchCluster,
-  seconds: number,
-  turns: number,
+  { seconds, turns }: Settings,
 ): Promise<BenchResult[]> {
   const doors = [await doorOf(cluster), await doorOf(other)] as const;
-  for (const { client } of await Promise.all(doors.map(prepare))) client.close();
+  for (const { client } of await Promise.all(doors.map(prepareSwift))) client.close();
   return disks(cluster, ...doors, seconds, turns);
 }
 
@@ -236,54 +300,65 @@ async function doorOf(cluster: BenchCluster): Promise<Door> {
   return { key, authUrl, pids: () => cluster.nodes.flatMap(({ name }) => groupMembers(cluster.processOf(name))) };
 }
 
-async function prepare({ authUrl, key, pids }: Door): Promise<System> {
+async function prepareSwift({ authUrl, key, pids }: Door): Promise<System<ObjectClient>> {
   const client = new ObjectClient(16);
   await client.signInWhenUp(authUrl, USER, key);
+  return prepare(client, pids);
+}
+
+async function prepareS3(server: S3Server, signal: AbortSignal): Promise<System<S3Client>> {
+  const client = new S3Client(server, signal);
+  await whenUp(() => client.ask('GET', ''));
+  return { ...(await prepare(client, server.pids)), name: server.name };
+}
+
+async function prepare<Protocol extends Client>(client: Protocol, pids: Door['pids']): Promise<System<Protocol>> {
   for (const container of ['small', 'listed', 'large']) await client.ask('PUT', container, new Uint8Array());
-  for (let at = 0; at < LISTED; at += 10)
-    await Promise.all(Array.from({ length: 10 }, (_, place) => putSmall(client, `listed/name ${at + place}`)));
+  for (const prefix of ['listed/name ', 'small/'])
+    await forEachBounded(Array(LISTED).keys(), 10, (place) => putSmall(client, `${prefix}${place}`));
   await putLarge(client, 'large/0');
-  await putSmall(client, 'small/0');
   // Lets the background work of the startup and of these uploads finish.
   await sleep(IDLE_MS);
   const before = usedSeconds(pids);
   await sleep(IDLE_MS);
-  return { client, pids, idle: ((usedSeconds(pids) - before) * 1000) / IDLE_MS, made: 1 };
+  return { client, pids, idle: ((usedSeconds(pids) - before) * 1000) / IDLE_MS, made: LISTED };
 }
 
-async function compare(
-  { name, parallel, before, work }: Case,
-  bars: Bars,
-  ours: System,
-  peer: System,
-  seconds: number,
-  turns: number,
-): Promise<BenchResult[]> {
-  const measure = async (system: System) => {
-    if (before) await forEachBounded(Array(PREPARED).keys(), parallel, (place) => before(system, place));
-    const usedBefore = usedSeconds(system.pids);
-    const beganMs = performance.now();
-    let done = 0;
-    const worker = async () => {
-      while (before ? done < PREPARED : performance.now() - beganMs < seconds * 1000) await work(system, done++);
-    };
-    await Promise.all(Array.from({ length: parallel }, worker));
-    if (name.startsWith('PUT 4')) system.made = Math.max(system.made, done);
-    const tookMs = performance.now() - beganMs;
-    const usedMs = (usedSeconds(system.pids) - usedBefore) * 1000 - system.idle * tookMs;
-    return { cpuMs: usedMs / done, rate: (done * 1000) / tookMs };
+async function measure({ parallel, before, work }: Case, system: System, seconds: number) {
+  if (before) await forEachBounded(Array(PREPARED).keys(), parallel, (place) => before(system, place));
+  const usedBefore = usedSeconds(system.pids);
+  const beganMs = performance.now();
+  let done = 0;
+  const worker = async () => {
+    while (before ? done < PREPARED : performance.now() - beganMs < seconds * 1000) await work(system, done++);
   };
-  const [cpu, rate]: Pair[][] = [[], []];
+  await Promise.all(Array.from({ length: parallel }, worker));
+  const tookMs = performance.now() - beganMs;
+  const usedMs = (usedSeconds(system.pids) - usedBefore) * 1000 - system.idle * tookMs;
+  return { cpu: usedMs / done, rate: (done * 1000) / tookMs };
+}
+
+/** Compares the first system with each of the others. */
+async function compare(
+  each: Case,
+  bars: (peer: System) => Bars,
+  systems: readonly System[],
+  { seconds, turns }: Settings,
+): Promise<BenchResult[]> {
+  if (!each.before) for (const system of systems) await measure(each, system, WARM_UP_SECONDS);
+  const measured = systems.map((): Awaited<ReturnType<typeof measure>>[] => []);
   for (let turn = 0; turn < turns; turn++) {
-    // The second system finds the disk busy with the writes of the first.
-    const early = turn % 2 === 1 ? await measure(peer) : null;
-    const [own, other] = [await measure(ours), early ?? (await measure(peer))];
-    cpu!.push({ ours: own.cpuMs, peer: other.cpuMs });
-    rate!.push({ ours: own.rate, peer: other.rate });
+    // A system finds the disk busy with the writes of the one before it, so the order rotates.
+    for (const place of systems.map((_, offset) => (offset + turn) % systems.length))
+      measured[place]!.push(await measure(each, systems[place]!, seconds));
   }
-  const [middleCpu, middleRate] = [middlePair(cpu!), middlePair(rate!)];
-  return [
-    figure(`${name}: CPU`, middleCpu.ours, middleCpu.peer, 'ms', bars.cpu ?? null),
-    figure(`${name}: by the clock`, middleRate.ours, middleRate.peer, 'a second', bars.rate ?? null),
-  ];
+  return systems.slice(1).flatMap((system, place) => {
+    const line = (label: string, field: 'cpu' | 'rate', unit: string) => {
+      const pairs = measured[0]!.map((own, turn) => ({ ours: own[field], peer: measured[place + 1]![turn]![field] }));
+      const { ours, peer } = middlePair(pairs);
+      const name = system.name === undefined ? each.name : `${each.name}, ${system.name}`;
+      return figure(`${name}: ${label}`, ours, peer, unit, bars(system)[field] ?? null);
+    };
+    return [line('CPU', 'cpu', 'ms'), line('by the clock', 'rate', 'a second')];
+  });
 }
