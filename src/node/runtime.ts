@@ -36,6 +36,9 @@ export const BYTES_ENVIRONMENT: Readonly<Record<string, string>> = {
  */
 export const DATA_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '16' };
 
+/** Each upload occupies a thread until its block is on the disk, which merges concurrent flushes. */
+export const OBJECT_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '16' };
+
 /**
  * The descriptors that a data process inherits after stdio and the IPC channel to its parent: the socket to its control
  * process, then the NBD listening sockets.

@@ -1,6 +1,6 @@
-/** Full blocks of uploads bypass the page cache if the file system supports O_DIRECT. */
+/** The system calls for the blocks of uploads. Full blocks bypass the page cache if O_DIRECT is supported. */
 import { constants, readFileSync } from 'node:fs';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { pageAlignedBytes } from '../../src/base/index.ts';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { objectPath } from '../../src/blocker/file/layout.ts';
@@ -49,4 +49,36 @@ it('falls back to the page cache if O_DIRECT is refused', async () => {
 
 it('does not retry after a disk error', async () => {
   await expectCode(writeBlock('EIO'), 'io-error');
+});
+
+it('opens a small block once, and acknowledges concurrent ones after shared syncs of their directory', async () => {
+  const directory = freshDirectory();
+  const [open, rename] = [vi.fn(systemFiles.open), vi.fn(systemFiles.promises.rename)];
+  let held: (() => void)[] | null = null;
+  const fsync = vi.fn<FileSystem['fsync']>((fd, done) => {
+    if (held === null) systemFiles.fsync(fd, done);
+    else held.push(() => systemFiles.fsync(fd, done));
+  });
+  const files = { ...systemFiles, open, fsync, promises: { ...systemFiles.promises, rename } };
+  const store = await openFiles(directory, { files });
+  onTestFinished(() => store.close().then(() => removeDirectory(directory)));
+  await store.writeBlock(generation, 16, pattern(1, 4096));
+  for (const call of [open, rename, fsync]) call.mockClear();
+  held = [];
+  let acknowledged = 0;
+  const paths = Array.from({ length: 16 }, (_, index) => objectPath(directory, generation, index));
+  const writes = paths.map((_, index) =>
+    store.writeBlock(generation, index, pattern(1, 4096)).then(() => acknowledged++),
+  );
+  await vi.waitFor(
+    () =>
+      expect([held?.length, ...paths.map((path) => readFileSync(path).length)]).toEqual([1, ...paths.map(() => 4096)]),
+    10_000,
+  );
+  expect(acknowledged).toBe(0);
+  const [resume] = held;
+  held = null;
+  resume!();
+  await Promise.all(writes);
+  expect([open, fsync, rename].map(({ mock }) => mock.calls.length)).toEqual([16 + 2, 2, 0]);
 });

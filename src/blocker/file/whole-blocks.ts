@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { ArchipelagoError, CoalescedRuns, forEachBounded, type Generation, isPageAligned } from '../../base/index.ts';
 import { objectExists } from '../errors.ts';
 import { closeFile, openFile, syncDirectory } from './durability.ts';
-import { BLOCKS, objectPath, unfinishedPath } from './layout.ts';
+import { BLOCKS, objectPath } from './layout.ts';
 import type { FileStoreParts } from './parts.ts';
 import { writeAll } from './transfer.ts';
 
@@ -29,23 +29,15 @@ export class WholeBlocks {
     const { directory, dataFiles: files } = this.parts;
     const path = objectPath(directory, generation, index);
     const parent = dirname(path);
-    const unfinished = unfinishedPath(path);
     try {
-      // The exclusive creation of the temporary file acts as a lock on the final name.
-      const fd = await this.create(unfinished);
-      try {
-        const [isTaken] = await Promise.all([this.exists(path), this.fill(unfinished, fd, bytes)]);
-        if (isTaken) throw objectExists(generation, index);
-        await files.promises.rename(unfinished, path);
-      } catch (error) {
-        await files.promises.rm(unfinished, { force: true });
-        throw error;
+      // No record names the object before this call has resolved, so a crash may leave a part of it for GC.
+      const fd = await this.create(path);
+      const [filled, linked] = await Promise.allSettled([this.fill(path, fd, bytes), this.syncEntries(parent)]);
+      if (filled.status === 'rejected') {
+        await files.promises.rm(path, { force: true });
+        throw filled.reason;
       }
-      this.directories.add(parent);
-      if (!this.durableDirectories.has(parent)) this.directories.add(`${directory}/${BLOCKS}`);
-      await this.rounds.run();
-      if (this.durableDirectories.size >= MAX_DURABLE_DIRECTORIES) this.durableDirectories.clear();
-      this.durableDirectories.add(parent);
+      if (linked.status === 'rejected') throw linked.reason;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw objectExists(generation, index);
       throw ArchipelagoError.from(error, `writing ${path}`);
@@ -93,16 +85,13 @@ export class WholeBlocks {
     }
   }
 
-  /** Uses open(2), which is the cheapest call to fail. */
-  private async exists(path: string): Promise<boolean> {
-    const { files } = this.parts;
-    try {
-      await closeFile(files, await openFile(files, path, constants.O_RDONLY));
-      return true;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
-      throw error;
-    }
+  /** Makes the new entries of a directory durable. Concurrent writes share the syncs. */
+  private async syncEntries(parent: string): Promise<void> {
+    this.directories.add(parent);
+    if (!this.durableDirectories.has(parent)) this.directories.add(`${this.parts.directory}/${BLOCKS}`);
+    await this.rounds.run();
+    if (this.durableDirectories.size >= MAX_DURABLE_DIRECTORIES) this.durableDirectories.clear();
+    this.durableDirectories.add(parent);
   }
 
   private async syncDirectories(): Promise<void> {

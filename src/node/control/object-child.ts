@@ -7,7 +7,7 @@ import { ACCOUNT_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from 
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../objects/methods.ts';
-import { OBJECT_NODE_FLAGS } from '../runtime.ts';
+import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../runtime.ts';
 import type { GatewaySocket } from './gateway-socket.ts';
 import { Supervisor } from './supervisor.ts';
 
@@ -51,7 +51,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     try {
       const child = fork(new URL('../objects/main.ts', import.meta.url), {
         execArgv: [...OBJECT_NODE_FLAGS],
-        env,
+        env: { ...OBJECT_ENVIRONMENT, ...env },
         // The last entry becomes `LISTENER_DESCRIPTOR`.
         stdio: ['inherit', 'inherit', 'inherit', 'ipc', fd],
       });

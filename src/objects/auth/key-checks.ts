@@ -3,7 +3,7 @@
  * delays another account by one run.
  */
 
-/** Each run takes 16 MiB and one of libuv's four threads, which the store `file` needs too. */
+/** Each run takes 16 MiB and one of libuv's threads, which the store `file` needs too. */
 const MAX_RUNNING = 2;
 const MAX_QUEUED_PER_ACCOUNT = 256;
 /** Beyond this, only an account with an empty queue may add a check. Each queued check holds a connection. */
