@@ -61,11 +61,14 @@ export function isZero(data: Uint8Array): boolean {
 }
 
 /** Allocates page-aligned memory, as direct I/O requires. V8 gives only a resizable buffer its own memory mapping. */
-export function pageAlignedBytes(length: number): Uint8Array {
-  return new Uint8Array(new ArrayBuffer(length, { maxByteLength: length }), 0, length);
+export function pageAlignedBytes(
+  length: number,
+  Memory: typeof ArrayBuffer | typeof SharedArrayBuffer = ArrayBuffer,
+): Uint8Array {
+  return new Uint8Array(new Memory(length, { maxByteLength: length }), 0, length);
 }
 
 /** Returns true if the bytes are a whole allocation of `pageAlignedBytes`. */
 export function isPageAligned({ buffer, byteLength }: Uint8Array): boolean {
-  return buffer instanceof ArrayBuffer && buffer.resizable && byteLength === buffer.byteLength;
+  return (buffer instanceof SharedArrayBuffer ? buffer.growable : buffer.resizable) && byteLength === buffer.byteLength;
 }

@@ -19,6 +19,8 @@ export const OBJECT_NODE_FLAGS: readonly string[] = [
   '--max-semi-space-size=16',
   '--no-incremental-marking',
   '--no-parallel-scavenge',
+  // For `gateway/object-http/garbage.ts`.
+  '--expose-gc',
 ];
 
 /**

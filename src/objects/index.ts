@@ -39,7 +39,7 @@ export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, 
 export type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Quota, VersionFields } from './core/records.ts';
 export { idOf, numberOf, type VersionId } from './core/versions.ts';
 export type { GenerationSource } from './data/block-ids.ts';
-export { DigestThread } from './data/digest-thread.ts';
+export { DigestThreads } from './data/digest-threads.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
 export { GatewayGenerations } from './data/gateway-generations.ts';
 export { HashmapPages, type HashmapPagesOptions } from './data/hashmaps.ts';

@@ -12,6 +12,7 @@ import { listenAt } from '../sockets/listeners.ts';
 import { loggablePath } from './access-log.ts';
 import { Connections } from './connections.ts';
 import { type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
+import { countGarbage } from './garbage.ts';
 import type { RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
@@ -168,6 +169,7 @@ async function* bodyOf(
   // A handler that stops reading must still be able to send its response.
   for await (const piece of request.iterator({ destroyOnReturn: false })) {
     record.receivedBytes += piece.byteLength;
+    countGarbage(piece.byteLength);
     paused.add(socket);
     try {
       yield piece;

@@ -11,7 +11,7 @@ import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
   Authentication,
-  DigestThread,
+  DigestThreads,
   GatewayGenerations,
   ObjectData,
   objectCalls,
@@ -99,7 +99,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     pageCache,
     index,
     isUpgraded: upgradeCheck(files),
-    digest: new DigestThread().digest,
+    threads: new DigestThreads(),
     names: generations,
     clock: systemClock,
     uploadBytes: UPLOAD_BYTES,

@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
+import type { BodyHash, DigestThreads } from './digest-threads.ts';
 import type { UploadMemory } from './memory.ts';
 
 /**
@@ -21,6 +22,8 @@ export interface BodyBlocksOptions {
   /** The account whose share of the memory the upload uses. */
   readonly tenant?: string | undefined;
   readonly clock: Clock;
+  /** They compute the MD5 of a body that has a full block. */
+  readonly threads?: Pick<DigestThreads, 'openBody'> | undefined;
 }
 
 export class BodyBlocks {
@@ -29,6 +32,11 @@ export class BodyBlocks {
   private readonly options: BodyBlocksOptions;
   private readonly pieces: AsyncIterator<Uint8Array>;
   private readonly hash = createHash('md5');
+  /** Replaces `hash` if a thread computes the MD5. */
+  private threadHash: BodyHash | null = null;
+  /** The last block that was passed to the thread, and the MD5 up to its end. */
+  private hashing: { readonly buffer: Uint8Array; readonly md5: Promise<string> } | null = null;
+  private threadMd5: string | null = null;
   /** The part of the last chunk that is not in a block yet. */
   private piece: Uint8Array = EMPTY;
   private blocked = 0;
@@ -54,16 +62,33 @@ export class BodyBlocks {
         beganMs = clock.nowMs();
       }
       const part = this.piece.subarray(0, block.byteLength - filled);
-      block.set(part, filled);
+      // `set` copies into shared memory several times more slowly.
+      Buffer.prototype.fill.call(block, part, filled, filled + part.byteLength);
       filled += part.byteLength;
       this.blocked += part.byteLength;
       this.piece = this.piece.subarray(part.byteLength);
-      if (filled === block.byteLength) return block;
+      if (filled === block.byteLength) return this.addToMd5(block);
       this.checkRate(clock.nowMs() - beganMs, filled);
     }
     if (length !== null && length !== this.size)
       throw new ArchipelagoError('invalid-argument', `the body ended after ${this.size} of ${length} bytes`);
-    return block === null ? null : block.subarray(0, filled);
+    if (block !== null) return this.addToMd5(block.subarray(0, filled));
+    if (this.hashing !== null) this.threadMd5 = await this.hashing.md5;
+    return null;
+  }
+
+  private addToMd5(block: Uint8Array): Uint8Array | Promise<Uint8Array> {
+    if (block.byteLength === BLOCK_BYTES) this.threadHash ??= this.options.threads?.openBody() ?? null;
+    if (this.threadHash !== null) return this.addInThread(this.threadHash, block);
+    this.hash.update(block);
+    return block;
+  }
+
+  /** The thread has one block of a body at a time, so a fast client cannot fill the memory with waiting blocks. */
+  private async addInThread(hash: BodyHash, block: Uint8Array): Promise<Uint8Array> {
+    await this.hashing?.md5;
+    this.hashing = { buffer: this.held.at(-1)!, md5: hash.add(block) };
+    return block;
   }
 
   private async hasMore(): Promise<boolean> {
@@ -71,7 +96,6 @@ export class BodyBlocks {
       const { done, value } = await this.pieces.next();
       this.isOver = done === true;
       if (done) break;
-      this.hash.update(value);
       this.size += value.byteLength;
       this.piece = value;
     }
@@ -92,20 +116,23 @@ export class BodyBlocks {
     throw new ArchipelagoError('unavailable', 'the upload is too slow, and other uploads are waiting for its memory');
   }
 
-  /** Returns the MD5 of the whole body. The body must have ended. */
+  /** Returns the MD5 of the whole body. `next` must have returned null. */
   md5(): string {
-    return this.hash.digest('hex');
+    return this.threadMd5 ?? this.hash.digest('hex');
   }
 
   /** Releases the oldest block. Blocks are written in order. */
   written(): void {
     const buffer = this.held.shift();
     assert(buffer !== undefined, 'a block that is written was held');
-    this.options.memory.give(buffer, this.options.tenant);
+    const { memory, tenant } = this.options;
+    if (this.hashing?.buffer === buffer) void this.hashing.md5.then(() => memory.give(buffer, tenant));
+    else memory.give(buffer, tenant);
   }
 
   /** Releases all memory. Must be called whether or not the upload has succeeded. */
   async end(): Promise<void> {
+    this.threadHash?.close();
     for (const buffer of this.held.splice(0)) this.options.memory.give(buffer, this.options.tenant);
     if (!this.isOver) await this.pieces.return?.();
   }

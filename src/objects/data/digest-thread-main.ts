@@ -1,10 +1,21 @@
-/** The thread of `DigestThread`. */
-import { parentPort, workerData } from 'node:worker_threads';
+/** A thread of `DigestThreads`. */
+import { createHash, type Hash } from 'node:crypto';
+import { parentPort } from 'node:worker_threads';
 import { digestOf } from '../core/hashes.ts';
-import type { DigestRequest } from './digest-thread.ts';
+import type { DigestRequest } from './digest-threads.ts';
 
-const memory = workerData as Uint8Array;
+const bodies = new Map<number, Hash>();
 
-parentPort!.on('message', ({ offset, length, isHashed }: DigestRequest) =>
-  parentPort!.postMessage(digestOf(memory.subarray(offset, offset + length), isHashed)),
-);
+function serve(request: DigestRequest): unknown {
+  if (request.kind === 'block') return digestOf(request.bytes, request.isHashed);
+  if (request.kind === 'close') return bodies.delete(request.body);
+  const hash = bodies.get(request.body) ?? createHash('md5');
+  bodies.set(request.body, hash.update(request.bytes));
+  return hash.copy().digest('hex');
+}
+
+parentPort!.on('message', (request: DigestRequest) => {
+  parentPort!.postMessage(serve(request));
+  // Detaching frees a copy at once. This thread allocates too little to collect garbage often.
+  if ('bytes' in request && request.bytes.buffer instanceof ArrayBuffer) request.bytes.buffer.transfer(0);
+});

@@ -10,6 +10,11 @@ import { assert, pageAlignedBytes } from '../../base/index.ts';
  */
 const MAX_SPARE = 8;
 /**
+ * The number of usual buffers in shared memory, enough for the ten parts that the AWS CLI sends at a time. They are kept
+ * for ever, because no thread's garbage collector counts their size.
+ */
+const MAX_SHARED = 24;
+/**
  * An account that holds less than one usual buffer may take another, while all accounts together hold up to this
  * multiple of the limit.
  */
@@ -26,12 +31,17 @@ export class UploadMemory {
   private readonly limitBytes: number;
   private readonly usualBytes: number;
   private readonly spare: Uint8Array[] = [];
+  private readonly spareShared: Uint8Array[] = [];
+  /** The number of shared buffers that may still be allocated. */
+  private sharedLeft: number;
   private heldBytes = 0;
   /** By account, for those that hold memory or wait for it. */
   private readonly shares = new Map<string, Share>();
   private readonly waiting = new Set<Share>();
 
-  constructor(limitBytes: number, usualBytes: number) {
+  /** With `isShared`, other threads can read most buffers of the usual size. */
+  constructor(limitBytes: number, usualBytes: number, isShared = false) {
+    this.sharedLeft = isShared ? MAX_SHARED : 0;
     this.limitBytes = limitBytes;
     this.usualBytes = usualBytes;
   }
@@ -51,14 +61,23 @@ export class UploadMemory {
       this.waiting.add(share);
       await new Promise<void>((start) => share.queue.push({ bytes, start }));
     }
-    return bytes === this.usualBytes ? (this.spare.pop() ?? pageAlignedBytes(bytes)) : Buffer.allocUnsafeSlow(bytes);
+    return bytes === this.usualBytes ? this.takeUsual() : Buffer.allocUnsafeSlow(bytes);
+  }
+
+  private takeUsual(): Uint8Array {
+    if (this.spareShared.length === 0 && this.sharedLeft > 0) {
+      this.sharedLeft--;
+      return pageAlignedBytes(this.usualBytes, SharedArrayBuffer);
+    }
+    return this.spareShared.pop() ?? this.spare.pop() ?? pageAlignedBytes(this.usualBytes);
   }
 
   /** The caller must not use the buffer afterwards. */
   give(buffer: Uint8Array, account = ''): void {
     const share = this.shares.get(account);
     assert(share !== undefined, 'memory is returned by the account that took it');
-    if (buffer.byteLength === this.usualBytes && this.spare.length < MAX_SPARE) this.spare.push(buffer);
+    if (buffer.buffer instanceof SharedArrayBuffer) this.spareShared.push(buffer);
+    else if (buffer.byteLength === this.usualBytes && this.spare.length < MAX_SPARE) this.spare.push(buffer);
     this.charge(share, -buffer.byteLength);
     if (share.heldBytes === 0 && share.queue.length === 0) this.shares.delete(account);
     for (let next = this.nextToGrant(); next !== null; next = this.nextToGrant()) {

@@ -8,6 +8,7 @@ import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
 import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
+import type { DigestThreads } from './digest-threads.ts';
 import { Hashmaps } from './hashmaps.ts';
 import { ManifestMemory } from './manifest-memory.ts';
 import { UploadMemory } from './memory.ts';
@@ -49,6 +50,7 @@ export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOpti
   readonly index: HashmapCalls & PieceCalls;
   /** Whether the cluster has reached feature level 4. Below it, objects are stored without pieces. */
   readonly isUpgraded: () => Promise<boolean>;
+  readonly threads?: DigestThreads;
   readonly names: GenerationSource;
   readonly clock: Clock;
   /** The total buffer memory of all uploads. Each has up to two blocks in flight. */
@@ -72,7 +74,7 @@ export class ObjectData {
     this.hashmaps = new Hashmaps(options, this);
     this.writer = new PieceWriter(options, this.reader);
     this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
-    this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES);
+    this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES, options.threads !== undefined);
   }
 
   /**
@@ -125,7 +127,8 @@ export class ObjectData {
     const { memory } = this;
     const { uploads } = this.options.blockStore;
     if (uploads !== undefined) await uploads.admitData(length ?? 0);
-    const blocks = new BodyBlocks({ body, length, memory, tenant, clock: this.options.clock });
+    const { clock, threads } = this.options;
+    const blocks = new BodyBlocks({ body, length, memory, tenant, clock, threads });
     try {
       const first = await blocks.next();
       const isOne = first === null || first.byteLength < BLOCK_BYTES;

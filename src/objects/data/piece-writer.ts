@@ -5,7 +5,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { PieceCalls } from '../calls.ts';
-import { type BlockDigest, digestOf, withoutTrailingZeros } from '../core/hashes.ts';
+import { digestOf, withoutTrailingZeros } from '../core/hashes.ts';
 import {
   type HashedPiece,
   type HeldBlock,
@@ -15,13 +15,14 @@ import {
   zeroPiece,
 } from '../core/pieces.ts';
 import type { ContentReader } from './content-reader.ts';
+import type { DigestThreads } from './digest-threads.ts';
 import type { PieceDraft } from './piece-draft.ts';
 
 export interface PieceWriterOptions {
   readonly blockStore: Pick<BlockStore, 'writeBlock'>;
   readonly index: Pick<PieceCalls, 'findBlock' | 'claimBlocks' | 'forgetBlock'>;
-  /** Replaces `digestOf`. It must not use `bytes` after it has returned. */
-  readonly digest?: (bytes: Uint8Array, isHashed: boolean) => BlockDigest | Promise<BlockDigest>;
+  /** Without them, the calling thread hashes the blocks. */
+  readonly threads?: Pick<DigestThreads, 'digest'>;
 }
 
 export class PieceWriter {
@@ -35,11 +36,11 @@ export class PieceWriter {
 
   /** The caller may reuse `bytes` once the call has settled. */
   async write(block: ObjectName, bytes: Uint8Array, isHashed: boolean): Promise<Piece> {
-    const { blockStore, digest = digestOf } = this.options;
+    const { blockStore, threads } = this.options;
     const data = withoutTrailingZeros(bytes);
     if (data.byteLength === 0) return zeroPiece(bytes.byteLength);
     const writing = blockStore.writeBlock(block.generation, block.index, data);
-    const digesting = digest(bytes, isHashed);
+    const digesting = (threads?.digest ?? digestOf)(bytes, isHashed);
     await writing;
     return { length: bytes.byteLength, block, ...(await digesting) };
   }

@@ -1,0 +1,61 @@
+/**
+ * Hashes the blocks of uploads while the main thread receives the next ones. One thread computes SHA-256 and checksums,
+ * and another the MD5 of whole bodies. Blocks in shared memory reach them without a copy.
+ */
+import { Worker } from 'node:worker_threads';
+import { type BlockDigest, digestOf } from '../core/hashes.ts';
+
+/** A smaller block costs less than the message to a thread. */
+const MIN_BYTES = 256 << 10;
+
+export type DigestRequest =
+  | { readonly kind: 'block'; readonly bytes: Uint8Array; readonly isHashed: boolean }
+  | { readonly kind: 'md5'; readonly bytes: Uint8Array; readonly body: number }
+  | { readonly kind: 'close'; readonly body: number };
+
+/** The MD5 of one body. */
+export interface BodyHash {
+  /** Returns the MD5 of all blocks so far, in hex. The bytes must not change before that. */
+  add(bytes: Uint8Array): Promise<string>;
+  close(): void;
+}
+
+export class DigestThreads {
+  private readonly blocks = new DigestThread();
+  private readonly bodies = new DigestThread();
+  private lastBody = 0;
+
+  /** The bytes must not change before the result. */
+  readonly digest = (bytes: Uint8Array, isHashed: boolean): BlockDigest | Promise<BlockDigest> =>
+    bytes.byteLength < MIN_BYTES ? digestOf(bytes, isHashed) : this.blocks.send({ kind: 'block', bytes, isHashed });
+
+  openBody(): BodyHash {
+    const body = ++this.lastBody;
+    return {
+      add: (bytes) => this.bodies.send({ kind: 'md5', bytes, body }),
+      close: () => void this.bodies.send({ kind: 'close', body }),
+    };
+  }
+}
+
+/** The upload memory bounds its queue. The thread starts with the first request, and responds in order. */
+class DigestThread {
+  private readonly waiting: ((result: never) => void)[] = [];
+  private worker: Worker | null = null;
+
+  send<Result>(request: DigestRequest): Promise<Result> {
+    this.worker ??= this.start();
+    if (request.kind === 'close' || request.bytes.buffer instanceof SharedArrayBuffer) this.worker.postMessage(request);
+    else {
+      const bytes = new Uint8Array(request.bytes);
+      this.worker.postMessage({ ...request, bytes }, [bytes.buffer]);
+    }
+    return new Promise((resolve) => this.waiting.push(resolve));
+  }
+
+  /** An error in the thread has no listener, and therefore ends the process. */
+  private start(): Worker {
+    const worker = new Worker(new URL('digest-thread-main.ts', import.meta.url));
+    return worker.on('message', (result) => this.waiting.shift()!(result as never));
+  }
+}
