@@ -10,6 +10,7 @@ import { expect } from 'vitest';
 import { identityOf } from '../../src/node/local/processes.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
+import { run } from './support/object-clients.ts';
 import { atTestEnd } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
@@ -61,6 +62,9 @@ daemonTest('two gateway processes act as one gateway', async () => {
   for (const name of ['box/0', 'box/1']) expect((await clients[0]('DELETE', name)).status).toBe(204);
   await cluster.json('gc', 'run', '--now');
   expect(blocks()).toBe(0);
+  const openFiles = () =>
+    run('find', [...pids().map((pid) => `/proc/${pid}/fd`), '-ignore_readdir_race', '-printf', '%l\\n']);
+  await eventually('no process keeps a removed block open', () => !openFiles().includes('/blocks/'));
 
   // The rate limit holds for both together.
   const beganMs = performance.now();

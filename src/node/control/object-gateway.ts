@@ -58,6 +58,11 @@ export class ObjectGateway {
     return Promise.allSettled(requests).then(() => this.totals.sum(responding));
   }
 
+  /** Must be called after each GC cycle: a removed block takes space while a process has it open. */
+  collected(): void {
+    for (const child of this.children) child.channel?.notify('collected', {});
+  }
+
   /** Makes all processes reload the certificate. */
   reload(): void {
     for (const child of this.children) child.channel?.notify('reload', {});

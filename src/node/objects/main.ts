@@ -45,6 +45,7 @@ const disks = Promise.withResolvers<DiskLayouts>();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
 let rateLimiter: RateLimiter | undefined;
+let closeIdle = (): void => undefined;
 let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
@@ -65,6 +66,7 @@ const handlers: Handlers<GatewayMethods> = {
       operations: monitor.statistics(),
     };
   },
+  collected: () => closeIdle(),
   releaseGenerations: () => releaseGenerations(),
   layOut: async (query) => (await disks.promise).layOut(query),
 };
@@ -83,6 +85,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
   dieOnBugs(log);
   const blockStore = await openStore(config, true, log, { reserve: 'use', servesGuests: false });
+  closeIdle = () => blockStore.closeIdle();
   const send = channel.request;
   const users = {
     user: (account: string, name: string) => send('user', { account, name }),

@@ -50,6 +50,8 @@ export const OBJECT_GATEWAY = {
     start: method<NodeConfig, { port: number }>(ESSENTIAL),
     /** Reloads the TLS certificate. */
     reload: method<None>(ESSENTIAL),
+    /** A GC cycle has ended on some node. */
+    collected: method<None>(ESSENTIAL),
     /** Responds once the owner of the object index has all generations that no upload is using. */
     releaseGenerations: method<None>({ timeoutMs: 1000, idempotent: true }),
     /** Fails with `unavailable` until the gateway listens. */
