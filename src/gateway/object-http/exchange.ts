@@ -59,16 +59,31 @@ export function json(value: object): HttpResponse {
 export async function prefetch(reply: HttpResponse): Promise<HttpResponse> {
   if (typeof reply.body !== 'object') return reply;
   const pieces = reply.body[Symbol.asyncIterator]();
-  let first: IteratorResult<Uint8Array> | null = await pieces.next();
-  const rest: AsyncIterator<Uint8Array> = {
-    next() {
-      const result = first === null ? pieces.next() : Promise.resolve(first);
-      first = null;
-      return result;
-    },
-    return: async () => (await pieces.return?.()) ?? { done: true, value: undefined },
-  };
-  return { ...reply, body: { [Symbol.asyncIterator]: () => rest } };
+  return { ...reply, body: new Prefetched(await pieces.next(), pieces) };
+}
+
+class Prefetched implements AsyncIterableIterator<Uint8Array> {
+  private first: IteratorResult<Uint8Array> | null;
+  private readonly rest: AsyncIterator<Uint8Array>;
+
+  constructor(first: IteratorResult<Uint8Array>, rest: AsyncIterator<Uint8Array>) {
+    this.first = first;
+    this.rest = rest;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<IteratorResult<Uint8Array>> {
+    const { first } = this;
+    this.first = null;
+    return first === null ? this.rest.next() : Promise.resolve(first);
+  }
+
+  async return(): Promise<IteratorResult<Uint8Array>> {
+    return (await this.rest.return?.()) ?? { done: true, value: undefined };
+  }
 }
 
 export function firstHeader(headers: HttpRequest['headers'], name: string): string | undefined {

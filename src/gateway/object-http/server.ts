@@ -166,8 +166,7 @@ async function* bodyOf(
 ): AsyncGenerator<Uint8Array> {
   if (expectsContinue) response.writeContinue();
   const { socket } = request;
-  // A handler that stops reading must still be able to send its response.
-  for await (const piece of request.iterator({ destroyOnReturn: false })) {
+  for await (const piece of chunksOf(request)) {
     record.receivedBytes += piece.byteLength;
     countGarbage(piece.byteLength);
     paused.add(socket);
@@ -177,6 +176,15 @@ async function* bodyOf(
       paused.delete(socket);
     }
   }
+}
+
+/** A small body arrives with its headers, and then needs none of the listeners of a stream's iterator. */
+function chunksOf(request: IncomingMessage): Iterable<Buffer> | AsyncIterable<Buffer> {
+  // A handler that stops reading must still be able to send its response.
+  if (!request.complete || request.destroyed) return request.iterator({ destroyOnReturn: false });
+  const chunks: Buffer[] = [];
+  for (let chunk = request.read(); chunk !== null; chunk = request.read()) chunks.push(chunk);
+  return chunks;
 }
 
 async function send(

@@ -1,7 +1,7 @@
 /**
  * Splits an upload's body into blocks. Their buffers come from the shared upload memory and return to it once written.
  */
-import { createHash } from 'node:crypto';
+import { createHash, type Hash, hash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { BodyHash, DigestThreads } from './digest-threads.ts';
@@ -13,6 +13,8 @@ import type { UploadMemory } from './memory.ts';
  */
 const SLOWEST_BYTES_PER_MS = 32;
 const GRACE_MS = 30_000;
+/** The MD5 of a smaller body does not delay other requests much. */
+const MIN_THREAD_BYTES = 1 << 20;
 
 export interface BodyBlocksOptions {
   readonly body: AsyncIterable<Uint8Array>;
@@ -22,7 +24,7 @@ export interface BodyBlocksOptions {
   /** The account whose share of the memory the upload uses. */
   readonly tenant?: string | undefined;
   readonly clock: Clock;
-  /** They compute the MD5 of a body that has a full block. */
+  /** They compute the MD5 of a large body. */
   readonly threads?: Pick<DigestThreads, 'openBody'> | undefined;
 }
 
@@ -31,12 +33,12 @@ export class BodyBlocks {
   size = 0;
   private readonly options: BodyBlocksOptions;
   private readonly pieces: AsyncIterator<Uint8Array>;
-  private readonly hash = createHash('md5');
-  /** Replaces `hash` if a thread computes the MD5. */
+  /** A body of several blocks uses one of these two. */
+  private ownHash: Hash | null = null;
   private threadHash: BodyHash | null = null;
   /** The last block that was passed to the thread, and the MD5 up to its end. */
   private hashing: { readonly buffer: Uint8Array; readonly md5: Promise<string> } | null = null;
-  private threadMd5: string | null = null;
+  private digest: string | null = null;
   /** The part of the last chunk that is not in a block yet. */
   private piece: Uint8Array = EMPTY;
   private blocked = 0;
@@ -73,14 +75,15 @@ export class BodyBlocks {
     if (length !== null && length !== this.size)
       throw new ArchipelagoError('invalid-argument', `the body ended after ${this.size} of ${length} bytes`);
     if (block !== null) return this.addToMd5(block.subarray(0, filled));
-    if (this.hashing !== null) this.threadMd5 = await this.hashing.md5;
+    if (this.hashing !== null) this.digest = await this.hashing.md5;
     return null;
   }
 
   private addToMd5(block: Uint8Array): Uint8Array | Promise<Uint8Array> {
-    if (block.byteLength === BLOCK_BYTES) this.threadHash ??= this.options.threads?.openBody() ?? null;
+    if (block.byteLength >= MIN_THREAD_BYTES) this.threadHash ??= this.options.threads?.openBody() ?? null;
     if (this.threadHash !== null) return this.addInThread(this.threadHash, block);
-    this.hash.update(block);
+    if (this.blocked < BLOCK_BYTES) this.digest = hash('md5', block);
+    else this.ownHash = (this.ownHash ?? createHash('md5')).update(block);
     return block;
   }
 
@@ -118,7 +121,7 @@ export class BodyBlocks {
 
   /** Returns the MD5 of the whole body. `next` must have returned null. */
   md5(): string {
-    return this.threadMd5 ?? this.hash.digest('hex');
+    return this.digest ?? this.ownHash?.digest('hex') ?? hash('md5', EMPTY);
   }
 
   /** Releases the oldest block. Blocks are written in order. */

@@ -49,6 +49,12 @@ export class ContentReader {
       yield* readSnapshot(snapshot, this.options, start, end);
       return;
     }
+    const first = content.pieces?.[0];
+    if (first !== undefined && start < end && end <= Math.min(first.length, CHECKSUM_BYTES)) {
+      // A small object is one chunk, and needs no read-ahead.
+      yield await this.readChunk(first, start, end, Buffer.allocUnsafe);
+      return;
+    }
     const extentAt = hasPieces(content) ? this.cursor(content) : (offset: number) => blockAt(content, offset);
     // One buffer is sent while the other is filled.
     let [sent, filled] = [EMPTY, EMPTY];
@@ -59,8 +65,8 @@ export class ContentReader {
     this.downloads++;
     try {
       yield* readAhead(start, end, async (offset) => {
-        const { start: first, piece } = await extentAt(offset);
-        return this.readChunk(piece, offset - first, Math.min(piece.length, end - first), nextBuffer);
+        const { start: at, piece } = await extentAt(offset);
+        return this.readChunk(piece, offset - at, Math.min(piece.length, end - at), nextBuffer);
       });
     } finally {
       this.downloads--;

@@ -61,7 +61,7 @@ export class UploadMemory {
       this.waiting.add(share);
       await new Promise<void>((start) => share.queue.push({ bytes, start }));
     }
-    return bytes === this.usualBytes ? this.takeUsual() : Buffer.allocUnsafeSlow(bytes);
+    return bytes === this.usualBytes ? this.takeUsual() : Buffer.allocUnsafe(bytes);
   }
 
   private takeUsual(): Uint8Array {

@@ -1,6 +1,5 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 
-import { randomBytes } from 'node:crypto';
 import type { Clock, Generation } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
@@ -14,6 +13,7 @@ import { ManifestMemory } from './manifest-memory.ts';
 import { UploadMemory } from './memory.ts';
 import { DraftRefused, PieceDraft } from './piece-draft.ts';
 import { PieceWriter, type PieceWriterOptions } from './piece-writer.ts';
+import { newUploadId } from './upload-ids.ts';
 
 /**
  * Objects of up to this many blocks share a generation. A larger one may be a disk image, which needs no placed map
@@ -211,7 +211,7 @@ export class ObjectData {
     const { generation, first, end } = await this.names.take(count <= FEW_BLOCKS ? count : null);
     let isRefused = false;
     try {
-      const upload = randomBytes(12).toString('base64url');
+      const upload = newUploadId();
       const result = await commit({ upload, generation, first }).catch((error: unknown) => {
         if (error instanceof DraftRefused) return error.refusal;
         throw error;
