@@ -50,7 +50,7 @@ export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export type { ObjectRange } from './index/piece-maps.ts';
-export { IndexRequests, upgradeCheck } from './index-requests.ts';
+export { type IndexRequest, IndexRequests, upgradeCheck } from './index-requests.ts';
 export { snapshotTag } from './object-codec.ts';
 export * from './operations/buckets.ts';
 export * from './operations/configurations.ts';

@@ -6,7 +6,13 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
-import { type IndexCaller, IndexRequests, type ListQuery, listInParts } from '../../objects/index.ts';
+import {
+  type IndexCaller,
+  type IndexRequest,
+  IndexRequests,
+  type ListQuery,
+  listInParts,
+} from '../../objects/index.ts';
 import {
   Channel,
   type ChannelPeer,
@@ -47,8 +53,14 @@ export class IndexClient {
     this.call = retrying((request) => this.send(request), clock);
   }
 
-  private async send(call: IndexCall): Promise<unknown> {
-    if (this.localPath !== null) return (await this.local.open(this.localPath)).request('files', call);
+  private send(call: IndexCall): Promise<unknown> {
+    if (this.localPath === null) return this.sendToRouter(call);
+    const { established } = this.local;
+    if (established !== null) return established.request('files', call);
+    return this.local.open(this.localPath).then((channel) => channel.request('files', call));
+  }
+
+  private async sendToRouter(call: IndexCall): Promise<unknown> {
     const router = await this.router.open(this.routerPath);
     return call.name === 'stamp'
       ? router.request('files', call)
@@ -58,6 +70,7 @@ export class IndexClient {
 
 /** A channel over a Unix socket. The first request after its end connects again. */
 class Connection<Remote extends MethodTable> {
+  established: Channel<IndexClientMethods, Remote> | null = null;
   private readonly peer: ChannelPeer<Remote>;
   private readonly handlers: Handlers<IndexClientMethods>;
   private readonly clock: Clock;
@@ -80,6 +93,7 @@ class Connection<Remote extends MethodTable> {
     const socket = createConnection(path);
     socket.once('close', () => {
       this.channel = null;
+      this.established = null;
       this.closed();
     });
     try {
@@ -90,7 +104,8 @@ class Connection<Remote extends MethodTable> {
         cause,
       });
     }
-    return new Channel(new LinePort(socket), this.handlers, this.peer, this.clock);
+    this.established = new Channel(new LinePort(socket), this.handlers, this.peer, this.clock);
+    return this.established;
   }
 }
 
@@ -101,14 +116,21 @@ export function retrying(
   sender = randomBytes(9).toString('base64url'),
 ): IndexCaller {
   const requests = new IndexRequests(((name, request) => send({ name, request })) as IndexCaller, clock, sender);
-  const pass = async ({ name, request }: IndexCall): Promise<unknown> => {
+  const pass = ({ name, request }: IndexCall): Promise<unknown> => {
     const attempts = requests.begin(name, request);
+    const deadlineMs = clock.nowMs() + TIMEOUT_MS - RETRY_MS;
+    const first = attempts.send();
+    return first.catch(() => retry(name, attempts, first, deadlineMs));
+  };
+  /** `first` has failed, and counts as the first attempt. */
+  const retry = async (name: string, attempts: IndexRequest, first: Promise<unknown>, deadlineMs: number) => {
     const retryOn = ({ code }: ArchipelagoError) =>
       attempts.mayRetry && (code === 'stale-epoch' || code === 'unavailable' || code === 'timeout');
-    const retry = { clock, timeoutMs: TIMEOUT_MS - RETRY_MS, intervalMs: RETRY_MS, retryOn };
+    let count = 0;
+    const options = { clock, timeoutMs: deadlineMs - clock.nowMs(), intervalMs: RETRY_MS, retryOn };
     try {
       // Wrapped, because a result of `false` would be retried.
-      return (await retryUntil(retry, async () => [await attempts.send()]))[0];
+      return (await retryUntil(options, async () => [await (count++ === 0 ? first : attempts.send())]))[0];
     } catch (error) {
       throw attempts.mayRetry && ArchipelagoError.from(error, name).code === 'stale-epoch' ? noOwner(error) : error;
     }
