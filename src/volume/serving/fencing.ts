@@ -63,6 +63,9 @@ function movedAway(): ArchipelagoError {
   return new ArchipelagoError('stale-epoch', 'the volume has a new owner', { hint: 'try again' });
 }
 
+/** Ends a step of the scan while no I/O is admitted. It is no failure: admission may have resumed since. */
+const INTERRUPTED = movedAway();
+
 interface Waiter {
   resolve(): void;
   reject(error: ArchipelagoError): void;
@@ -133,6 +136,7 @@ export class BlockFencer {
         const fenced = await this.step();
         if (fenced > 0) restMs = Math.max(REST_MS, options.clock.nowMs() - beganMs);
       } catch (error) {
+        if (error === INTERRUPTED) continue;
         const failure = ArchipelagoError.from(error, 'fencing');
         if (failure.code === 'stale-epoch' && (this.ended || !volume.admits)) break;
         options.log.warn(
@@ -189,7 +193,7 @@ export class BlockFencer {
 
   private fence(index: number): Promise<ArchipelagoError | null> {
     const { volume, options } = this;
-    if (!volume.admits || this.ended) return Promise.resolve(movedAway());
+    if (!volume.admits || this.ended) return Promise.resolve(INTERRUPTED);
     return new Promise((resolve) => {
       const ended = (error: ArchipelagoError | null): void => {
         if (error?.code === 'corrupt') {
