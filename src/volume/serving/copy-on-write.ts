@@ -11,7 +11,7 @@ import { IO_WRITE, type VolumeIo } from '../device.ts';
 import type { Block, BlockTask } from './block.ts';
 import { GrowingObject } from './growing-object.ts';
 import type { BlockChange } from './own-object.ts';
-import { hasSubBlock, isPresent, withoutWritten } from './partial-blocks.ts';
+import { hasSubBlock, isPresent, settleAll, withoutWritten } from './partial-blocks.ts';
 
 /** Shared by all volumes. A new buffer for each copy would cause frequent full garbage collections. */
 const buffers = new BufferPool();
@@ -157,8 +157,7 @@ export class CopyOnWrite implements BlockTask {
       return bytes;
     }
     // The lock must outlast both reads, even if one fails.
-    for (const result of await Promise.allSettled([read(startBytes, dataStart), read(dataEnd, endBytes)]))
-      if (result.status === 'rejected') throw result.reason;
+    await settleAll([read(startBytes, dataStart), read(dataEnd, endBytes)]);
     return bytes;
   }
 }

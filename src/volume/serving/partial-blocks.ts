@@ -122,7 +122,7 @@ export async function readComposed(
 }
 
 /** Like `Promise.all`, but rejects only when all operations have ended: the store owns their buffers until then. */
-export async function settleAll(operations: readonly Promise<void>[]): Promise<void> {
+export async function settleAll(operations: readonly (Promise<void> | null)[]): Promise<void> {
   for (const result of await Promise.allSettled(operations)) if (result.status === 'rejected') throw result.reason;
 }
 
