@@ -19,7 +19,7 @@ import {
 } from '../contract/store-support.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
-import { freshDirectory, openFiles, removeDirectory } from './support.ts';
+import { freshDirectory, openFiles, openPaths, removeDirectory } from './support.ts';
 
 const MIB = 1024 * 1024;
 const generation = generationOf(1);
@@ -140,6 +140,35 @@ suite('the reserve', () => {
       }
     },
   );
+
+  it('serves overwrites, flushes and a takeover beyond the descriptor limit of a full store', async () => {
+    const { directory, open, filler } = await setUp('ext4');
+    const options = { takeovers: new Turns(), maxDescriptors: 4 };
+    const store = await open(options);
+    const volume = await owner(store);
+    const objects = Array.from({ length: 24 }, (_, index) => volume.object(generation, index));
+    const overwrite = async (seed: number) => {
+      for (const object of objects) await done((waiter) => object.write(0, pattern(seed + object.index, 4096), waiter));
+    };
+    for (const object of objects) await done((waiter) => object.create(0, pattern(1, 4096), waiter));
+    await volume.sync();
+    fillUp(filler);
+    await overwrite(10);
+    expect(openPaths().filter((path) => path.startsWith(`${directory}/blocks/`))).toHaveLength(4);
+    for (const object of objects)
+      await expectCode(
+        done((waiter) => object.write(MIB, pattern(2, 4096), waiter)),
+        'no-space',
+      );
+    await volume.sync();
+    await overwrite(50);
+    await store.close();
+    const taken = await (await open(options)).takeOver(volumeId(1), epochOf(2), false);
+    await taken.store.sync();
+    expect([taken.lost, readdirSync(`${directory}/syncs`)]).toEqual([null, []]);
+    for (const { index } of objects)
+      expectBytes(await readOf(taken.store.object(generation, index), 0, 4096), pattern(50 + index, 4096));
+  });
 
   it('keeps released space from guests, and admits their overwrites', async () => {
     const { disk, open, filler } = await setUp('tmpfs');

@@ -241,3 +241,16 @@ test('another write creates the object if the first creation fails', async () =>
   expect(await clone.roundTrips()).toEqual(['create 1+1', 'write 2+1, journal', 'journal']);
   expect(results(ios)).toEqual(['io-error', 'done', 'done']);
 });
+
+test('a write that joins a copy keeps a sub-block that was zeroed before', async () => {
+  const clone = await Clone.start();
+  clone.submit(IO_ZERO, SUB_BLOCK, BLOCK - SUB_BLOCK);
+  await clone.roundTrips();
+  clone.write(0, SUB_BLOCK - SECTOR, 1);
+  clone.write(SUB_BLOCK - SECTOR, 2 * SECTOR, 2);
+  expect(await clone.roundTrips()).toEqual(['write 0+1.25', 'journal']);
+  // If the second sub-block still counted as zeroed, this would drop the block.
+  clone.submit(IO_ZERO, 0, SUB_BLOCK);
+  await clone.roundTrips();
+  expect(await clone.sectors(SUB_BLOCK - SECTOR, 3 * SECTOR)).toEqual([0, 2, 0]);
+});
