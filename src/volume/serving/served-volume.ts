@@ -5,16 +5,17 @@
  * The fast path, a read or overwrite within one block whose object is open, needs no promise, closure or allocation.
  * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
-import { ArchipelagoError, assert, type Epoch, type Generation, isZero } from '../../base/index.ts';
-import { type BlockObject, type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
-import { MISSING, type OpenMap, PARTIAL, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
+import { ArchipelagoError, assert, type Epoch, isZero } from '../../base/index.ts';
+import { type BlockObject, type BlockStore, storeCall } from '../../blocker/index.ts';
+import { type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
 import { FreeSpaceQueue } from '../free-space.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import { findExtents } from './allocation.ts';
-import { Block } from './block.ts';
+import type { Block } from './block.ts';
 import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
+import { BlockTable, type BlockTableOwner } from './block-table.ts';
 import { needsCopy } from './copy-on-write.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
@@ -49,21 +50,19 @@ export interface ServedVolumeOptions {
   readonly blockBudget?: BlockBudget | undefined;
 }
 
-export class ServedVolume implements SplitOwner {
+export class ServedVolume implements SplitOwner, BlockTableOwner {
   readonly owned: ServedVolumeOptions['owned'];
   readonly pages: PagedTree;
   readonly blockSizeBytes: number;
   sizeBytes: number;
   private readonly subBlockBytes: number;
-  private readonly blockStore: BlockStore;
-  private readonly blocks = new Map<number, Block>();
-  private readonly blockBudget: BlockBudget;
+  private readonly blocks: BlockTable;
   readonly merger: Merger | null;
   /**
    * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
    * count.
    */
-  private readonly fencer: BlockFencer | null;
+  readonly fencer: BlockFencer | null;
   /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
   private readonly freeSpaceQueue: FreeSpaceQueue | null;
   private readonly idleTasks: StoreTask[] = [];
@@ -72,12 +71,12 @@ export class ServedVolume implements SplitOwner {
   private readonly meter: IoMeter | null;
 
   constructor(options: ServedVolumeOptions) {
-    this.blockStore = options.blockStore;
-    this.blockBudget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
     this.pages = options.pages;
     this.owned = options.owned;
     this.meter = options.meter ?? null;
     this.responses = new Responses(this.owned, this.meter);
+    const budget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
+    this.blocks = new BlockTable(this, options.blockStore, budget, this.responses);
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
@@ -166,7 +165,7 @@ export class ServedVolume implements SplitOwner {
         this.complete(io, null);
         return;
       }
-      block = this.remember(index, generation);
+      block = this.blocks.remember(index, generation);
     }
     block.used = true;
     if (block.mustWait(io, start)) block.queue.push(io);
@@ -307,105 +306,8 @@ export class ServedVolume implements SplitOwner {
     }
   }
 
-  private remember(index: number, generation: number): Block {
-    if (this.blockBudget.isExhaustedFor(this.blocks.size)) this.forgetUnused();
-    const block = new Block(index);
-    this.blocks.set(index, block);
-    this.blockBudget.record(1);
-    if (generation === MISSING) {
-      this.load(block);
-    } else {
-      this.adoptEntry(block, generation);
-    }
-    return block;
-  }
-
-  private load(block: Block): void {
-    block.exclusive = true;
-    this.pages.load(block.index).then(
-      () => this.loaded(block),
-      (error: unknown) => this.loadFailed(block, ArchipelagoError.from(error, `map of block ${block.index}`)),
-    );
-  }
-
-  private loaded(block: Block): void {
-    const generation = this.pages.generationOf(block.index);
-    if (generation === MISSING) {
-      // The page was evicted again right after it was loaded.
-      this.load(block);
-      return;
-    }
-    block.exclusive = false;
-    this.adoptEntry(block, generation);
-    this.runQueue(block);
-  }
-
-  private loadFailed(block: Block, error: ArchipelagoError): void {
-    this.forget(block.index);
-    for (let io = block.queue.shift(); io !== null; io = block.queue.shift()) this.complete(io, error);
-  }
-
-  private adoptEntry(block: Block, generation: number): void {
-    if (generation === 0) return;
-    const partial = generation === PARTIAL ? this.pages.partial(block.index) : null;
-    const own = partial?.generation ?? (generation as Generation);
-    const objectIndex = this.pages.objectIndexOf(block.index);
-    block.partial = partial;
-    if (partial) block.base = this.blockStore.immutableObject(partial.base, partial.baseIndex);
-    if (this.owned?.map.isLive(own)) {
-      assert(objectIndex === block.index, 'a placed entry is never live');
-      block.writable = this.owned.map.store.object(own, block.index);
-      block.object = block.writable;
-      if (this.fencer !== null && this.owned.map.isUnclean(own) && !this.fencer.has(block.index))
-        this.fence(block, block.writable);
-    } else {
-      block.object = this.blockStore.immutableObject(own, objectIndex);
-    }
-  }
-
-  /**
-   * Fences the block object before any other use, because writes in flight from a previous owner could overwrite it. A
-   * drain waits for this too.
-   */
-  private fence(block: Block, writable: WritableBlockObject): void {
-    block.exclusive = true;
-    this.responses.inFlight++;
-    storeCall((waiter) => writable.fence(waiter)).then(
-      () => this.fenceEnded(block, null),
-      (error: unknown) => this.fenceEnded(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
-    );
-  }
-
-  private fenceEnded(block: Block, error: ArchipelagoError | null): void {
-    block.exclusive = false;
-    block.fenceError = block.describe(error);
-    if (block.fenceError !== null) {
-      block.releaseObjects();
-      this.loadFailed(block, block.fenceError);
-    } else {
-      this.fencer?.add(block.index);
-      this.runQueue(block);
-    }
-    this.responses.ended();
-  }
-
-  private forget(index: number): void {
-    if (this.blocks.delete(index)) this.blockBudget.record(-1);
-  }
-
-  /** Second-chance eviction: blocks used since the last pass stay for one more. */
-  private forgetUnused(): void {
-    for (const [index, block] of this.blocks) {
-      if (block.idle && !block.used) {
-        block.releaseObjects();
-        this.forget(index);
-      }
-      block.used = false;
-    }
-  }
-
   /** Completes a whole I/O, or reports the completion of a part to its split. */
-  private complete(io: VolumeIo, error: ArchipelagoError | null): void {
+  complete(io: VolumeIo, error: ArchipelagoError | null): void {
     if ((error !== null || io.spaceDeadlineMs !== 0) && this.freeSpaceQueue?.holds(io, error)) {
       if (!io.part) this.responses.ended();
     } else if (io.part) io.done(error);
@@ -463,7 +365,7 @@ export class ServedVolume implements SplitOwner {
 
   /** Returns a block. Its page must be loaded. */
   blockOf(index: number): Block {
-    return this.blocks.get(index) ?? this.remember(index, this.pages.generationOf(index));
+    return this.blocks.get(index) ?? this.blocks.remember(index, this.pages.generationOf(index));
   }
 
   /**
@@ -495,11 +397,6 @@ export class ServedVolume implements SplitOwner {
 
   /** Drops all cached blocks. Call only while no I/O is in flight: after a snapshot point, or when closing. */
   forgetBlocks(): void {
-    for (const block of this.blocks.values()) {
-      assert(block.idle, 'cached blocks are dropped only after a drain');
-      block.releaseObjects();
-    }
-    this.blockBudget.record(-this.blocks.size);
     this.blocks.clear();
   }
 
@@ -520,7 +417,7 @@ export class ServedVolume implements SplitOwner {
     if (start === 0) return;
     const index = firstGone - 1;
     await this.pages.load(index);
-    const block = this.remember(index, this.pages.generationOf(index));
+    const block = this.blocks.remember(index, this.pages.generationOf(index));
     // The block may have to be fenced first, which counts as in flight.
     await this.stopAdmitting();
     if (block.fenceError !== null) throw block.fenceError;

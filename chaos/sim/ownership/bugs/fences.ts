@@ -8,7 +8,7 @@ import type { SimLog } from '../../volume/disk.ts';
 import { type Bug, insideMap, watchServed, wrap } from './bug.ts';
 
 interface ServedInside {
-  fence(block: Block, writable: WritableBlockObject): void;
+  readonly blocks: { fence(block: Block, writable: WritableBlockObject): void };
   fencer: { has(index: number): boolean; add(index: number): void } | null;
 }
 
@@ -173,7 +173,7 @@ export const FENCE_BUGS = {
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
-        wrap(insideServed(served), 'fence', (fence) => (block, writable) => {
+        wrap(insideServed(served).blocks, 'fence', (fence) => (block, writable) => {
           fence(block, writable);
           block.exclusive = false;
         });

@@ -8,7 +8,7 @@ import type { Hooks } from '../setting.ts';
 import type { Bug } from './bug.ts';
 
 interface ServedInside {
-  fence(block: Block, writable: WritableBlockObject): void;
+  readonly blocks: { fence(block: Block, writable: WritableBlockObject): void };
   readonly fencer: { has(index: number): boolean; add(index: number): void } | null;
 }
 
@@ -101,8 +101,9 @@ export const FENCE_BUGS: readonly Bug[] = [
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {
       served: (served) => {
-        const fence = insideServed(served).fence.bind(served);
-        insideServed(served).fence = (block, writable) => {
+        const { blocks } = insideServed(served);
+        const fence = blocks.fence.bind(blocks);
+        blocks.fence = (block, writable) => {
           fence(block, writable);
           block.exclusive = false;
         };
