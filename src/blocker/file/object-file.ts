@@ -5,80 +5,23 @@
  * Small transfers are synchronous and allocate nothing if they will not block on the disk: writes, and reads from
  * the page cache (`small-reads.ts`). Everything else is asynchronous.
  */
-import { constants } from 'node:fs';
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../errors.ts';
 import type { StoreWaiter, WritableBlockObject } from '../store.ts';
 import { storeFull } from '../upload-gate.ts';
 import { Descriptor, type DescriptorHolder } from './descriptors.ts';
 import { syncData, syncFile, unlessGone } from './durability.ts';
-import { replaceByCopy } from './fence.ts';
-import { fenceCopyPath, objectPath } from './layout.ts';
+import { objectPath } from './layout.ts';
+import { fenceError, fenceFile } from './object-fence.ts';
+import { createFile, reopenFile } from './object-open.ts';
+import type { ObjectOwner } from './object-owner.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import type { FileStoreParts } from './parts.ts';
-import type { Reserve } from './reserve.ts';
+import { PooledWrites } from './pooled-writes.ts';
 import { PAGE_MASK, Residency } from './residency.ts';
 import type { ReadHistory } from './small-reads.ts';
-import {
-  isAllocated,
-  type Reader,
-  readWhole,
-  type TransferDone,
-  writeWhole,
-  writeWholeSync,
-  ZEROS,
-  zeroData,
-} from './transfer.ts';
+import { type Reader, readWhole, type TransferDone, writeWholeSync, ZEROS, zeroData } from './transfer.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
-
-/**
- * The kernel caches new data in folios as large as the write, and on ext4 each later write walks through all blocks of
- * its folio. A range is therefore first written in pieces of this size, which halves the cost of 4 KiB overwrites.
- */
-const FIRST_WRITE_PIECE_BYTES = 65_536;
-
-/** The owner of an object file: a volume's owner, or the store itself for immutable objects. */
-export interface ObjectOwner {
-  readonly parts: FileStoreParts;
-  readonly openFlags: number;
-  /** Null for an owner that never fences. */
-  readonly logDirectory: string | null;
-  /** Set once the owner must stop. Every later call fails with it. */
-  readonly failure: ArchipelagoError | null;
-  /**
-   * Set if `failure` is a failed sync. Mutations in flight then fail with it too, because the next owner receives only
-   * the objects that were unsynced at the time of the failure.
-   */
-  readonly syncFailure: ArchipelagoError | null;
-  /** True if the owner's unsynced objects must not be evicted, however few descriptors are left. */
-  readonly keepsUnsyncedOpen: boolean;
-  /** Creates the directory for the objects of a generation. */
-  prepareGeneration(generation: Generation): void;
-  /**
-   * Returns a `stale-epoch` error if a later owner has taken over, otherwise null. It is synchronous, because it only
-   * lists a small directory that the takeover has already read.
-   */
-  supersededNow(): ArchipelagoError | null;
-  created(file: ObjectFile): void;
-  /** Resolves once the owner's log would survive a power failure. */
-  logSettled(): Promise<void>;
-  /** Returns true if the previous owner left the object unsynced and it has not been synced since. */
-  hasAdopted(file: ObjectFile): boolean;
-  /** Called when a fence has replaced the object with a new file. */
-  fenced(file: ObjectFile): void;
-  changed(file: ObjectFile): void;
-  /** Called when all completed writes to the object are durable. */
-  synced(file: ObjectFile): void;
-  /** Called before the descriptor of an unsynced object is evicted. */
-  closingUnsynced(file: ObjectFile): void;
-  /** Reports a failed sync, after which durability is unknown. */
-  syncFailed(error: unknown): void;
-  removed(file: ObjectFile): void;
-  operationStarted(): void;
-  operationEnded(): void;
-  /** Called when the object has no handle and no open descriptor. */
-  unused(file: ObjectFile): void;
-}
 
 export class ObjectFile implements WritableBlockObject, DescriptorHolder, UnsyncedFile, ReadHistory {
   readonly generation: Generation;
@@ -91,8 +34,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   cachedReads = 0;
   private readonly parts: FileStoreParts;
   private readonly residency = new Residency();
-  /** The pages that large writes have put into the page cache. Unlike `residency`, it includes no holes. */
-  private readonly writtenInPieces = new Residency();
+  /** Created on first use, because a process may have a hundred thousand object files. */
+  private pooledWrites: PooledWrites | null = null;
   private descriptor: Descriptor | null = null;
   /** True if the cache has closed the descriptor. The kernel then probably still has the inode in memory. */
   private wasEvicted = false;
@@ -228,7 +171,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (this.parts.reserve?.lacksInodes) return refuse(waiter, storeFull());
     let fd: number;
     try {
-      fd = this.openNew();
+      fd = createFile(this);
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code;
       return refuse(
@@ -274,12 +217,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   private async replace(waiter: StoreWaiter): Promise<void> {
-    const { logDirectory } = this.owner;
-    assert(logDirectory !== null, 'an immutable object is never fenced');
     try {
-      const temporary = fenceCopyPath(logDirectory, this.generation, this.index);
-      const copy = () => replaceByCopy(this.parts, this.path, temporary, () => this.mayBeReplaced());
-      const { fd, sizeBytes } = await (this.parts.reserve?.fencing(copy) ?? copy());
+      const { fd, sizeBytes } = await fenceFile(this);
       this.detach();
       this.size = sizeBytes;
       this.residency.clear();
@@ -288,31 +227,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       this.owner.fenced(this);
       this.finish(waiter, null);
     } catch (error) {
-      // A later owner may have cancelled our fences or removed our log.
-      this.finish(waiter, this.owner.supersededNow() ?? this.fenceFailed(error));
+      this.finish(waiter, fenceError(this, error));
     }
-  }
-
-  /**
-   * The page cache may have dropped unsynced data of the old file before it was copied. The kernel reports that only on
-   * a sync of that inode, and no process syncs it after the rename, so it must be synced now.
-   */
-  private async mayBeReplaced(): Promise<void> {
-    await this.owner.logSettled();
-    if (!this.isUnsynced && !this.owner.hasAdopted(this)) return;
-    try {
-      await this.makeDurable();
-    } catch (error) {
-      this.owner.syncFailed(error);
-      throw error;
-    }
-  }
-
-  private fenceFailed(error: unknown): ArchipelagoError {
-    const { code, path } = error as NodeJS.ErrnoException;
-    return code === 'ENOENT' && path === this.path
-      ? objectMissing(this.generation, this.index)
-      : this.failed('fencing', error);
   }
 
   private get isAtUnsyncedLimit(): boolean {
@@ -378,9 +294,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     const { reserve, dataFiles } = this.parts;
     if (length > this.parts.smallBytes || fills || this.parts.backoff.isSlow(startedMs) || reserve?.isTight) {
       const whole = length === data.byteLength ? data : data.subarray(0, length);
-      const done = this.later(descriptor, 'writing', offset, length, waiter);
-      if (reserve?.isTight) this.writeIfAdmitted(reserve, descriptor.fd, whole, offset, done);
-      else writeWhole(dataFiles, descriptor.fd, whole, offset, done, this.choosePieceBytes(offset, length));
+      this.pooledWrites ??= new PooledWrites(this.parts, this);
+      this.pooledWrites.write(descriptor.fd, whole, offset, this.later(descriptor, 'writing', offset, length, waiter));
       return false;
     }
     try {
@@ -394,22 +309,6 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (isPartial) this.residency.mark(offset, length);
     this.recordChange();
     return true;
-  }
-
-  /** Returns undefined for a single call. In a shared directory each call would wait for the server. */
-  private choosePieceBytes(offset: number, length: number): number | undefined {
-    if (length <= FIRST_WRITE_PIECE_BYTES || this.parts.isShared || this.writtenInPieces.covers(offset, length)) return;
-    this.writtenInPieces.mark(offset, length);
-    return FIRST_WRITE_PIECE_BYTES;
-  }
-
-  /** Guests must not use free space that belongs to the reserve. An overwrite needs no space. */
-  private writeIfAdmitted(reserve: Reserve, fd: number, data: Uint8Array, offset: number, done: TransferDone): void {
-    const { dataFiles } = this.parts;
-    reserve
-      .admitsGrowth(data.byteLength)
-      .then((isAdmitted) => isAdmitted || isAllocated(dataFiles, this.path, fd, offset, data.byteLength))
-      .then((fits) => (fits ? writeWhole(dataFiles, fd, data, offset, done) : done(storeFull())), done);
   }
 
   /** Also called for a failed write: part of it may be visible, and a snapshot must then preserve that part. */
@@ -465,7 +364,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       this.end(descriptor);
       if (error === null) {
         this.size = offset;
-        this.writtenInPieces.clear();
+        this.pooledWrites?.truncated();
         this.recordChange();
       }
       waiter.storeDone(error === null ? this.owner.syncFailure : this.failed('truncating', error));
@@ -501,17 +400,6 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return ArchipelagoError.from(error, `${what} ${this.path}`);
   }
 
-  private openNew(): number {
-    const flags = constants.O_RDWR | constants.O_CREAT | constants.O_EXCL;
-    try {
-      return this.parts.dataFiles.openSync(this.path, flags, 0o600);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-      this.owner.prepareGeneration(this.generation);
-      return this.parts.dataFiles.openSync(this.path, flags, 0o600);
-    }
-  }
-
   /** Queues an operation until the gate opens, and opens the file if the operation needs that. */
   private park(
     kind: ParkedOperation['kind'],
@@ -539,19 +427,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   /** Opens an evicted file synchronously, if that will not block. Returns true if it has opened the file. */
   private reopen(): boolean {
-    const { files, clock, backoff, isShared } = this.parts;
-    if (this.descriptor !== null || !this.wasEvicted || isShared) return false;
-    const startedMs = clock.nowMs();
-    if (backoff.isSlow(startedMs)) return false;
-    let fd: number;
-    try {
-      fd = files.openSync(this.path, this.owner.openFlags);
-    } catch {
-      // The asynchronous path retries and reports the error.
-      return false;
-    }
-    backoff.took(startedMs, clock.nowMs());
-    return this.attach(fd) === null;
+    const fd = this.descriptor === null && this.wasEvicted ? reopenFile(this) : null;
+    return fd !== null && this.attach(fd) === null;
   }
 
   private open(): void {

@@ -3,7 +3,8 @@
  * data.
  */
 import { type Generation, nextTurn } from '../../base/index.ts';
-import { ObjectFile, type ObjectOwner } from './object-file.ts';
+import { ObjectFile } from './object-file.ts';
+import type { ObjectOwner } from './object-owner.ts';
 
 /** Takes well under a millisecond, during which I/O of other volumes waits. */
 const CLOSES_PER_ITERATION = 256;

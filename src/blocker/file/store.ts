@@ -3,11 +3,9 @@
  * crash, and `sync` makes them survive a power failure. If several hosts share the directory, writes go through to the
  * server's disk (`shared-files.ts`).
  */
-import { constants } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import {
   ArchipelagoError,
-  assert,
   type Clock,
   CoalescedRuns,
   type Epoch,
@@ -37,11 +35,10 @@ import { syncDirectory } from './durability.ts';
 import { Ext4Warnings } from './ext4-warnings.ts';
 import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
 import { HeldObjects } from './held-objects.ts';
+import { ImmutableObjects } from './immutable-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
 import { LogThread } from './log-thread.ts';
-import type { ObjectFile, ObjectOwner } from './object-file.ts';
-import { ObjectTable } from './object-table.ts';
 import { isDead, type OwnerProcess, thisProcess } from './owner-process.ts';
 import { PageReads } from './page-reads.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
@@ -387,95 +384,5 @@ class FileStore implements BlockStore, VolumeStoreObserver {
 
   closed(volume: FileVolumeStore): void {
     this.volumes.delete(volume);
-  }
-}
-
-/** The owner of all read-only handles to immutable objects. */
-class ImmutableObjects implements ObjectOwner {
-  readonly parts: FileStoreParts;
-  readonly openFlags = constants.O_RDONLY;
-  readonly logDirectory = null;
-  failure: ArchipelagoError | null = null;
-  readonly syncFailure = null;
-  readonly keepsUnsyncedOpen = true;
-  private readonly table: ObjectTable;
-  private inFlight = 0;
-  private whenIdle: (() => void) | null = null;
-
-  constructor(parts: FileStoreParts) {
-    this.parts = parts;
-    this.table = new ObjectTable(this);
-  }
-
-  handle(generation: Generation, index: number): ObjectFile {
-    return this.table.handle(generation, index);
-  }
-
-  /** Closes the descriptor of a removed object, which would otherwise keep its space allocated. */
-  forget(name: ObjectName): void {
-    this.table.find(name.generation, name.index)?.detach();
-  }
-
-  async close(): Promise<void> {
-    this.failure ??= storeClosed(`the store in ${this.parts.directory}`);
-    if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
-    await this.table.close();
-  }
-
-  supersededNow(): null {
-    return null;
-  }
-
-  async logSettled(): Promise<void> {
-    assert(false, 'an immutable object is never fenced');
-  }
-
-  hasAdopted(): boolean {
-    return false;
-  }
-
-  fenced(): void {
-    assert(false, 'an immutable object is never fenced');
-  }
-
-  prepareGeneration(): void {
-    assert(false, 'a reader never creates an object');
-  }
-
-  created(): void {
-    assert(false, 'a reader never creates an object');
-  }
-
-  changed(): void {
-    assert(false, 'an immutable object is never modified');
-  }
-
-  synced(): void {
-    assert(false, 'an immutable object is never synced');
-  }
-
-  closingUnsynced(): void {
-    assert(false, 'an immutable object is never modified');
-  }
-
-  syncFailed(): void {
-    assert(false, 'an immutable object is never synced');
-  }
-
-  removed(): void {
-    assert(false, 'a reader never removes an object');
-  }
-
-  unused(file: ObjectFile): void {
-    this.table.delete(file);
-  }
-
-  operationStarted(): void {
-    this.inFlight++;
-  }
-
-  operationEnded(): void {
-    this.inFlight--;
-    if (this.inFlight === 0) this.whenIdle?.();
   }
 }
