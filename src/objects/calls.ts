@@ -62,6 +62,8 @@ export interface ListedContainer {
   readonly objects: number;
   readonly bytes: number;
   readonly modifiedAtMs: number;
+  /** Absent for a virtual container, and in a listing of shares. */
+  readonly createdAtMs?: number;
 }
 
 export interface ListedObject {
@@ -74,6 +76,10 @@ export interface ListedObject {
   readonly modifiedAtMs: number;
   /** See `ObjectRecord.merkle`. */
   readonly merkle?: string;
+  /** The expiry time. An expired object is listed until the index owner has removed it. */
+  readonly deleteAt?: number;
+  /** The manifest of a dynamic large object, which is listed with its own size and ETag. */
+  readonly isDynamic?: true;
 }
 
 /** A listing on the wire; see `packed-list.ts`. */
@@ -161,6 +167,8 @@ export interface ContainerChange {
   readonly mayCreate: boolean;
   /** Sent from feature level 4. False suspends versioning. */
   readonly isVersioning?: boolean;
+  /** Sent from feature level 4. Versioning is recorded as suspended even if it has never been enabled. */
+  readonly recordsSuspension?: true;
   /** Sent from feature level 4. A new container must get the claim of its name. An existing one only tries to. */
   readonly isBucket?: true;
 }

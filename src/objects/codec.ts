@@ -104,8 +104,8 @@ function versionCountsOf({ versions, versionBytes = 0 }: AccountRecord | Contain
 }
 
 export function listedContainer(name: string, records: Buffer, start: number, end: number): ListedContainer {
-  const { objects, bytes, versionBytes = 0, modifiedAtMs } = containers.decode(records, start, end);
-  return { name, objects, bytes: bytes + versionBytes, modifiedAtMs };
+  const { objects, bytes, versionBytes = 0, modifiedAtMs, createdAtMs } = containers.decode(records, start, end);
+  return { name, objects, bytes: bytes + versionBytes, modifiedAtMs, createdAtMs };
 }
 
 export function diskOf(entry: TableEntry | null): StoredDisk | null {

@@ -81,6 +81,7 @@ export {
   type SegmentMismatch,
   type SegmentProblem,
 } from './operations/large/static.ts';
+export * from './operations/listing-pages.ts';
 export {
   checkManifestWriter,
   DEDUPLICATION_POLICY,

@@ -3,7 +3,7 @@
 import { EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
 import type { ListedObject } from './calls.ts';
-import { isManifest } from './core/manifests.ts';
+import { isManifest, MANIFEST_HEADER } from './core/manifests.ts';
 import { hasPieces, runsOf } from './core/pieces.ts';
 import type { KeptSnapshot, ObjectRecord, StaticTotals, Tombstone, VersionFields } from './core/records.ts';
 import { CONTENT_MESSAGES, contentOf, type StoredContent, storedContent } from './piece-codec.ts';
@@ -32,6 +32,8 @@ const LISTED_FIELDS = {
   md5: { id: 4, type: 'bytes' },
   contentType: { id: 5, type: 'string' },
   modifiedAtMs: { id: 6, type: 'double' },
+  deleteAt: { id: 7, type: 'double' },
+  headers: { id: 8, keyType: 'string', type: 'string' },
   snapshot: { id: 9, type: 'Snapshot' },
   etag: { id: 11, type: 'string' },
   merkle: { id: 12, type: 'bytes' },
@@ -47,8 +49,6 @@ const OBJECT_FIELDS = {
   ...LISTED_FIELDS,
   upload: { id: 1, type: 'string' },
   blockBytes: { id: 3, type: 'uint32' },
-  deleteAt: { id: 7, type: 'double' },
-  headers: { id: 8, keyType: 'string', type: 'string' },
   content: { id: 10, type: 'Content' },
   writer: { id: 13, type: 'string' },
   firstUpload: { id: 25, type: 'string' },
@@ -158,6 +158,8 @@ export function listedObject(name: string, records: Buffer, start: number, end: 
   const stored = listedObjects.decode(records, start, end);
   const { size, contentType, modifiedAtMs, snapshot } = stored;
   const listed = { name, bytes: size, etag: etagOf(stored, snapshot?.id), contentType, modifiedAtMs };
+  if (stored.deleteAt) Object.assign(listed, { deleteAt: stored.deleteAt });
+  if (stored.headers[MANIFEST_HEADER]) Object.assign(listed, { isDynamic: true });
   if (stored.slo) return { ...listed, bytes: stored.slo.size, sloEtag: stored.slo.etag };
   // An empty object may be the manifest of a dynamic large object.
   return size > 0 && stored.merkle?.length ? Object.assign(listed, { merkle: encodeBytes(stored.merkle) }) : listed;

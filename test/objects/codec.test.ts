@@ -140,7 +140,7 @@ describe('a packed listing', () => {
       { subdir: 'b/' },
       row('c', objectCodec.objectEntry(key, snapshotCopy)),
     ]);
-    const fields = { bytes: size, contentType: 'a/b', modifiedAtMs: object.modifiedAtMs };
+    const fields = { bytes: size, contentType: 'a/b', ...times };
     expect(objectsIn(list)).toEqual([
       { name: 'a', etag, ...fields },
       { subdir: 'b/' },
@@ -154,8 +154,8 @@ describe('a packed listing', () => {
       row('b', codec.containerEntry(key, { ...container, objects: 7 })),
     ]);
     expect(containersIn(list)).toEqual([
-      { name: 'a', objects: 2, bytes: size, modifiedAtMs: 5 },
-      { name: 'b', objects: 7, bytes: size, modifiedAtMs: 5 },
+      { name: 'a', objects: 2, bytes: size, modifiedAtMs: 5, createdAtMs: 4 },
+      { name: 'b', objects: 7, bytes: size, modifiedAtMs: 5, createdAtMs: 4 },
     ]);
   });
 });

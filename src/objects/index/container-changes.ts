@@ -35,7 +35,7 @@ export function changeAccount(
 export function changeContainer(
   step: Step,
   clock: Clock,
-  { account, container, headers, mayCreate, isBucket, isVersioning }: Request<'changeContainer'>,
+  { account, container, headers, mayCreate, isBucket, recordsSuspension, isVersioning }: Request<'changeContainer'>,
 ): Refused | { isNew: boolean } {
   const key = containerKey(account, container);
   const before = containerOf(step.get(key));
@@ -51,7 +51,9 @@ export function changeContainer(
     modifiedAtMs: now,
     // A container that never had versions has nothing to suspend.
     ...(isVersioning !== undefined &&
-      (isVersioning || before?.versioning) && { versioning: isVersioning ? 'enabled' : 'suspended' }),
+      (isVersioning || recordsSuspension || before?.versioning) && {
+        versioning: isVersioning ? 'enabled' : 'suspended',
+      }),
   };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();

@@ -32,6 +32,14 @@ export async function createBucket(context: ContainerContext, settings: BucketSe
   return unlessRefused(await context.core.index.changeContainer(change));
 }
 
+export async function setVersioning(context: ContainerContext, isVersioning: boolean): Promise<void> {
+  const { account, container } = context.resource;
+  enforce(context, 'administer');
+  await requireUpgrade(context.core);
+  const change = { account, container, headers: {}, mayCreate: false, isVersioning, recordsSuspension: true } as const;
+  unlessRefused(await context.core.index.changeContainer(change));
+}
+
 /** Claims the container's name if it is free. The caller must have authorized a change that admits other clients. */
 export async function claimBucket({ core, resource: { account, container }, found }: ContainerContext): Promise<void> {
   if (found.container?.hasClaim) return;

@@ -9,9 +9,11 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { S3Client } from '@aws-sdk/client-s3';
+import { loadConfig } from '../../../src/node/config.ts';
+import { nodePaths } from '../../../src/node/local/layout.ts';
 import type { Cluster } from './cluster.ts';
 import { isGatewayUp } from './object-clients.ts';
-import { run, runToEnd } from './processes.ts';
+import { type Ended, run, runToEnd } from './processes.ts';
 import { eventually } from './wait.ts';
 
 const REGION = 'us-east-1';
@@ -25,13 +27,28 @@ export interface CreatedUser {
   readonly s3: { readonly accessKey: string; readonly secretKey: string };
 }
 
+export interface S3Clients {
+  readonly user: CreatedUser;
+  readonly endpoint: string;
+  readonly sdk: S3Client;
+  /**
+   * Runs `aws`, `s3cmd`, `swift`, `restic`, `rclone` with the remotes `s3:` and `swift:`, or a script that reads
+   * `AWS_ENDPOINT_URL`. It must succeed. Returns its output.
+   */
+  run(program: string, ...args: string[]): Promise<string>;
+  runToEnd(program: string, ...args: string[]): Promise<Ended>;
+  /** Returns the same user's clients for the gateway of another node. */
+  at(node: string): Promise<S3Clients>;
+}
+
 /** Creates the account, and returns clients for the gateway of `node`. */
 export async function s3Account(cluster: Cluster, account: string, node = 'n1') {
   return s3Clients(cluster, await cluster.jsonVia<CreatedUser>(node, 'account', 'create', account));
 }
 
 /** Returns clients for the gateway at `user.authUrl`. They run in the cluster's directory. */
-export async function s3Clients({ directory }: Cluster, user: CreatedUser) {
+export async function s3Clients(cluster: Cluster, user: CreatedUser): Promise<S3Clients> {
+  const { directory } = cluster;
   await eventually('the object gateway is up', () => isGatewayUp(user.authUrl));
   const { origin: endpoint, host } = new URL(user.authUrl);
   const { accessKey, secretKey } = user.s3;
@@ -53,12 +70,12 @@ export async function s3Clients({ directory }: Cluster, user: CreatedUser) {
       region: REGION,
       credentials: { accessKeyId: accessKey, secretAccessKey: secretKey },
     }),
-    /**
-     * Runs `aws`, `s3cmd`, `swift`, `restic`, `rclone` with the remotes `s3:` and `swift:`, or a script that reads
-     * `AWS_ENDPOINT_URL`. It must succeed. Returns its output.
-     */
-    run: (program: string, ...args: string[]) => run('env', commandLine(program, args), { directory }),
-    runToEnd: (program: string, ...args: string[]) => runToEnd('env', commandLine(program, args), { directory }),
+    run: (program, ...args) => run('env', commandLine(program, args), { directory }),
+    runToEnd: (program, ...args) => runToEnd('env', commandLine(program, args), { directory }),
+    at(node) {
+      const other = loadConfig(nodePaths(directory, node).config).objects!;
+      return s3Clients(cluster, { ...user, authUrl: `http://${other.host}:${other.port}/auth/v1.0` });
+    },
   };
 }
 
