@@ -114,16 +114,3 @@ export const systemFiles: FileSystem = {
   mountOf,
   syncfs: runSyncfs,
 };
-
-/** On a local file system, close(2) costs less than its round trip through the thread pool. */
-export const closingAtOnce: FileSystem = {
-  ...systemFiles,
-  close(fd, done) {
-    try {
-      fs.closeSync(fd);
-      process.nextTick(done, null);
-    } catch (error) {
-      process.nextTick(done, error);
-    }
-  },
-};

@@ -29,11 +29,12 @@ import type {
   VolumeLog,
 } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
+import { withBriefCalls } from './brief-calls.ts';
 import { defaultDescriptorLimit, syncfsReportsErrors } from './descriptor-limits.ts';
 import { DescriptorCache } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
 import { Ext4Warnings } from './ext4-warnings.ts';
-import { closingAtOnce, type FileSystem, systemFiles } from './file-system.ts';
+import { type FileSystem, systemFiles } from './file-system.ts';
 import { HeldObjects } from './held-objects.ts';
 import { ImmutableObjects } from './immutable-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
@@ -124,7 +125,8 @@ export interface StoreHost {
 
 export async function openFileStore(options: FileStoreOptions, reserve: Reserve | null = null): Promise<BlockStore> {
   const { directory, sharedDirectory } = options;
-  const system = options.servesGuests === false && !sharedDirectory ? closingAtOnce : systemFiles;
+  const system =
+    options.servesGuests === false && !sharedDirectory ? withBriefCalls(systemFiles, options.clock) : systemFiles;
   const filesFor = (release: () => boolean): FileSystem => {
     const files = usingReserve(system, release);
     return options.files ?? (sharedDirectory ? onServer(files) : files);
