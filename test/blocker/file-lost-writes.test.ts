@@ -6,6 +6,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { FileBackend } from '../../chaos/sim/file/backend.ts';
 import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { nextTurn, type Prng, silentLog } from '../../src/base/index.ts';
+import type { FileVolumeStore } from '../../src/blocker/file/volume-store.ts';
 import type { Takeover, VolumeStore } from '../../src/blocker/index.ts';
 import { OpenMap, PageCache } from '../../src/mapper/index.ts';
 import { openTaken } from '../../src/volume/index.ts';
@@ -121,6 +122,17 @@ it("reports a loss to the next owner if it includes the volume's first log", asy
   loseWrites();
   nextProcess();
   expect((await takeOver(2)).lost).toMatchObject({ epoch: 1 });
+});
+
+it('keeps the objects of a failed sync in the record of lost writes after a second failure', async () => {
+  const { store: its } = await takeOver(1);
+  await now(its.sync());
+  await create(its, 1);
+  loseWrites();
+  await expectCode(now(its.sync()), 'io-error');
+  (its as FileVolumeStore).syncFailed(new Error('another sync was in flight'));
+  nextProcess();
+  expect((await takeOver(2)).lost).toEqual({ epoch: 1, objects: [{ generation, index: 1 }] });
 });
 
 it('loses no data that was written after the loss was reported', async () => {

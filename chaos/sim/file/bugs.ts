@@ -101,14 +101,14 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'names-of-objects-not-synced',
     mistake: 'a flush does not sync the directories of new objects',
-    seed: 3,
+    seed: 29,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 194,
+    seed: 344,
     caughtBy: 'corrupt',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -117,7 +117,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 65,
+    seed: 23,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
@@ -136,7 +136,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 303,
+    seed: 377,
     caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
@@ -147,7 +147,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 27,
+    seed: 29,
     caughtBy: 'corrupt',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -190,7 +190,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'unsynced-object-closed',
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
-    seed: 363,
+    seed: 1518,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -227,7 +227,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'other-host-taken-for-dead',
     isShared: true,
     mistake: 'an owner counts as dead because its log names another boot',
-    seed: 34,
+    seed: 88,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);

@@ -1,7 +1,7 @@
 /** The file scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { FILE } from '../../../chaos/sim/file/scenario.ts';
-import { itCatchesBugsAtRecordedSeeds, runClean, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const SEEDS = 25;
 const MOST_SEEDS = 150;
@@ -13,10 +13,6 @@ it(`${SEEDS} seeds or more pass all checkers, and crashes interrupt every kind o
     for (const [name, count] of await sumCleanRuns(FILE, [seed])) counts.set(name, (counts.get(name) ?? 0) + count);
   }
   for (const [name, count] of counts) expect(count, name).toBeGreaterThan(0);
-});
-
-it('a second failure keeps the objects of a failed sync in the record of lost writes', async () => {
-  expect((await runClean(FILE, 851_652_521)).totals.crashes).toBeGreaterThan(0);
 });
 
 itCatchesBugsAtRecordedSeeds(FILE);

@@ -95,7 +95,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'marker-synced-with-other-sector',
     mistake: 'a sync marker is synced together with frames that it covers in another sector',
-    seed: 89,
+    seed: 19,
     caughtBy: 'corrupt',
     hooks: {
       map(map) {
@@ -116,7 +116,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
-    seed: 55,
+    seed: 2,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -129,7 +129,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'handover-forgets-unsynced',
     mistake: "the new owner does not sync the previous owner's writes",
-    seed: 13,
+    seed: 3,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

@@ -88,7 +88,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
-    seed: 78,
+    seed: 23,
     caughtBy: 'acknowledged-survives-death',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),

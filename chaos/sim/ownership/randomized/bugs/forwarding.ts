@@ -17,7 +17,7 @@ export const RANDOMIZED_FORWARDING_BUGS: readonly RandomizedBug[] = [
   {
     name: 'flush-is-not-forwarded',
     mistake: 'a non-owner acknowledges flushes locally instead of forwarding them',
-    seed: 9,
+    seed: 17,
     caughtBy: 'flushed-survives-power-loss',
     data: (bugTarget) =>
       watchVolumes(bugTarget, (volume) => {
