@@ -65,13 +65,13 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
       const change = this.unsettled.get(name) ?? 0;
       const cell = changed === undefined ? await this.unlessSuperseded(tree, tree.find(name)) : changed;
       if (cell === undefined) continue;
-      await this.durable(change);
-      return cell === null ? null : { key, ...decodeCell(cell) };
+      if (change > this.lastDurable) await this.durable(change);
+      return cell === null ? null : entryOf(key, cell);
     }
   }
 
   scan(query: ScanQuery): Promise<Scanned> {
-    return this.scanAs(query, (name, cell) => ({ key: toBytes(name), ...decodeCell(cell) }));
+    return this.scanAs(query, (name, cell) => entryOf(toBytes(name), cell));
   }
 
   scanValues(query: ScanQuery): Promise<Scanned<TableValue>> {
@@ -80,7 +80,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
 
   private async scanAs<Entry>(
     { from, to, limit, reverse = false }: ScanQuery,
-    entryOf: (name: ByteString, cell: ByteString) => Entry,
+    convert: (name: ByteString, cell: ByteString) => Entry,
   ): Promise<Scanned<Entry>> {
     let [low, high] = [toByteString(from), toByteString(to)];
     const entries: Entry[] = [];
@@ -106,7 +106,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
           break;
         }
         examined++;
-        if (cell !== null) entries.push(entryOf(name, cell));
+        if (cell !== null) entries.push(convert(name, cell));
       }
     }
     await this.durable(change);
@@ -132,7 +132,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
       const found = names.map((name, place) => {
         const latest = this.latest(name);
         const cell = latest === undefined ? (stored?.[place] ?? null) : latest;
-        return cell === null ? null : { key: keys[place] as Uint8Array, ...decodeCell(cell) };
+        return cell === null ? null : entryOf(keys[place] as Uint8Array, cell);
       });
       // A rejection may also depend on a change that is not durable yet.
       const isSettled = names.every((name) => !this.decided.has(name) && !this.unsettled.has(name));
@@ -248,6 +248,11 @@ function findTableLog(options: OpenTableOptions): RecoveredLog {
       hint: DAMAGE_HINT,
     });
   }
+}
+
+function entryOf(key: Uint8Array, cell: ByteString): TableEntry {
+  const { blocks, value } = decodeCell(cell);
+  return { key, blocks, value };
 }
 
 function outcomeOf<Result>(decide: () => Decision<Result>): [Decision<Result>, null] | [null, unknown] {
