@@ -1,7 +1,7 @@
 /**
  * Detects write-back errors that are older than every descriptor of this process. Once any program has received such an
- * error, the kernel reports it through no new descriptor. But ext4 also logs a warning for each failed write, and counts
- * its warnings in sysfs until it is unmounted (Linux 5.9). A marker records which of them need no further report:
+ * error, the kernel reports it through no new descriptor. But ext4 also logs a warning for each failed write, and
+ * counts its warnings in sysfs until it is unmounted (Linux 5.9). A marker records which of them are accounted for:
  *
  *     syncs/warnings.<cache>.<count>     a failed sync was counted after this mount had logged that many warnings
  *

@@ -6,7 +6,7 @@
  * - The tail of the last segment may be torn, so bytes that do not parse there are discarded. They are damage instead
  *   (the error `corrupt`) if later bytes prove that they were once intact: a sync marker that covers them or, under the
  *   current boot, any valid frame. Under the current boot, an invalid last frame of full length is damage too. If the
- *   store's appends are atomic, nothing is ever torn.
+ *   store's appends are atomic, nothing is ever torn. A sync marker proves nothing about zeros in its own sector.
  * - A predecessor that lacks the bytes that its successor records is damage too, unless the power failed before either
  *   was durable. In that case both were written under the same boot, not the current one, and no sync marker follows.
  *   Replay ends there.
@@ -16,7 +16,15 @@
  */
 import { assert, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
 import { bootChecksum, type JournalTail } from './journal.ts';
-import { damaged, decodeRecords, endsInTornFrame, type Frame, type ParsedSegment, parseSegment } from './segment.ts';
+import {
+  damaged,
+  decodeRecords,
+  endsInTornFrame,
+  type Frame,
+  followsDroppedFrames,
+  type ParsedSegment,
+  parseSegment,
+} from './segment.ts';
 import type { LoggedChange } from './types.ts';
 
 export interface ReplayOptions {
@@ -113,7 +121,7 @@ export function decodeSegments(
 function rejectSurvivors(segment: ParsedSegment, boot: number): void {
   for (const frame of segment.survivors) {
     const covered = frame.covers !== null && frame.covers > segment.frames.length;
-    if (covered)
+    if (covered && !followsDroppedFrames(segment, frame))
       throw damaged(segment, segment.validEnd, 'does not parse, but a later sync marker shows that it was durable');
     if (frame.boot === boot) throw damaged(segment, segment.validEnd, 'does not parse, but a later frame does');
   }

@@ -128,6 +128,17 @@ export function endsInTornFrame({ view, number, validEnd, length }: ParsedSegmen
   return frameAt(rest, viewOf(rest), 0, seed) === null;
 }
 
+/**
+ * Returns true if a failed write-back explains why a sync marker has survived without the frames before it. A marker
+ * may be appended to the sector that holds its unsynced frames. If the kernel has dropped that sector by then, it reads
+ * the older content from the disk, with zeros in place of those frames. The sync of such a marker always fails.
+ */
+export function followsDroppedFrames({ view, header, validEnd, survivors }: ParsedSegment, marker: Frame): boolean {
+  if (header === null || Math.floor(marker.start / SECTOR_BYTES) !== Math.floor(validEnd / SECTOR_BYTES)) return false;
+  const gapEnd = (survivors[0] ?? marker).start;
+  return gapEnd > validEnd && bytesAt(view, validEnd, gapEnd).every((byte) => byte === 0);
+}
+
 /** Returns the epoch of the last owner that started a segment, or null if there is none. */
 export function newestEpoch(
   segments: Iterable<{ readonly number: number; readonly bytes: Uint8Array }>,

@@ -1,4 +1,4 @@
-/** The blocks that a served volume has in memory: loads their map entries, opens and fences their objects, evicts them. */
+/** The cached blocks of a served volume: loads their map entries, opens and fences their objects, evicts them. */
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
 import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { MISSING, type OpenMap, PARTIAL, type PagedTree } from '../../mapper/index.ts';

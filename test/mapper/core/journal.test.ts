@@ -229,6 +229,21 @@ describe('a journal', () => {
       });
     });
 
+    it('accepts zeros before a sync marker in the same sector, which a failed write-back leaves', () => {
+      const one = new Segment(1).append([plain(1, 1)]).append([], true);
+      one
+        .append([plain(2, 1)])
+        .append([plain(3, 1)])
+        .append([], true);
+      const [, synced = 0, second = 0, third = 0] = one.ends;
+      for (const end of [second, third])
+        expect(read([lose(one.found, synced, end)], 'boot-b')).toMatchObject({ changes: [plain(1, 1)], torn: true });
+      expect(codeOf(() => read([lose(one.found, synced + 8, third)], 'boot-b'))).toBe('corrupt');
+      // A marker in a later sector was appended after a successful sync.
+      while (one.bytes.byteLength < 512) one.append([plain(4, 1)]);
+      expect(codeOf(() => read([lose(one.append([], true).found, synced, third)], 'boot-b'))).toBe('corrupt');
+    });
+
     it('ends at a lost segment that no sync marker covers', () => {
       const one = new Segment(1).append([plain(1, 1)]).append([], true);
       const two = new Segment(2, one.writer.tail).append([plain(2, 1)]);
