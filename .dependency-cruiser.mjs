@@ -20,6 +20,7 @@ const COMPONENTS = {
   'gateway/nbd': ['base', 'volume', 'gateway/sockets'],
   'gateway/admin': ['base', 'api', 'gateway/sockets'],
   'gateway/object-http': ['base', 'api', 'objects', 'gateway/sockets'],
+  'gateway/s3': ['base', 'objects', 'gateway/object-http'],
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
   images: ['base', 'terminal', 'volume', 'gateway/nbd'],
   integrations: ['base', 'terminal', 'api', 'gateway/sockets', 'gateway/nbd'],

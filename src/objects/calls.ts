@@ -4,6 +4,7 @@ import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
 import { type BucketCalls, REPEATABLE_BUCKET_CALLS } from './buckets/calls.ts';
+import type { AttributeChange } from './core/attributes.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { HashmapSubject } from './core/hashmaps.ts';
@@ -129,7 +130,7 @@ export interface NewContent extends PieceContent<NewPiece> {
   readonly merkle?: string;
 }
 
-export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo'> {
+export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo' | 'checksum' | 'attributes'> {
   /** The account's posted bytes that this object takes. They must not count twice until they are released. */
   readonly takenPostedBytes?: number;
   readonly headers: Headers;
@@ -138,7 +139,8 @@ export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'sl
   readonly contentType: string;
 }
 
-export interface CopyCommit extends Commit, MetadataChange {
+/** With `checksum`, the conditions must identify the content of the source. */
+export interface CopyCommit extends Commit, MetadataChange, Pick<ObjectRecord, 'checksum'> {
   readonly from: ObjectKey;
   /** Sent from feature level 4. The default is the current object. */
   readonly fromVersion?: number;
@@ -146,7 +148,7 @@ export interface CopyCommit extends Commit, MetadataChange {
 }
 
 /** A copy of a snapshot. The object keeps the data even if the snapshot is removed. */
-export interface SnapshotCopy extends Commit {
+export interface SnapshotCopy extends Commit, Pick<ObjectRecord, 'checksum' | 'attributes'> {
   readonly snapshotId: VolumeId;
   readonly headers: Headers;
   readonly deleteAt: number | null;
@@ -217,6 +219,8 @@ export interface Removed {
   readonly current?: VersionId;
   /** A delete marker was added although there was no object. */
   readonly wasAbsent?: true;
+  /** The deleted version was a delete marker. */
+  readonly wasMarker?: true;
 }
 
 export interface ListedVersion extends ListedObject, VersionFields {
@@ -240,6 +244,10 @@ interface VersionCalls {
     readonly versionMarker?: VersionId;
   }): Promise<VersionPage>;
   removeVersion(request: VersionRemoval): Promise<Refused | Removed>;
+  /** The default version is the current one. */
+  changeAttributes(
+    request: ObjectKey & { readonly version?: VersionId; readonly change: AttributeChange },
+  ): Promise<Refused | Committed>;
 }
 
 /** The most names in one response. The next page starts after its last name. */
@@ -351,6 +359,7 @@ export const CHANGES = {
   changeSharing: { idempotent: true },
   changeConfiguration: { idempotent: true },
   removeVersion: { idempotent: false },
+  changeAttributes: { idempotent: false },
   postBlock: { idempotent: true },
   // A second bulk delete could remove a newer object with the same name.
   removeAll: { idempotent: false },

@@ -19,11 +19,12 @@ export type {
   StatResult,
 } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
+export type { AttributeChange, ObjectAttributes, Tag } from './core/attributes.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
 export { MerkleHash } from './core/hashes.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';
-export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
+export { HEADER_LIMITS, swiftHeadersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
 export {
@@ -36,7 +37,15 @@ export {
 } from './core/manifests.ts';
 export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
 export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, quotaStatus } from './core/quotas.ts';
-export type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Quota, VersionFields } from './core/records.ts';
+export type {
+  AccountRecord,
+  Checksum,
+  ContainerRecord,
+  Headers,
+  ObjectRecord,
+  Quota,
+  VersionFields,
+} from './core/records.ts';
 export { idOf, numberOf, type VersionId } from './core/versions.ts';
 export type { GenerationSource } from './data/block-ids.ts';
 export { DigestThreads } from './data/digest-threads.ts';
@@ -52,6 +61,7 @@ export { ObjectService, type ObjectServiceOptions } from './index/object-service
 export type { ObjectRange } from './index/piece-maps.ts';
 export { type IndexRequest, IndexRequests, upgradeCheck } from './index-requests.ts';
 export { snapshotTag } from './object-codec.ts';
+export { changeAttributes } from './operations/attributes.ts';
 export * from './operations/buckets.ts';
 export * from './operations/configurations.ts';
 export * from './operations/containers.ts';
@@ -62,6 +72,7 @@ export {
   isVirtual,
   type ObjectCore,
   openRequest,
+  type Permission,
   type RequestContext,
   requireUpgrade,
   whileAuthorized,

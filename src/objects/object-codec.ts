@@ -3,9 +3,10 @@
 import { EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
 import type { ListedObject } from './calls.ts';
+import { mergeAttributes, type ObjectAttributes } from './core/attributes.ts';
 import { isManifest, MANIFEST_HEADER } from './core/manifests.ts';
 import { hasPieces, runsOf } from './core/pieces.ts';
-import type { KeptSnapshot, ObjectRecord, StaticTotals, Tombstone, VersionFields } from './core/records.ts';
+import type { Checksum, KeptSnapshot, ObjectRecord, StaticTotals, Tombstone, VersionFields } from './core/records.ts';
 import { CONTENT_MESSAGES, contentOf, type StoredContent, storedContent } from './piece-codec.ts';
 import { encodeBytes, recordCodec } from './record-codec.ts';
 
@@ -14,6 +15,17 @@ const OPTIONS = {
   messages: {
     ...CONTENT_MESSAGES,
     StaticTotals: { fields: { size: { id: 1, type: 'double' }, etag: { id: 2, type: 'string' } } },
+    Checksum: { fields: { algorithm: { id: 1, type: 'string' }, value: { id: 2, type: 'string' } } },
+    Tag: { fields: { key: { id: 1, type: 'string' }, value: { id: 2, type: 'string' } } },
+    Retention: { fields: { mode: { id: 1, type: 'string' }, untilMs: { id: 2, type: 'double' } } },
+    Attributes: {
+      fields: {
+        tags: { id: 1, type: 'Tag', rule: 'repeated' },
+        isPublic: { id: 2, type: 'bool' },
+        retention: { id: 3, type: 'Retention' },
+        hasLegalHold: { id: 4, type: 'bool' },
+      },
+    },
     Snapshot: { fields: { id: { id: 1, type: 'double' }, root: { id: 2, type: 'Root' } } },
     Root: {
       fields: {
@@ -52,6 +64,8 @@ const OBJECT_FIELDS = {
   content: { id: 10, type: 'Content' },
   writer: { id: 13, type: 'string' },
   firstUpload: { id: 25, type: 'string' },
+  checksum: { id: 40, type: 'Checksum' },
+  attributes: { id: 41, type: 'Attributes' },
 };
 const TOMBSTONE_FIELDS = {
   epoch: { id: 1, type: 'double' },
@@ -84,6 +98,8 @@ interface StoredObject
   readonly merkle?: Uint8Array;
   readonly firstUpload?: string;
   readonly slo?: StaticTotals;
+  readonly checksum?: Checksum;
+  readonly attributes?: ObjectAttributes;
 }
 
 interface StoredTombstone extends StoredTag, Pick<Tombstone, 'epoch' | 'atMs' | 'modifiedAtMs'> {
@@ -123,6 +139,8 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...versionFieldsOf(stored),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
+    ...(stored.checksum && { checksum: { algorithm: stored.checksum.algorithm, value: stored.checksum.value } }),
+    ...(stored.attributes && mergeAttributes(stored.attributes, undefined)),
   };
 }
 
@@ -149,6 +167,8 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     ...(merkle !== undefined && !isManifest(record) && { merkle: Buffer.from(merkle, 'hex') }),
     ...(writer !== undefined && { writer }),
     ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
+    ...(record.checksum !== undefined && { checksum: record.checksum }),
+    ...(record.attributes !== undefined && { attributes: record.attributes }),
   };
   const value = objects.encode({ ...version1, ...version2 }, versionWith(version2));
   return { key, value, blocks: record.pieces === undefined ? record.blocks : runsOf(record.pieces) };

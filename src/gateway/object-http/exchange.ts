@@ -13,6 +13,17 @@ export interface ProtocolHandler {
   handle(request: HttpRequest): Promise<HttpResponse>;
 }
 
+/** Serves two protocols on one port. `first` gets the requests that it accepts. */
+export function eitherProtocol(
+  first: ProtocolHandler & { accepts(request: Pick<HttpRequest, 'method' | 'url' | 'headers'>): boolean },
+  second: ProtocolHandler,
+): ProtocolHandler {
+  return {
+    classify: (request) => (first.accepts(request) ? first : second).classify(request),
+    handle: (request) => (first.accepts(request) ? first : second).handle(request),
+  };
+}
+
 export interface HttpRequest {
   readonly method: string;
   /** Not decoded, so that each part is decoded exactly once. */
@@ -122,14 +133,15 @@ export function decodeName(part: string): string | null {
 
 const CONDITIONS = ['if-match', 'if-none-match', 'if-modified-since', 'if-unmodified-since'];
 
-export function conditionsOf(headers: HttpRequest['headers']): Conditions {
-  if (!CONDITIONS.some((name) => headers[name] !== undefined)) return {};
+/** `prefix` precedes the name of each header. */
+export function conditionsOf(headers: HttpRequest['headers'], prefix = ''): Conditions {
+  if (!CONDITIONS.some((name) => headers[prefix + name] !== undefined)) return {};
   const tags = (name: string) =>
-    firstHeader(headers, name)
+    firstHeader(headers, prefix + name)
       ?.split(',')
       .map((tag) => tag.trim().replace(/^(W\/)?"(.*)"$/, '$2'));
   const date = (name: string) => {
-    const ms = Date.parse(firstHeader(headers, name) ?? '');
+    const ms = Date.parse(firstHeader(headers, prefix + name) ?? '');
     return Number.isNaN(ms) ? undefined : ms;
   };
   const found = {

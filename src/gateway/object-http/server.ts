@@ -250,11 +250,14 @@ function disconnected(): Error {
 const capitalized = new Map<string, string>();
 const MAX_CAPITALIZED = 1_000;
 
-/** Capitalizes a header name as Swift does, because scripts match that spelling. */
+/**
+ * Capitalizes a header name as Swift does, because scripts match that spelling. S3's own headers stay in lower case,
+ * because boto3 passes the spelling of a metadata name on.
+ */
 function capitalize(name: string): string {
   const known = capitalized.get(name);
   if (known !== undefined) return known;
-  const title = name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
+  const title = name.startsWith('x-amz-') ? name : name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
   if (capitalized.size < MAX_CAPITALIZED) capitalized.set(name, title);
   return title;
 }

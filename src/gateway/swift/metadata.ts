@@ -3,10 +3,10 @@ import { ArchipelagoError } from '../../base/index.ts';
 import {
   GROUP_HEADER,
   type Headers,
-  headersProblem,
   MANIFEST_HEADER,
   normalizeAcl,
   normalizeGroup,
+  swiftHeadersProblem,
 } from '../../objects/index.ts';
 import { firstHeader, type HttpRequest } from '../object-http/exchange.ts';
 
@@ -36,7 +36,7 @@ export function parseMetadata(level: Level, headers: HttpRequest['headers']): He
     if (removed !== name && isStored(level, removed)) metadata[removed] ??= '';
     else if (isStored(level, name)) metadata[name] = parseValue(name, value);
   }
-  const problem = headersProblem(metadata);
+  const problem = swiftHeadersProblem(metadata);
   if (problem !== null) throw invalid(problem);
   return metadata;
 }

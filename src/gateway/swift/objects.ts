@@ -4,7 +4,7 @@ import { extname } from 'node:path/posix';
 import mime from 'mime';
 import * as core from '../../objects/index.ts';
 import { conditionsOf, decodeName, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
-import { rangesOf } from './downloads.ts';
+import { rangesOf } from '../object-http/ranges.ts';
 import { hashList, hashmapResponse, putHashmap } from './hashmaps.ts';
 import { deleteLargeObject, download, invalidSegmentsResponse, uploadManifest } from './large-objects.ts';
 import { parseExpiry, parseMetadata } from './metadata.ts';

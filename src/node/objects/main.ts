@@ -5,8 +5,10 @@
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
+import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
 import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
 import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
+import { S3 } from '../../gateway/s3/s3.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
@@ -115,7 +117,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const core = { authentication, rateLimiter, index, data, virtual, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
   const isUpgraded = async () => (await send('level', {})) >= RECEIPTS_LEVEL;
-  const handler = new Swift(core, VERSION, isUpgraded);
+  const handler = eitherProtocol(new S3(core, config.objects!), new Swift(core, VERSION, isUpgraded));
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
   const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor });

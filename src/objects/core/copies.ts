@@ -1,8 +1,9 @@
 /** The metadata that a copy takes from its source. */
+import { mergeAttributes, type ObjectAttributes } from './attributes.ts';
 import { mergeHeaders } from './headers.ts';
 import type { Headers, ObjectRecord } from './records.ts';
 
-export type Metadata = Pick<ObjectRecord, 'headers' | 'contentType' | 'deleteAt'>;
+export type Metadata = Pick<ObjectRecord, 'headers' | 'contentType' | 'deleteAt' | 'attributes'>;
 
 /** The changes of metadata in a copy request. */
 export interface MetadataChange {
@@ -14,6 +15,8 @@ export interface MetadataChange {
   readonly deleteAt: number | null;
   /** The copy takes neither the headers nor the expiry of the source. */
   readonly isFresh: boolean;
+  /** The attributes of a copy. It has the source's tags, unless these include a list. */
+  readonly attributes?: ObjectAttributes;
 }
 
 export function mergeMetadata({ headers, contentType, deleteAt, isFresh }: MetadataChange, source: Metadata): Metadata {
@@ -22,4 +25,10 @@ export function mergeMetadata({ headers, contentType, deleteAt, isFresh }: Metad
     contentType: contentType ?? source.contentType,
     deleteAt: isFresh ? deleteAt : (deleteAt ?? source.deleteAt),
   };
+}
+
+/** A copy is neither public nor locked merely because its source is. */
+export function metadataOfCopy(change: MetadataChange, source: Metadata): Metadata {
+  const tags = source.attributes?.tags;
+  return { ...mergeMetadata(change, source), ...mergeAttributes(tags && { tags }, change.attributes) };
 }

@@ -19,15 +19,24 @@ export function headersProblem(headers: Headers): string | null {
     const name = USER_METADATA.exec(header)?.[2];
     if (name === undefined) continue;
     if (name === '') return 'A metadata name must not be empty.';
-    if (name.length > HEADER_LIMITS.nameBytes)
-      return `A metadata name must not exceed ${HEADER_LIMITS.nameBytes} bytes.`;
-    if (value.length > HEADER_LIMITS.valueBytes)
-      return `A metadata value must not exceed ${HEADER_LIMITS.valueBytes} bytes.`;
     count++;
     bytes += name.length + value.length;
   }
   if (count > HEADER_LIMITS.count) return `Metadata must not have more than ${HEADER_LIMITS.count} entries.`;
   return bytes > HEADER_LIMITS.bytes ? `Metadata must not exceed ${HEADER_LIMITS.bytes} bytes in total.` : null;
+}
+
+/** Like `headersProblem`, with the limits for each entry. They apply only to what a Swift request sends. */
+export function swiftHeadersProblem(headers: Headers): string | null {
+  for (const [header, value] of Object.entries(headers)) {
+    const name = USER_METADATA.exec(header)?.[2];
+    if (name === undefined) continue;
+    if (name.length > HEADER_LIMITS.nameBytes)
+      return `A metadata name must not exceed ${HEADER_LIMITS.nameBytes} bytes.`;
+    if (value.length > HEADER_LIMITS.valueBytes)
+      return `A metadata value must not exceed ${HEADER_LIMITS.valueBytes} bytes.`;
+  }
+  return headersProblem(headers);
 }
 
 /** Metadata that does not grow can be changed on a full store, so that access can be revoked there. */

@@ -2,6 +2,7 @@
 import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
 import type { ConfigurationKind } from '../buckets/records.ts';
+import type { ObjectAttributes } from './attributes.ts';
 import type { PieceContent } from './pieces.ts';
 
 /** Metadata that clients have set, by lower-case HTTP header name. Each character of a value is one byte. */
@@ -82,6 +83,14 @@ export interface VersionFields {
   readonly isMarker?: true;
 }
 
+/** A checksum that the uploading client has asked for. */
+export interface Checksum {
+  /** S3's name, such as `CRC32`. */
+  readonly algorithm: string;
+  /** In base64. The checksum of the checksums of N parts ends with `-N`. */
+  readonly value: string;
+}
+
 export interface ObjectRecord extends VersionFields, ObjectBlocks {
   /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
@@ -100,6 +109,8 @@ export interface ObjectRecord extends VersionFields, ObjectBlocks {
   readonly writer?: string;
   /** Present if the object's own content is a static manifest. Counts and quotas use only the own size. */
   readonly slo?: StaticTotals;
+  readonly checksum?: Checksum;
+  readonly attributes?: ObjectAttributes;
   readonly contentType: string;
   readonly headers: Headers;
   readonly modifiedAtMs: number;

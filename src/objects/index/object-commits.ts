@@ -1,8 +1,9 @@
 /** The steps that create an object: uploads, copies and moves. */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { Attempt, Commit, Committed, NewContent, Refused, Request } from '../calls.ts';
+import { mergeAttributes } from '../core/attributes.ts';
 import { evaluateConditions } from '../core/conditions.ts';
-import { mergeMetadata } from '../core/copies.ts';
+import { metadataOfCopy } from '../core/copies.ts';
 import { headersProblem, mergeHeaders } from '../core/headers.ts';
 import { listKey, objectKey } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
@@ -36,7 +37,14 @@ export class ObjectCommits {
       step.grow(request.takenPostedBytes === undefined ? content.size : 0);
       step.takenPostedBytes = request.takenPostedBytes ?? 0;
       const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
-      return { ...content, ...metadata, snapshot: null, etag, ...(merkle !== undefined && { merkle }) };
+      return {
+        ...content,
+        ...metadata,
+        ...s3FieldsOf(request),
+        snapshot: null,
+        etag,
+        ...(merkle !== undefined && { merkle }),
+      };
     });
   }
 
@@ -75,11 +83,11 @@ export class ObjectCommits {
         throw new ArchipelagoError('conflict', 'the source object was replaced by one that cannot be shared', {
           hint: 'copy it again',
         });
-      const metadata = mergeMetadata(request, source);
+      const metadata = metadataOfCopy(request, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       step.grow();
-      const { writer: _writer, firstUpload: _firstUpload, ...content } = source;
-      return { ...content, ...metadata };
+      const { writer: _writer, firstUpload: _firstUpload, attributes: _attributes, ...content } = source;
+      return { ...content, ...metadata, ...(request.checksum && { checksum: request.checksum }) };
     });
   }
 
@@ -100,7 +108,7 @@ export class ObjectCommits {
       naming = step;
       const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = kept;
       const data = { size, blockBytes, blocks: [], snapshot: { id, root }, etag: snapshotTag(id) };
-      return { ...data, contentType, headers: mergeHeaders({}, headers), deleteAt };
+      return { ...data, contentType, headers: mergeHeaders({}, headers), deleteAt, ...s3FieldsOf(request) };
     }).catch(async (error: unknown) => {
       // After another failure the outcome is unknown, and the next owner cleans up.
       if (ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space') await dropUnlessNamed();
@@ -129,7 +137,7 @@ export class ObjectCommits {
       if (state.container === null) return refusal('no-container');
       if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
       if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
-      const metadata = inPlace && mergeMetadata(inPlace, object!);
+      const metadata = inPlace && metadataOfCopy(inPlace, object!);
       if (metadata && headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       const source = moved && readObject(step, moved, this.service.clock).object;
       if (moved && (source?.upload !== moved.upload || source.modifiedAtMs !== moved.modifiedAtMs))
@@ -152,4 +160,8 @@ export class ObjectCommits {
       return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? committed(stored);
     });
   }
+}
+
+function s3FieldsOf({ checksum, attributes }: Pick<ObjectRecord, 'checksum' | 'attributes'>) {
+  return { ...(checksum && { checksum }), ...mergeAttributes(undefined, attributes) };
 }

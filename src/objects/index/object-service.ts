@@ -40,6 +40,7 @@ import { idOf, type VersionId } from '../core/versions.ts';
 import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
 import { ShareIndex } from '../sharing/share-index.ts';
+import { changeAttributes } from './attribute-changes.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { convertObject } from './conversion.ts';
 import { dueExpiries, unexpired } from './expiry.ts';
@@ -201,6 +202,10 @@ export class ObjectService implements ObjectCalls {
 
   removeVersion(request: Request<'removeVersion'>, attempt: Attempt | null = null): Promise<Refused | Removed> {
     return removeVersion(this, request, attempt);
+  }
+
+  changeAttributes(request: Request<'changeAttributes'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
+    return changeAttributes(this, request, attempt);
   }
 
   changeAccount(request: Request<'changeAccount'>, attempt: Attempt | null = null) {

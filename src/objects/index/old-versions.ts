@@ -36,6 +36,11 @@ export class OldVersions {
     this.count(record, 1);
   }
 
+  /** Replaces the record of a version by one with the same content. */
+  update(record: ObjectRecord): void {
+    this.step.put(objectEntry(versionKey(this.key, numberOf(record)), record));
+  }
+
   /** The caller must make the record current or give it a tombstone, unless it is a delete marker. */
   take(record: ObjectRecord): void {
     const { count, marker, nullVersion } = this.history;

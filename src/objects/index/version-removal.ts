@@ -89,7 +89,11 @@ function decide(
     setCurrent(service.clock, step, readObject(step, key, service.clock), restored);
   }
   const current = readObject(step, key, service.clock).object;
-  return { version: idOf(target), ...(current !== null && { current: idOf(current) }) };
+  return {
+    version: idOf(target),
+    ...(current !== null && { current: idOf(current) }),
+    ...(target.isMarker && { wasMarker: true }),
+  };
 }
 
 function predecessorOf(target: ObjectRecord, old: OldVersions, scanned: Predecessor | null): ObjectRecord | null {

@@ -35,11 +35,16 @@ export interface Credentials {
   readonly referer: string | undefined;
 }
 
+/** An action of S3's policies, such as `s3:GetObject`. */
+export type Permission = `s3:${string}`;
+
 export interface RequestContext<Target extends Resource = Resource> {
   readonly core: ObjectCore;
   readonly credentials: Credentials;
   readonly principal: Principal;
   readonly action: Action;
+  /** What a bucket policy calls the request. */
+  readonly permission?: Permission | undefined;
   readonly resource: Target;
   /** The records of the resource when the context was opened. */
   readonly found: StatResult;
@@ -58,12 +63,17 @@ export async function openRequest(
   core: ObjectCore,
   credentials: Credentials,
   identity: Identity | null,
-  { action, resource, mayDefer }: { action: Action; resource: Resource; mayDefer: boolean },
+  {
+    action,
+    permission,
+    resource,
+    mayDefer,
+  }: Pick<RequestContext, 'action' | 'permission' | 'resource'> & { mayDefer: boolean },
 ): Promise<RequestContext> {
   if (core.rateLimiter !== undefined && identity !== null) await countRequest(core, identity.account);
   const { isSignedWith, referer } = credentials;
   const unsigned = { identity, temporaryUrl: null, referer };
-  const request = { core, credentials, principal: unsigned, action, resource, found: NOT_LOOKED_UP };
+  const request = { core, credentials, principal: unsigned, action, permission, resource, found: NOT_LOOKED_UP };
   const isDeferred = mayDefer && isSignedWith === null && verdictOf(request, action) === 'owner';
   const found = isDeferred ? NOT_LOOKED_UP : await lookUp(core, resource, unsigned);
   const principal = principalOf({ ...request, found }, identity, core.clock.wallMs());

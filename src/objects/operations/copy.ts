@@ -3,7 +3,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Commit, Committed, CopyCommit, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
-import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
+import { type MetadataChange, metadataOfCopy } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
@@ -146,7 +146,7 @@ async function copy(
     conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
   };
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
-  const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard, ...common };
+  const commit = { ...to, ...metadataOfCopy(change, inherited), conditions, ...guard, ...common };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
   if (moved?.account !== to.account) await checkQuota(target, end - start);
   const snapshotId = isWhole ? source.snapshotId : undefined;
@@ -196,7 +196,7 @@ async function copyLarge(
   if (large === undefined && !isWhole) throw new ObjectError('bad-range');
   // The manifest header is neither inherited with the content, nor dropped with the other metadata.
   const manifest = large === undefined ? (record.headers[MANIFEST_HEADER] ?? '') : '';
-  const metadata = mergeMetadata({ ...options, headers: { [MANIFEST_HEADER]: manifest, ...options.headers } }, record);
+  const metadata = metadataOfCopy({ ...options, headers: { [MANIFEST_HEADER]: manifest, ...options.headers } }, record);
   // A copy onto its own source must not undo a concurrent change.
   const unchanged = { match: [record.etag], unmodifiedSinceMs: exactTime(record.modifiedAtMs) };
   const fields = { ...metadata, conditions: isInPlace ? unchanged : options.conditions };

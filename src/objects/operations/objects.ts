@@ -6,7 +6,7 @@ import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
-import type { ObjectRecord } from '../core/records.ts';
+import type { Checksum, ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
 import {
   enforce,
@@ -41,10 +41,15 @@ export interface Upload extends Metadata, Pick<ObjectRecord, 'slo'> {
   readonly length: number | null;
   /** The MD5 that the client expects, in lower-case hex. */
   readonly md5: string | undefined;
+  /** Returns the checksum to store. It is called after the end of the body. */
+  readonly checksum?: () => Checksum | undefined;
   readonly conditions: Conditions;
 }
 
-export async function putObject(context: ObjectContext, { body, length, md5, ...upload }: Upload): Promise<Committed> {
+export async function putObject(
+  context: ObjectContext,
+  { body, length, md5, checksum: checksumOf, ...upload }: Upload,
+): Promise<Committed> {
   const { core, resource } = context;
   if ((length ?? 0) > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
   const fields = { ...upload, conditions: await prepareWrite(context, upload) };
@@ -57,7 +62,14 @@ export async function putObject(context: ObjectContext, { body, length, md5, ...
     (written) => {
       if (written.size > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
       if (md5 !== undefined && md5 !== written.etag) throw new ObjectError('md5-mismatch');
-      return core.index.commit({ ...resource, ...written, ...fields, ...writerOf(context) });
+      const checksum = checksumOf?.();
+      return core.index.commit({
+        ...resource,
+        ...written,
+        ...fields,
+        ...writerOf(context),
+        ...(checksum && { checksum }),
+      });
     },
     targetOf(context),
   );

@@ -5,7 +5,7 @@
 import { LISTED_AT_ONCE, type ListedVersion, type Removed } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
-import { hasId, numberOf, type VersionId } from '../core/versions.ts';
+import { hasId, idOf, numberOf, type VersionId } from '../core/versions.ts';
 import { type ContainerContext, getContainer } from './containers.ts';
 import { enforce, isVirtual, type RequestContext, requireUpgrade } from './context.ts';
 import { getObject, type ObjectContext } from './objects.ts';
@@ -30,6 +30,20 @@ export async function openVersion(context: ObjectContext, version: VersionId) {
   const record = await core.index.findVersion({ ...resource, version });
   const [object, marker] = record?.isMarker ? [null, record] : [record, null];
   return { ...context, found: { ...found, object }, marker };
+}
+
+/** Returns the id of the delete marker that hides the object, or null. */
+export async function currentMarker(context: ObjectContext): Promise<VersionId | null> {
+  enforce(context, 'read');
+  if (context.found.container?.versioning === undefined) return null;
+  const { account, container, name } = context.resource;
+  const [newest] = (await context.core.index.versions({ account, container, query: versionsQuery(name, 1) })).rows;
+  return newest !== undefined && 'name' in newest && newest.isMarker ? idOf(newest) : null;
+}
+
+/** No name has a zero byte, so this prefix selects the versions of one name. */
+function versionsQuery(name: string, limit: number): ListQuery {
+  return { limit, prefix: `${name}\0`, delimiter: '', marker: '', endMarker: '', reverse: false };
 }
 
 /** Deletes a version or a delete marker for good. */
@@ -71,9 +85,7 @@ export async function versionLister(context: ContainerContext) {
 export async function versionsOf(context: ObjectContext): Promise<ListedVersion[]> {
   const list = await versionLister(context);
   if (isVirtual(context.core, context.resource)) return [{ ...(await getObject(context)), isLatest: true }];
-  // No name has a zero byte, so this prefix selects the versions of one name.
-  const prefix = `${context.resource.name}\0`;
-  const rows = await list({ limit: MAX_VERSIONS, prefix, delimiter: '', marker: '', endMarker: '', reverse: false });
+  const rows = await list(versionsQuery(context.resource.name, MAX_VERSIONS));
   const versions = rows.filter((row): row is ListedVersion => 'name' in row && !row.isMarker);
   if (versions.length === 0) throw new ObjectError(context.found.container === null ? 'no-container' : 'no-object');
   return versions;

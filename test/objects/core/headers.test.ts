@@ -1,6 +1,6 @@
 /** Metadata and its limits, which are Swift's defaults. */
 import { describe, expect, it } from 'vitest';
-import { headersProblem, mergeHeaders } from '../../../src/objects/core/headers.ts';
+import { mergeHeaders, swiftHeadersProblem } from '../../../src/objects/core/headers.ts';
 
 describe('merging metadata', () => {
   it('adds and replaces items, and removes those with an empty value', () => {
@@ -34,11 +34,13 @@ describe.each(['account', 'container', 'object'])('the metadata limits of an %s'
       /4096/,
     ],
   ])('refuse %s', (_, allowed, refused, message) => {
-    expect(headersProblem(allowed)).toBeNull();
-    expect(headersProblem({ 'content-encoding': 'gzip', ...refused })).toMatch(message);
+    expect(swiftHeadersProblem(allowed)).toBeNull();
+    expect(swiftHeadersProblem({ 'content-encoding': 'gzip', ...refused })).toMatch(message);
   });
 
   it('do not count other headers', () => {
-    expect(headersProblem({ ...items(90, 'v'), 'content-encoding': 'gzip', [`not-x-${kind}-meta-a`]: 'v' })).toBeNull();
+    expect(
+      swiftHeadersProblem({ ...items(90, 'v'), 'content-encoding': 'gzip', [`not-x-${kind}-meta-a`]: 'v' }),
+    ).toBeNull();
   });
 });

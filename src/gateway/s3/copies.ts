@@ -1,0 +1,83 @@
+/** CopyObject. The copy shares the blocks of its source. */
+import * as core from '../../objects/index.ts';
+import { type HttpResponse, split } from '../object-http/exchange.ts';
+import { accountOf } from './contexts.ts';
+import { isRefusal, S3Error } from './errors.ts';
+import { etagOf, parseConditions } from './etags.ts';
+import { attributesOf, parseMetadata } from './metadata.ts';
+import { writeConditions } from './objects.ts';
+import { headerOf, objectRoutes, type S3Request } from './request.ts';
+import { decode } from './target.ts';
+import { newVersionHeaders, parseVersionId } from './versions.ts';
+import { isoSeconds, xmlResponse } from './xml-output.ts';
+
+export const COPY_ROUTES = objectRoutes([
+  {
+    operation: 'CopyObject',
+    method: 'PUT',
+    header: 'x-amz-copy-source',
+    action: 'write',
+    permission: 's3:PutObject',
+    handle: copyObject,
+  },
+]);
+
+export interface CopySource {
+  readonly from: core.ObjectKey;
+  readonly version: core.VersionId | undefined;
+  readonly fromConditions: core.Conditions;
+}
+
+/** Parses `x-amz-copy-source`, which is `[/]BUCKET/KEY[?versionId=ID]`, and the conditions on it. */
+export async function copySourceOf(request: S3Request): Promise<CopySource> {
+  const [path, query] = split(headerOf(request, 'x-amz-copy-source') ?? '', '?');
+  const [container, name] = split(decode(path).replace(/^\//, ''), '/');
+  if (!container || !name || query?.startsWith('versionId=') === false)
+    throw new S3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY[?versionId=ID], percent-encoded.');
+  return {
+    from: { account: await accountOf(request, container), container, name },
+    version: parseVersionId(query?.slice('versionId='.length)),
+    fromConditions: parseConditions(request.headers, 'x-amz-copy-source-'),
+  };
+}
+
+async function copyObject(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
+  if (request.body.length) throw new S3Error('InvalidRequest', 'A copy request must not have a body.');
+  const { from, version, fromConditions } = await copySourceOf(request);
+  const to = context.resource;
+  const isFresh = replaces(request, 'x-amz-metadata-directive');
+  const replacesTags = replaces(request, 'x-amz-tagging-directive');
+  const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
+  if (isInPlace && version === undefined && !isFresh && !replacesTags)
+    throw new S3Error('InvalidRequest', 'A copy onto its own source must replace the metadata or name a version.');
+  const { tags = [], ...attributes } = attributesOf(request);
+  const options = {
+    ...(isFresh ? parseMetadata(request) : { headers: {}, contentType: null }),
+    deleteAt: null,
+    isFresh,
+    attributes: { ...attributes, ...(replacesTags && { tags }) },
+    conditions: writeConditions(request, context),
+    fromConditions,
+  };
+  const { source, ...committed } = await core
+    .copyObject(context, { from, to, version }, ({ bytes }) => ({ ...options, range: { start: 0, end: bytes } }))
+    .catch((error: unknown) => {
+      throw version !== undefined && isRefusal(error, 'no-object') ? new S3Error('NoSuchVersion') : error;
+    });
+  const sourceRecord = source.large?.manifest.record ?? source.record;
+  return xmlResponse(
+    'CopyObjectResult',
+    { LastModified: isoSeconds(committed.modifiedAtMs), ETag: etagOf(committed) },
+    {
+      ...newVersionHeaders(committed),
+      ...(sourceRecord?.isVersioned && { 'x-amz-copy-source-version-id': core.idOf(sourceRecord) }),
+    },
+  );
+}
+
+function replaces(request: S3Request, directive: string): boolean {
+  const value = headerOf(request, directive) ?? 'COPY';
+  if (value !== 'COPY' && value !== 'REPLACE')
+    throw new S3Error('InvalidArgument', `${directive} must be COPY or REPLACE.`);
+  return value === 'REPLACE';
+}

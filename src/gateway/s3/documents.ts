@@ -1,0 +1,29 @@
+/** Request bodies that are read into memory, such as XML and policies. */
+import { hash } from 'node:crypto';
+import { S3Error } from './errors.ts';
+import { headerOf, type S3Request } from './request.ts';
+
+/** Refuses a longer body before reading it, if its length is declared. Verifies `Content-MD5`. */
+export async function readDocument(request: S3Request, maxBytes: number): Promise<Buffer> {
+  const tooLong = () => new S3Error('MaxMessageLengthExceeded', `The body must not exceed ${maxBytes} bytes.`);
+  const md5 = declaredMd5(request);
+  if ((request.body.length ?? 0) > maxBytes) throw tooLong();
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of request.body.chunks) {
+    bytes += chunk.byteLength;
+    if (bytes > maxBytes) throw tooLong();
+    chunks.push(chunk);
+  }
+  const document = Buffer.concat(chunks);
+  if (md5 !== undefined && md5 !== hash('md5', document)) throw new S3Error('BadDigest');
+  return document;
+}
+
+/** Returns `Content-MD5` in hex. */
+export function declaredMd5(request: Pick<S3Request, 'headers'>): string | undefined {
+  const value = headerOf(request, 'content-md5');
+  if (value === undefined) return undefined;
+  if (!/^[A-Za-z0-9+/]{22}==$/.test(value)) throw new S3Error('InvalidDigest');
+  return Buffer.from(value, 'base64').toString('hex');
+}

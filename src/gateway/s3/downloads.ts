@@ -1,0 +1,82 @@
+/** GetObject and HeadObject. */
+import * as core from '../../objects/index.ts';
+import type { HttpResponse } from '../object-http/exchange.ts';
+import { contentRange, requestedRanges } from '../object-http/ranges.ts';
+import { isRefusal, S3Error } from './errors.ts';
+import { etagOf, parseConditions } from './etags.ts';
+import { checkValue, metadataHeaders, STANDARD_HEADERS } from './metadata.ts';
+import { checksumHeaders } from './objects.ts';
+import { headerOf, objectRoutes, type S3Request } from './request.ts';
+import { httpTime, markerHeaders, selectVersion, versionHeaders } from './versions.ts';
+
+/** The parameter `response-NAME` replaces each of these headers. */
+const REPLACEABLE = [...STANDARD_HEADERS, 'content-type'];
+
+const DOWNLOAD = {
+  parameters: ['versionId', ...REPLACEABLE.map((name) => `response-${name}`)],
+  action: 'read',
+  permission: 's3:GetObject',
+  versionPermission: 's3:GetObjectVersion',
+  handle: download,
+} as const;
+
+export const DOWNLOAD_ROUTES = objectRoutes([
+  { ...DOWNLOAD, operation: 'GetObject', method: 'GET' },
+  { ...DOWNLOAD, operation: 'HeadObject', method: 'HEAD' },
+]);
+
+async function download(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
+  const context = await selectVersion(request, opened);
+  const object = await core.getObject(context).catch((error: unknown) => explainAbsence(context, error));
+  const { bytes } = object;
+  const etag = etagOf(object);
+  const headers = { ...objectHeaders(context, object), etag, ...replacedHeaders(request) };
+  const verdict = core.evaluateConditions(parseConditions(request.headers), object);
+  if (verdict === 'unmet') throw new S3Error('PreconditionFailed');
+  if (verdict === 'known') return { status: 304, headers };
+  const ranges = requestedRanges(object, request.headers, etag);
+  // S3 sends the whole object in place of several ranges.
+  if (ranges === null || ranges.length > 1) {
+    const wantsChecksum = headerOf(request, 'x-amz-checksum-mode') === 'ENABLED';
+    const checksum = wantsChecksum && checksumHeaders(object.record?.checksum);
+    return { status: 200, headers: { ...headers, ...checksum, 'content-length': bytes }, body: object.read(0, bytes) };
+  }
+  const [range] = ranges;
+  if (range === undefined)
+    throw new S3Error('InvalidRange', undefined, { headers: { 'content-range': `bytes */${bytes}` } });
+  return {
+    status: 206,
+    headers: { ...headers, 'content-length': range.end - range.start, 'content-range': contentRange(range, bytes) },
+    body: object.read(range.start, range.end),
+  };
+}
+
+function objectHeaders(context: core.ObjectContext, object: core.StoredObject): HttpResponse['headers'] {
+  const { contentType, modifiedAtMs, metadata } = object;
+  const tags = metadata?.attributes?.tags;
+  return {
+    ...(metadata && metadataHeaders(metadata.headers)),
+    'accept-ranges': 'bytes',
+    'content-type': contentType,
+    'last-modified': httpTime(modifiedAtMs),
+    ...versionHeaders(context, context.found.object ?? undefined),
+    ...(tags && { 'x-amz-tagging-count': tags.length }),
+  };
+}
+
+/** Otherwise anybody could have a public object served as a web page. */
+function replacedHeaders({ query, identity }: S3Request): HttpResponse['headers'] {
+  const headers: Record<string, string> = {};
+  for (const name of query.size === 0 ? [] : REPLACEABLE) {
+    const value = query.get(`response-${name}`);
+    if (!value) continue;
+    if (identity === null) throw new S3Error('InvalidRequest', `Only a signed request can have response-${name}.`);
+    headers[name] = checkValue(`response-${name}`, Buffer.from(value).toString('latin1'));
+  }
+  return headers;
+}
+
+async function explainAbsence(context: core.ObjectContext, error: unknown): Promise<never> {
+  const marker = isRefusal(error, 'no-object') ? await core.currentMarker(context) : null;
+  throw marker === null ? error : new S3Error('NoSuchKey', undefined, { headers: markerHeaders(marker) });
+}

@@ -1,0 +1,120 @@
+/** S3's error codes, and their mapping from the errors of the object core. */
+import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
+import { MAX_NAME_BYTES, ObjectError, type ObjectErrorReason, SegmentError } from '../../objects/index.ts';
+import type { HttpResponse } from '../object-http/exchange.ts';
+import { type XmlTree, xmlResponse } from './xml-output.ts';
+
+/** The status and the default message of each code, in alphabetical order. */
+const CODES = {
+  AccessDenied: [403, 'Access to this resource is denied.'],
+  BadDigest: [400, 'The Content-MD5 of the request does not match its body.'],
+  BucketAlreadyExists: [409, 'Another account has a bucket with this name. Choose another name.'],
+  BucketNotEmpty: [409, 'The bucket has objects or old versions. Delete them first.'],
+  ConditionalRequestConflict: [409, 'Another request changed the object meanwhile. Send the request again.'],
+  EntityTooLarge: [400, 'An object must not exceed 5 TiB.'],
+  InsufficientStorage: [507, 'The store has no free space.'],
+  InternalError: [500, 'The request failed on the server. The log of the node has the cause.'],
+  InvalidArgument: [400, 'An argument of the request is invalid.'],
+  InvalidBucketName: [400, 'The bucket name is invalid.'],
+  InvalidDigest: [400, 'Content-MD5 must be 16 bytes in base64.'],
+  InvalidRange: [416, 'The range is outside the object.'],
+  InvalidRequest: [400, 'The request is invalid.'],
+  InvalidTag: [400, 'A tag is invalid.'],
+  InvalidURI: [400, 'The URL must be percent-encoded UTF-8 without a zero byte.'],
+  KeyTooLongError: [400, `A key must not exceed ${MAX_NAME_BYTES} bytes.`],
+  MalformedXML: [400, 'The body is not the XML document that this operation takes.'],
+  MaxMessageLengthExceeded: [400, 'The body of the request is too long.'],
+  MetadataTooLarge: [400, 'The metadata of the object is too large.'],
+  MethodNotAllowed: [405, 'The method is not allowed for this resource.'],
+  MissingContentLength: [411, 'The request needs Content-Length or chunked transfer encoding.'],
+  NoSuchBucket: [404, 'The bucket does not exist.'],
+  NoSuchKey: [404, 'The object does not exist.'],
+  NoSuchVersion: [404, 'The version does not exist.'],
+  NotImplemented: [501, 'This server does not implement the request.'],
+  PreconditionFailed: [412, 'A precondition of the request failed.'],
+  QuotaExceeded: [403, 'The upload would exceed the quota of the account or the bucket.'],
+  ServiceUnavailable: [503, 'The cluster is unavailable. Send the request again.'],
+  SlowDown: [503, 'The account has exceeded its request rate. Send the request again later.'],
+} as const satisfies Record<string, readonly [status: number, message: string]>;
+
+export type S3ErrorCode = keyof typeof CODES;
+
+export interface S3ErrorDetails {
+  /** Further elements of the error document. */
+  readonly fields?: XmlTree;
+  readonly headers?: HttpResponse['headers'];
+}
+
+export class S3Error extends Error {
+  readonly code: S3ErrorCode;
+  readonly details: S3ErrorDetails;
+
+  constructor(code: S3ErrorCode, message: string = CODES[code][1], details: S3ErrorDetails = {}) {
+    super(message);
+    this.code = code;
+    this.details = details;
+  }
+}
+
+type Failure = readonly [code: S3ErrorCode, message?: string];
+
+/** The other reasons need requests that only Swift has. */
+const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
+  'bad-condition': ['NotImplemented', 'If-None-Match must be * on a write.'],
+  'bad-range': ['InvalidRange'],
+  closed: ['ServiceUnavailable', 'The upload expired before it was committed. Send it again.'],
+  'container-name': ['InvalidBucketName'],
+  forbidden: ['AccessDenied'],
+  'md5-mismatch': ['BadDigest'],
+  'name-taken': ['BucketAlreadyExists'],
+  'needs-upgrade': ['NotImplemented', 'S3 is available after an administrator has run `cluster upgrade --finish`.'],
+  'no-container': ['NoSuchBucket'],
+  'no-object': ['NoSuchKey'],
+  'not-empty': ['BucketNotEmpty'],
+  'object-name': ['KeyTooLongError'],
+  'over-quota': ['QuotaExceeded'],
+  'rate-limited': ['SlowDown'],
+  'read-only': ['MethodNotAllowed', 'This bucket is read-only.'],
+  revoked: ['AccessDenied', 'Access was revoked during the request.'],
+  'stale-source': ['ServiceUnavailable', 'The source of the data changed during the request. Send it again.'],
+  'too-large': ['EntityTooLarge'],
+  'too-many-headers': ['MetadataTooLarge'],
+  unauthenticated: ['AccessDenied'],
+  unmet: ['PreconditionFailed'],
+};
+
+const BAD_SEGMENT: Failure = ['InternalError', 'A segment of this Swift large object is missing, changed or denied.'];
+const DAMAGED: Failure = ['InternalError', 'Stored data is missing or damaged. The log of the node has the cause.'];
+/** An absent object is an `ObjectError`. `not-found` is about a page or block that should exist, and is never 404. */
+const FAILURES: Partial<Record<ErrorCode, Failure>> = {
+  unavailable: ['ServiceUnavailable'],
+  timeout: ['ServiceUnavailable', 'The cluster did not respond in time. Send the request again.'],
+  'no-space': ['InsufficientStorage'],
+  'not-found': DAMAGED,
+  corrupt: DAMAGED,
+};
+
+/** The message of a server error may name paths and hosts, so it is only in `cause`, which is logged. */
+export function toS3Error(thrown: unknown): { readonly error: S3Error; readonly cause?: ArchipelagoError } {
+  if (thrown instanceof S3Error) return { error: thrown };
+  if (thrown instanceof ObjectError) {
+    const [code, message] = REFUSALS[thrown.reason] ?? ['InvalidRequest', `The request is refused: ${thrown.reason}.`];
+    return { error: new S3Error(code, message) };
+  }
+  const cause = ArchipelagoError.from(thrown, 'handling the request');
+  if (thrown instanceof SegmentError) return { error: new S3Error(...BAD_SEGMENT), cause };
+  if (cause.code === 'invalid-argument') return { error: new S3Error('InvalidArgument', cause.message) };
+  return { error: new S3Error(...(FAILURES[cause.code] ?? ['InternalError'])), cause };
+}
+
+export function errorResponse(thrown: unknown, requestId: string): HttpResponse {
+  const { error, cause } = toS3Error(thrown);
+  const { code, message, details } = error;
+  const [status] = CODES[code];
+  const response = xmlResponse('Error', { Code: code, Message: message, ...details.fields, RequestId: requestId });
+  const headers = { ...response.headers, ...(status === 503 && { 'retry-after': 1 }), ...details.headers };
+  return { ...response, status, headers, ...(cause && { error: cause }) };
+}
+
+export const isRefusal = (error: unknown, reason: ObjectErrorReason): boolean =>
+  error instanceof ObjectError && error.reason === reason;

@@ -1,0 +1,81 @@
+/** PutObject and DeleteObject. */
+import * as core from '../../objects/index.ts';
+import type { HttpResponse } from '../object-http/exchange.ts';
+import { declaredMd5 } from './documents.ts';
+import { isRefusal, S3Error } from './errors.ts';
+import { etagOf, parseConditions } from './etags.ts';
+import { describeObject } from './metadata.ts';
+import { empty, headerOf, objectRoutes, type S3Request } from './request.ts';
+import { markerHeaders, newVersionHeaders, versionIdOf } from './versions.ts';
+
+/** A body of this size is in flight before the server could refuse it. */
+const SMALL_UPLOAD_BYTES = 64 << 10;
+
+export const OBJECT_ROUTES = objectRoutes([
+  {
+    operation: 'PutObject',
+    method: 'PUT',
+    action: 'write',
+    permission: 's3:PutObject',
+    mayDefer: ({ body, headers }) =>
+      body.length !== null && body.length <= SMALL_UPLOAD_BYTES && headers['if-match'] === undefined,
+    handle: putObject,
+  },
+  {
+    operation: 'DeleteObject',
+    method: 'DELETE',
+    parameters: ['versionId'],
+    action: 'write',
+    permission: 's3:DeleteObject',
+    versionPermission: 's3:DeleteObjectVersion',
+    handle: deleteObject,
+  },
+]);
+
+async function putObject(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
+  const { body } = request;
+  if ((headerOf(request, 'content-length') ?? headerOf(request, 'transfer-encoding')) === undefined)
+    throw new S3Error('MissingContentLength');
+  const committed = await core.putObject(context, {
+    ...describeObject(request),
+    conditions: writeConditions(request, context),
+    body: body.chunks,
+    length: body.length,
+    md5: declaredMd5(request),
+    checksum: () => body.checksum(),
+  });
+  return empty(200, { etag: etagOf(committed), ...newVersionHeaders(committed), ...checksumHeaders(body.checksum()) });
+}
+
+/** Returns the conditions on the object that a request replaces. `If-Match` needs one. */
+export function writeConditions(request: S3Request, { found }: core.ObjectContext): core.Conditions {
+  const conditions = parseConditions(request.headers);
+  if (conditions.match !== undefined && found.container !== null && found.object === null)
+    throw new S3Error('NoSuchKey');
+  return conditions;
+}
+
+export function checksumHeaders(checksum: core.Checksum | undefined): HttpResponse['headers'] {
+  if (checksum === undefined) return {};
+  const { algorithm, value } = checksum;
+  return { [`x-amz-checksum-${algorithm.toLowerCase()}`]: value, 'x-amz-checksum-type': checksumType(checksum) };
+}
+
+export const checksumType = ({ value }: core.Checksum) => (value.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT');
+
+/** Deleting what does not exist succeeds. */
+async function deleteObject(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
+  const version = versionIdOf(request);
+  const conditions = parseConditions(request.headers);
+  try {
+    if (version === undefined) {
+      const marker = await core.deleteObject(context, conditions);
+      return empty(204, marker === null ? {} : markerHeaders(marker.version));
+    }
+    const { wasMarker } = await core.deleteVersion(context, version, conditions);
+    return empty(204, wasMarker ? markerHeaders(version) : { 'x-amz-version-id': version });
+  } catch (error) {
+    if (isRefusal(error, 'no-object')) return empty(204);
+    throw error;
+  }
+}

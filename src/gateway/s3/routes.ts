@@ -1,0 +1,31 @@
+/** All S3 operations, and the choice between them. */
+import type { HttpRequest } from '../object-http/exchange.ts';
+import { COPY_ROUTES } from './copies.ts';
+import { DOWNLOAD_ROUTES } from './downloads.ts';
+import { OBJECT_TAG_ROUTES } from './object-tags.ts';
+import { OBJECT_ROUTES } from './objects.ts';
+import type { Route } from './request.ts';
+import type { Target } from './target.ts';
+
+export const ROUTES: readonly Route[] = [
+  // One line for each feature.
+  COPY_ROUTES,
+  DOWNLOAD_ROUTES,
+  OBJECT_ROUTES,
+  OBJECT_TAG_ROUTES,
+].flat();
+
+const specificity = ({ subresource, header }: Route) => (subresource ? 2 : 0) + (header ? 1 : 0);
+const CANDIDATES = Map.groupBy(
+  ROUTES.toSorted((a, b) => specificity(b) - specificity(a)),
+  ({ level, method }) => `${method} ${level}`,
+);
+
+/** Returns the most specific route. The caller must still refuse the parameters that the route does not implement. */
+export function findRoute(method: string, { bucket, key, query }: Target, headers: HttpRequest['headers']) {
+  const level = bucket === null ? 'service' : key === null ? 'bucket' : 'object';
+  return CANDIDATES.get(`${method} ${level}`)?.find(
+    ({ subresource, header }) =>
+      (subresource === undefined || query.has(subresource)) && (header === undefined || headers[header] !== undefined),
+  );
+}

@@ -1,0 +1,110 @@
+/** The S3 API. It parses and renders; the object core decides. */
+import { randomUUID } from 'node:crypto';
+import * as core from '../../objects/index.ts';
+import * as http from '../object-http/exchange.ts';
+import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
+import { authenticate } from './auth/authenticate.ts';
+import { openContext } from './contexts.ts';
+import { errorResponse, S3Error } from './errors.ts';
+import type { Route, S3Request } from './request.ts';
+import { findRoute, ROUTES } from './routes.ts';
+import { bucketInHost, parseTarget, type Target } from './target.ts';
+import { notImplemented, refuseUnsupported } from './unsupported.ts';
+
+type RequestHead = Pick<HttpRequest, 'method' | 'url' | 'headers'>;
+
+/** The first path segments of Swift and Pithos. Only a signed request can name such a bucket. */
+const SWIFT_PATH = /^\/(v1|auth|info|healthcheck)?([/?]|$)/;
+const SIGNED_QUERY = /[?&](X-Amz-Credential|X-Amz-Signature|AWSAccessKeyId)=/;
+/** Matches the account in the access key of either signature version, in a header or a query. */
+const CLAIMED_ACCOUNT = /(?:Credential=|AWSAccessKeyId=|^AWS )([\w.-]+)(?:~|%7E)/i;
+
+/** The metric label of each route, such as `s3_put_object`. */
+const LABELS = new Map(ROUTES.map((route) => [route, `s3${route.operation.replace(/[A-Z]/g, '_$&').toLowerCase()}`]));
+
+export interface S3Options {
+  /** The host name below which each bucket has its own, in lower case. */
+  readonly domain: string | null;
+}
+
+export class S3 implements http.ProtocolHandler {
+  private readonly core: core.ObjectCore;
+  private readonly domain: string | null;
+
+  constructor(objectCore: core.ObjectCore, { domain }: S3Options) {
+    this.core = objectCore;
+    this.domain = domain;
+  }
+
+  /** Whether the request is for S3 rather than for Swift, which shares the port. */
+  accepts({ url, headers }: RequestHead): boolean {
+    if (firstHeader(headers, 'authorization')?.startsWith('AWS') || SIGNED_QUERY.test(url)) return true;
+    if (headers['x-auth-token'] !== undefined || headers['x-storage-token'] !== undefined) return false;
+    return !SWIFT_PATH.test(url) || bucketInHost(headers, this.domain) !== null;
+  }
+
+  classify(request: RequestHead) {
+    const { method, url, headers } = request;
+    // All anonymous requests together have one share of the connections.
+    const account = CLAIMED_ACCOUNT.exec(firstHeader(headers, 'authorization') ?? url)?.[1] ?? '/';
+    try {
+      const route = findRoute(method, parseTarget(request, this.domain), headers);
+      return { account, operation: (route && LABELS.get(route)) ?? 'other' };
+    } catch (error) {
+      if (error instanceof S3Error) return { account, operation: 'other' };
+      throw error;
+    }
+  }
+
+  async handle(received: HttpRequest): Promise<HttpResponse> {
+    const requestId = `tx${randomUUID().replaceAll('-', '')}`;
+    let request: S3Request | undefined;
+    let response: HttpResponse;
+    try {
+      request = await this.parse(received, requestId);
+      response = await dispatch(request);
+      if (request.method === 'GET') response = await http.prefetch(response);
+    } catch (error) {
+      response = errorResponse(error, requestId);
+    }
+    const identity = request?.identity;
+    return {
+      user: identity ? `${identity.account}:${identity.user}` : null,
+      ...response,
+      requestId,
+      headers: { 'x-content-type-options': 'nosniff', ...response.headers, 'x-amz-request-id': requestId },
+    };
+  }
+
+  private async parse(request: HttpRequest, requestId: string): Promise<S3Request> {
+    await core.requireUpgrade(this.core);
+    const target = parseTarget(request, this.domain);
+    const authenticated = await authenticate(request, target, this.core);
+    const headers = withQueryHeaders(request.headers, target);
+    return { ...request, ...target, ...authenticated, headers, core: this.core, requestId };
+  }
+}
+
+async function dispatch(request: S3Request): Promise<HttpResponse> {
+  const route = findRoute(request.method, request, request.headers);
+  if (route === undefined) throw unknownRequest(request);
+  refuseUnsupported(request, route);
+  if (route.action === null) return route.handle(request);
+  // The level of the route says which names the resource has.
+  const handle = route.handle as Extract<Route, { level: 'service' }>['handle'];
+  return handle(request, await openContext(request, route));
+}
+
+function unknownRequest({ method, query }: S3Request): S3Error {
+  const [subresource] = query.keys();
+  return subresource === undefined ? new S3Error('MethodNotAllowed') : notImplemented(`${method} ?${subresource}`);
+}
+
+function withQueryHeaders(headers: HttpRequest['headers'], { query }: Target): HttpRequest['headers'] {
+  if (query.size === 0) return headers;
+  const merged = { ...headers };
+  // Each character of a header value is one byte.
+  for (const [name, value] of query)
+    if (/^x-amz-/i.test(name)) merged[name.toLowerCase()] = Buffer.from(value).toString('latin1');
+  return merged;
+}

@@ -1,0 +1,66 @@
+/**
+ * Requests for features that this server does not implement. Without its parameter or header, each is an ordinary
+ * request with another effect: `PUT ?acl` would replace the object by its ACL. They are refused, never ignored.
+ */
+import { abbreviate } from '../../base/index.ts';
+import { S3Error } from './errors.ts';
+import { headerOf, type Route, type S3Request } from './request.ts';
+
+/** The parameters of signature version 2, and the name of the operation, which SDKs add for their logs. */
+const COMMON_PARAMETERS = new Set(['AWSAccessKeyId', 'Expires', 'Signature', 'x-id']);
+
+/** The `x-amz-*` headers that are implemented, or that request nothing. In alphabetical order. */
+const KNOWN_HEADERS = new Set(
+  [
+    'algorithm',
+    'api-version',
+    'bypass-governance-retention',
+    'checksum-mode',
+    'content-sha256',
+    'copy-source',
+    'copy-source-if-match',
+    'copy-source-if-modified-since',
+    'copy-source-if-none-match',
+    'copy-source-if-unmodified-since',
+    'credential',
+    'date',
+    'expires',
+    'metadata-directive',
+    'optional-object-attributes',
+    'request-payer',
+    'signature',
+    'signedheaders',
+    'tagging',
+    'tagging-directive',
+    'te',
+    'user-agent',
+  ].map((name) => `x-amz-${name}`),
+);
+
+/** The headers that are implemented for one value, which is the default. */
+const DEFAULT_VALUES = new Map([['x-amz-storage-class', 'STANDARD']]);
+
+export function refuseUnsupported(request: S3Request, route: Route): void {
+  for (const [name, value] of request.query)
+    if (!isKnownParameter(route, name, value)) throw notImplemented(`the parameter ${name} for ${route.operation}`);
+  refuseUnsupportedHeaders(request);
+}
+
+export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers'>): void {
+  for (const name in request.headers) {
+    if (!name.startsWith('x-amz-') || KNOWN_HEADERS.has(name) || name.startsWith('x-amz-meta-')) continue;
+    const value = headerOf(request, name);
+    if (value !== '' && value !== DEFAULT_VALUES.get(name)) throw notImplemented(`${name}: ${value}`);
+  }
+}
+
+function isKnownParameter({ level, method, subresource, parameters }: Route, name: string, value: string): boolean {
+  if (parameters === 'any' || name === subresource || parameters?.includes(name)) return true;
+  if (COMMON_PARAMETERS.has(name) || /^x-amz-/i.test(name)) return true;
+  // Web pages add parameters such as `?v=2` to the URL of an object. A subresource has no value.
+  const isDownload = level === 'object' && subresource === undefined && (method === 'GET' || method === 'HEAD');
+  return isDownload && value !== '' && name !== 'partNumber' && name !== 'uploadId';
+}
+
+export const notImplemented = (what: string): S3Error =>
+  new S3Error('NotImplemented', `This server does not implement ${abbreviate(what, 200)}.`);

@@ -1,0 +1,29 @@
+/** The step that changes the attributes of a version, current or old. */
+import type { Attempt, Committed, Refused, Request } from '../calls.ts';
+import { mergeAttributes } from '../core/attributes.ts';
+import { hasId } from '../core/versions.ts';
+import type { ObjectService } from './object-service.ts';
+import { OldVersions, versionKeys } from './old-versions.ts';
+import { setCurrent } from './replace-object.ts';
+import { committed, refusal } from './results.ts';
+
+export function changeAttributes(
+  service: ObjectService,
+  { version, change, ...key }: Request<'changeAttributes'>,
+  attempt: Attempt | null,
+): Promise<Refused | Committed> {
+  const keys = version === undefined ? [] : versionKeys(key, version);
+  return service.onObject<Refused | Committed>(key, attempt, keys, (step, state) => {
+    const { container, object } = state;
+    if (container === null) return refusal('no-container');
+    const old = new OldVersions(step, key);
+    const target = version === undefined || (object !== null && hasId(object, version)) ? object : old.get(version);
+    if (target === null || target.isMarker) return refusal('no-object');
+    const { attributes: before, ...record } = target;
+    const after = { ...record, ...mergeAttributes(before, change) };
+    if (JSON.stringify(after.attributes ?? {}).length > JSON.stringify(before ?? {}).length) step.grow();
+    if (target === object) setCurrent(service.clock, step, state, after);
+    else old.update(after);
+    return committed(after);
+  });
+}

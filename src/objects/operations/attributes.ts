@@ -1,0 +1,21 @@
+/** Changes the tags, the ACL or the lock of a version. */
+import type { Committed } from '../calls.ts';
+import type { AttributeChange } from '../core/attributes.ts';
+import type { VersionId } from '../core/versions.ts';
+import { confirmAuthorized, enforce, requireUpgrade } from './context.ts';
+import type { ObjectContext } from './objects.ts';
+import { unlessRefused } from './types.ts';
+
+/** The default version is the current one. Naming one needs the right to use old versions. */
+export async function changeAttributes(
+  context: ObjectContext,
+  version: VersionId | undefined,
+  change: AttributeChange,
+): Promise<Committed> {
+  const { core, resource } = context;
+  enforce(context, version === undefined ? 'write' : 'administer');
+  await requireUpgrade(core);
+  // The body with the change may have taken long to arrive.
+  await confirmAuthorized(context);
+  return unlessRefused(await core.index.changeAttributes({ ...resource, change, ...(version && { version }) }));
+}
