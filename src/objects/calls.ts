@@ -18,6 +18,7 @@ import type { UsageCalls } from './index/account-usage.ts';
 import type { ScanCalls } from './index/content-scan.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
+import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion } from './multipart/calls.ts';
 import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
 
@@ -25,6 +26,8 @@ import type { Reader } from './sharing/grants.ts';
 export type Refusal =
   | 'no-container'
   | 'no-object'
+  /** The multipart upload does not exist, or has ended. */
+  | 'no-upload'
   /** A precondition of the request failed. */
   | 'unmet'
   /** The container still has objects or old versions. */
@@ -109,6 +112,8 @@ export interface Commit extends ObjectKey {
   readonly needsShare?: true;
   /** Sent from feature level 4. It takes effect together with the object. */
   readonly sharing?: SharingChange;
+  /** Sent from feature level 4. The multipart upload that ends in the same step. Its parts must be unchanged. */
+  readonly completes?: UploadCompletion;
 }
 
 /**
@@ -133,6 +138,8 @@ export interface NewContent extends PieceContent<NewPiece> {
 export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo' | 'checksum' | 'attributes'> {
   /** The account's posted bytes that this object takes. They must not count twice until they are released. */
   readonly takenPostedBytes?: number;
+  /** See `ObjectRecord.partCount`. */
+  readonly partCount?: number;
   readonly headers: Headers;
   readonly deleteAt: number | null;
   readonly etag: string;
@@ -301,7 +308,14 @@ export interface HashmapCalls {
   ): Promise<Refused | null>;
 }
 
-export interface ObjectCalls extends BucketCalls, ShareCalls, VersionCalls, PostedCalls, PieceCalls, HashmapCalls {
+export interface ObjectCalls
+  extends BucketCalls,
+    ShareCalls,
+    VersionCalls,
+    PostedCalls,
+    PieceCalls,
+    HashmapCalls,
+    MultipartCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
@@ -361,6 +375,9 @@ export const CHANGES = {
   removeVersion: { idempotent: false },
   changeAttributes: { idempotent: false },
   postBlock: { idempotent: true },
+  createUpload: { idempotent: false },
+  commitPart: { idempotent: false },
+  abortUpload: { idempotent: false },
   // A second bulk delete could remove a newer object with the same name.
   removeAll: { idempotent: false },
 } satisfies Partial<Record<keyof ObjectCalls, unknown>>;
@@ -476,6 +493,7 @@ const REPEATABLE = [
   'claimBlocks',
   'forgetBlock',
   ...REPEATABLE_SHARE_CALLS,
+  ...REPEATABLE_MULTIPART_CALLS,
   ...REPEATABLE_BUCKET_CALLS,
   'findHashes',
   'reserveBlocks',

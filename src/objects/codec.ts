@@ -29,6 +29,7 @@ const accounts = recordCodec<AccountRecord>(
     lastVersion: { id: 9, type: 'double' },
     postedBytes: { id: 20, type: 'double' },
     tenancy: { id: 21, type: 'double' },
+    partBytes: { id: 35, type: 'double' },
   },
   { messages: { Quota: { fields: QUOTA_FIELDS } } },
 );
@@ -41,6 +42,8 @@ const containers = recordCodec<ContainerRecord>('container', {
   ...VERSION_COUNTS,
   versioning: { id: 8, type: 'string' },
   hasShares: { id: 30, type: 'bool' },
+  partBytes: { id: 35, type: 'double' },
+  uploads: { id: 36, type: 'double' },
   hasClaim: { id: 40, type: 'bool' },
   configurations: headers(41),
 });
@@ -78,6 +81,7 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
     ...(stored.lastVersion && { lastVersion: stored.lastVersion }),
     ...(postedBytes && { postedBytes }),
     ...(tenancy && { tenancy }),
+    ...(stored.partBytes && { partBytes: stored.partBytes }),
   };
 }
 
@@ -94,6 +98,8 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...versionCountsOf(stored),
     ...(versioning && { versioning }),
     ...(hasShares && { hasShares }),
+    ...(stored.uploads && { uploads: stored.uploads }),
+    ...(stored.partBytes && { partBytes: stored.partBytes }),
     ...(stored.hasClaim && { hasClaim: true }),
     ...(Object.keys(stored.configurations!).length > 0 && { configurations: stored.configurations! }),
   };

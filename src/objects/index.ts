@@ -60,6 +60,9 @@ export { type SnapshotReferences, snapshotReferences } from './index/kept-snapsh
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export type { ObjectRange } from './index/piece-maps.ts';
 export { type IndexRequest, IndexRequests, upgradeCheck } from './index-requests.ts';
+export type { ListedPart, ListedUpload } from './multipart/calls.ts';
+export { objectParts } from './multipart/object-parts.ts';
+export { MULTIPART_LIMITS, type UploadSettings } from './multipart/records.ts';
 export { snapshotTag } from './object-codec.ts';
 export { changeAttributes } from './operations/attributes.ts';
 export * from './operations/buckets.ts';
@@ -93,6 +96,16 @@ export {
   type SegmentProblem,
 } from './operations/large/static.ts';
 export * from './operations/listing-pages.ts';
+export { completeUpload } from './operations/multipart/complete.ts';
+export { copyPart } from './operations/multipart/part-copies.ts';
+export {
+  abortUpload,
+  createUpload,
+  listParts,
+  listUploads,
+  openUpload,
+  putPart,
+} from './operations/multipart/uploads.ts';
 export {
   checkManifestWriter,
   DEDUPLICATION_POLICY,

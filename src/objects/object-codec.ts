@@ -64,6 +64,7 @@ const OBJECT_FIELDS = {
   content: { id: 10, type: 'Content' },
   writer: { id: 13, type: 'string' },
   firstUpload: { id: 25, type: 'string' },
+  partCount: { id: 45, type: 'uint32' },
   checksum: { id: 40, type: 'Checksum' },
   attributes: { id: 41, type: 'Attributes' },
 };
@@ -97,6 +98,7 @@ interface StoredObject
   readonly content?: StoredContent;
   readonly merkle?: Uint8Array;
   readonly firstUpload?: string;
+  readonly partCount?: number;
   readonly slo?: StaticTotals;
   readonly checksum?: Checksum;
   readonly attributes?: ObjectAttributes;
@@ -137,6 +139,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(merkle?.length && { merkle: encodeBytes(merkle) }),
     ...(writer && { writer }),
     ...versionFieldsOf(stored),
+    ...(stored.partCount && { partCount: stored.partCount }),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
     ...(stored.checksum && { checksum: { algorithm: stored.checksum.algorithm, value: stored.checksum.value } }),
@@ -166,6 +169,7 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     // Clients would take the hash of a manifest for that of the large object.
     ...(merkle !== undefined && !isManifest(record) && { merkle: Buffer.from(merkle, 'hex') }),
     ...(writer !== undefined && { writer }),
+    ...(record.partCount !== undefined && { partCount: record.partCount }),
     ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
     ...(record.checksum !== undefined && { checksum: record.checksum }),
     ...(record.attributes !== undefined && { attributes: record.attributes }),

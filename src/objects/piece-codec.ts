@@ -6,7 +6,7 @@ import { ArchipelagoError, type Generation } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun, TableEntry } from '../mapper/index.ts';
 import { checksumsLength } from './core/hashes.ts';
-import { type Piece, type PieceContent, runsOf, zeroPiece } from './core/pieces.ts';
+import { type ObjectPart, type Piece, type PieceContent, runsOf, zeroPiece } from './core/pieces.ts';
 import { encodeBytes, recordCodec } from './record-codec.ts';
 
 const CONTENT_FIELDS = { pieces: { id: 1, type: 'Piece', rule: 'repeated' }, list: { id: 2, type: 'string' } };
@@ -19,14 +19,25 @@ export const CONTENT_MESSAGES = {
       length: { id: 1, type: 'uint32' },
       sha256: { id: 2, type: 'bytes' },
       checksums: { id: 3, type: 'bytes' },
+      part: { id: 4, type: 'Part' },
     },
   },
+  Part: {
+    fields: {
+      number: { id: 1, type: 'uint32' },
+      start: { id: 2, type: 'double' },
+      size: { id: 3, type: 'double' },
+      checksum: { id: 4, type: 'PartChecksum' },
+    },
+  },
+  PartChecksum: { fields: { algorithm: { id: 1, type: 'string' }, value: { id: 2, type: 'string' } } },
 };
 
 interface StoredPiece {
   readonly length: number;
   readonly sha256?: Uint8Array;
   readonly checksums?: Uint8Array;
+  readonly part?: ObjectPart;
 }
 
 export type StoredContent = { readonly pieces?: readonly StoredPiece[]; readonly list?: string };
@@ -69,13 +80,14 @@ const hashes = recordCodec<Omit<HashRecord, 'block'>>('block hash', {
 export function storedContent({ pieces = [], list }: PieceContent): StoredContent {
   if (list !== undefined) return { list };
   return {
-    pieces: pieces.map(({ length, block, sha256, checksums }) =>
+    pieces: pieces.map(({ length, block, sha256, checksums, part }) =>
       block === null
-        ? { length }
+        ? { length, ...(part && { part }) }
         : {
             length,
             checksums: Buffer.from(checksums, 'base64'),
             ...(sha256 !== null && { sha256: Buffer.from(sha256, 'hex') }),
+            ...(part && { part }),
           },
     ),
   };
@@ -97,7 +109,21 @@ function piecesOf(stored: readonly StoredPiece[], runs: readonly BlockRun[]): Pi
     return { length, block, sha256: hash, checksums: encodeBytes(checksums, 'base64') };
   });
   if (place < runs.length) throw inconsistent();
-  return pieces;
+  if (!stored.some(({ part }) => part)) return pieces;
+  return pieces.map((piece, each) => ({ ...piece, ...partOf(stored[each]!) }));
+}
+
+function partOf({ part }: StoredPiece): Pick<Piece, 'part'> {
+  if (!part) return {};
+  const { number, start, size, checksum } = part;
+  return {
+    part: {
+      number,
+      start,
+      size,
+      ...(checksum && { checksum: { algorithm: checksum.algorithm, value: checksum.value } }),
+    },
+  };
 }
 
 const inconsistent = () => new ArchipelagoError('corrupt', 'the pieces of a stored record do not match its blocks');

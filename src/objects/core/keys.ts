@@ -7,6 +7,8 @@
  *     o ACCOUNT 0 CONTAINER 0 NAME
  *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    an overwritten or deleted object, see `Tombstone`
  *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk layout of an object that has been cloned
+ *     e ACCOUNT 0 CONTAINER 0 NAME 0 ID 0 NUMBER   a part of a multipart upload; from feature level 4
+ *     f ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload that has ended; from feature level 4
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
  *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy; from feature level 4
  *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
@@ -19,6 +21,7 @@
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
  *     t LIST                                   a piece list that no record names; from feature level 4
+ *     u ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload, see `multipart/records.ts`; from feature level 4
  *     v ACCOUNT 0 CONTAINER 0 NAME 0 NUMBER    an old version, see `version-codec.ts`; from feature level 4
  *     w AUDIENCE 0 ACCOUNT 0 CONTAINER         how many shares name this audience; from feature level 4
  *     w AUDIENCE 0 ACCOUNT 0                   the audience is a member of one of the account's groups

@@ -2,8 +2,10 @@
  * From feature level 4, an object's content is a sequence of pieces. Each has its own block object, so objects can
  * share blocks, and zeros need none. ADR 16 has the rules that keep garbage collection correct.
  */
+
 import type { ObjectName } from '../../blocker/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
+import type { Checksum } from './records.ts';
 
 /** The largest piece, and the block size of hashmaps. */
 export const BLOCK_BYTES = 4 << 20;
@@ -18,6 +20,14 @@ const MIN_DEDUPLICATED_BYTES = 64 << 10;
 /** The block hash of zeros, whatever their number. */
 export const ZERO_HASH = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
 
+/** A part of a multipart object. The parts are numbered from 1 without gaps, whatever their numbers in the upload. */
+export interface ObjectPart {
+  readonly number: number;
+  readonly start: number;
+  readonly size: number;
+  readonly checksum?: Checksum;
+}
+
 export interface Piece {
   readonly length: number;
   /** Null for zeros. The block object has no trailing zeros, because the store reads zeros beyond its end. */
@@ -26,6 +36,11 @@ export interface Piece {
   readonly sha256: string | null;
   /** The checksum of each `CHECKSUM_BYTES` of the content, in base64; see `hashes.ts`. Empty for zeros. */
   readonly checksums: string;
+  /**
+   * Valid only if the record has a `partCount`. Stored here, the parts follow the content through copies, versions and
+   * tombstones, and the record stays small.
+   */
+  readonly part?: ObjectPart;
 }
 
 /** A block object, and the key of an index entry that referred to it. The key is opaque to gateways. */

@@ -18,7 +18,7 @@ export type QuotaChange = { readonly [Limit in keyof Quota]?: number | null };
 export function usageOf(record: AccountRecord | ContainerRecord | null): Usage {
   if (record === null) return { bytes: 0, objects: 0 };
   const { bytes, objects, versionBytes = 0, versions = 0, postedBytes = 0 } = record as Partial<AccountRecord> & Usage;
-  return { bytes: bytes + versionBytes + postedBytes, objects: objects + versions };
+  return { bytes: bytes + versionBytes + postedBytes + (record.partBytes ?? 0), objects: objects + versions };
 }
 
 /** Returns null unless the text is a whole number that a double represents exactly. */

@@ -15,6 +15,8 @@ interface Counts {
   /** The versions that are not current objects, with delete markers. Absent counts are 0. */
   readonly versions?: number;
   readonly versionBytes?: number;
+  /** The bytes in the parts of unfinished multipart uploads. */
+  readonly partBytes?: number;
 }
 
 /** An absent field sets no limit. */
@@ -43,6 +45,8 @@ export interface ContainerRecord extends Counts {
   readonly versioning?: 'enabled' | 'suspended';
   /** Without it, no request looks for shares or links. */
   readonly hasShares?: true;
+  /** The number of unfinished multipart uploads. Absent for 0. */
+  readonly uploads?: number;
   /** The container holds the claim of its name as a bucket. */
   readonly hasClaim?: true;
   /** The revision of each stored configuration. */
@@ -102,6 +106,8 @@ export interface ObjectRecord extends VersionFields, ObjectBlocks {
   readonly etag: string;
   /** The Merkle hash in hex. Present if all pieces have a SHA-256, and all but the last are full. */
   readonly merkle?: string;
+  /** Present if a multipart upload has formed the content. See `Piece.part`. */
+  readonly partCount?: number;
   /**
    * `ACCOUNT:USER` of the request that created the object, or that last set its dynamic manifest. Absent for a
    * temporary URL, and below feature level 4.

@@ -55,7 +55,7 @@ async function* hashedPieces(reader: ObjectData['reader'], key: ObjectKey, recor
   const md5 = hasPieces(record) ? null : createHash('md5');
   const buffer = Buffer.allocUnsafeSlow(Math.min(record.size, BLOCK_BYTES));
   let place = 0;
-  for await (const { block, shared } of blocksOf(reader, record, holderOf(objectKey(key)))) {
+  for await (const { block, shared, part } of blocksOf(reader, record, holderOf(objectKey(key)))) {
     const start = place * BLOCK_BYTES;
     const bytes = buffer.subarray(0, Math.min(BLOCK_BYTES, record.size - start));
     let at = 0;
@@ -66,8 +66,16 @@ async function* hashedPieces(reader: ObjectData['reader'], key: ObjectKey, recor
     }
     const sha256 = blockHash(bytes);
     hashes.write(sha256, HASH_BYTES * place++, 'hex');
-    if (sha256 === ZERO_HASH) yield zeroPiece(bytes.length);
-    else yield { length: bytes.length, block, sha256, checksums: checksumsOf(bytes), shared: shared! };
+    if (sha256 === ZERO_HASH) yield { ...zeroPiece(bytes.length), ...(part && { part }) };
+    else
+      yield {
+        length: bytes.length,
+        block,
+        sha256,
+        checksums: checksumsOf(bytes),
+        shared: shared!,
+        ...(part && { part }),
+      };
   }
   if (md5 === null || md5.digest('hex') === record.etag) return;
   reader.mismatches++;
@@ -78,7 +86,7 @@ async function* blocksOf(
   reader: ObjectData['reader'],
   record: ObjectRecord,
   holder: string,
-): AsyncGenerator<Pick<NewPiece, 'block' | 'shared'>> {
+): AsyncGenerator<Pick<NewPiece, 'block' | 'shared' | 'part'>> {
   if (hasPieces(record)) yield* reader.pieces(record, holder);
   for (const { generation, first, count } of record.blocks) {
     for (let index = first; index < first + count; index++)

@@ -8,6 +8,7 @@ import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
 import { accountKey, containerKey } from '../core/keys.ts';
 import { changeQuota } from '../core/quotas.ts';
 import type { ContainerRecord } from '../core/records.ts';
+import { UploadsRemain } from '../multipart/upload-steps.ts';
 import { exceedsGroupLimits } from '../sharing/grants.ts';
 import { indexGroups } from '../sharing/share-steps.ts';
 import { readAccount } from './replace-object.ts';
@@ -72,6 +73,7 @@ export function removeContainer(
   const before = containerOf(step.get(key));
   if (before === null) return { refused: 'no-container' };
   if (before.objects > 0 || before.versions) return { refused: 'not-empty' };
+  if (before.uploads) throw new UploadsRemain();
   step.remove(key);
   releaseBucket(step, { account, container }, before);
   countContainer(step, clock, account, -1);

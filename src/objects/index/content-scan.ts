@@ -1,20 +1,24 @@
-/** Lists the content of all objects and of their older versions, for the scrub. */
-import type { Table } from '../../mapper/index.ts';
+/** Lists the content of all objects, their older versions and unfinished uploads, for the scrub. */
+
+import type { Table, TableEntry } from '../../mapper/index.ts';
 import { next, type ObjectKey, prefixEnd } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
+import { PARTS, parseUploadKey, partNumberOf, uploadKey } from '../multipart/records.ts';
 import { objectOf } from '../object-codec.ts';
 import { oldVersionOf, VERSIONS } from '../version-codec.ts';
 import { unexpired } from './expiry.ts';
 
-/** The key prefixes of objects and of older versions. An object that is replaced during a scan is thus not missed. */
-const KINDS = [Buffer.from('o'), VERSIONS];
+/** The key prefixes of parts, objects and older versions. Content that moves on during a scan is thus not missed. */
+const KINDS = [PARTS, Buffer.from('o'), VERSIONS];
 
 export interface ScannedContent extends ObjectKey {
   /** The record's position in the scan. */
   readonly position: string;
   /** Null for the current object. */
   readonly version: string | null;
+  /** Present for a part of an unfinished multipart upload. */
+  readonly part?: { readonly id: string; readonly number: number };
   /** Without its headers. */
   readonly record: ObjectRecord;
 }
@@ -35,7 +39,7 @@ const positionOf = (key: Uint8Array): string => Buffer.from(key).toString('base6
 export const positionAfter = (position: string): string => positionOf(next(Buffer.from(position, 'base64')));
 
 export async function scanContents(
-  table: Pick<Table, 'scan'>,
+  table: Pick<Table, 'get' | 'scan'>,
   wallMs: number,
   { from, limit }: Parameters<ScanCalls['scanContents']>[0],
 ): ReturnType<ScanCalls['scanContents']> {
@@ -43,6 +47,9 @@ export async function scanContents(
   const [kind, following] = KINDS.filter((each) => start.compare(prefixEnd(each)) < 0);
   if (kind === undefined) return { contents: [], next: null };
   const page = await table.scan({ from: start.compare(kind) < 0 ? kind : start, to: prefixEnd(kind), limit });
+  const nextKey = page.next ?? following;
+  const nextPosition = nextKey === undefined ? null : positionOf(nextKey);
+  if (kind === PARTS) return { contents: await unfinishedParts(table, page.entries), next: nextPosition };
   const contents = page.entries.flatMap((entry): ScannedContent[] => {
     const names = Buffer.from(entry.key.subarray(1)).toString().split('\0');
     const [account = '', container = '', name = '', number] = names;
@@ -51,6 +58,16 @@ export async function scanContents(
     const version = number === undefined ? null : String(idOf(record));
     return [{ account, container, name, position: positionOf(entry.key), version, record: { ...record, headers: {} } }];
   });
-  const nextKey = page.next ?? following;
-  return { contents, next: nextKey === undefined ? null : positionOf(nextKey) };
+  return { contents, next: nextPosition };
+}
+
+/** The parts of an upload that has ended are garbage, or belong to its object. */
+async function unfinishedParts(table: Pick<Table, 'get'>, entries: readonly TableEntry[]): Promise<ScannedContent[]> {
+  const parts = entries.map(async (entry): Promise<ScannedContent[]> => {
+    const { id, ...key } = parseUploadKey(entry.key);
+    if ((await table.get(uploadKey({ ...key, id }))) === null) return [];
+    const part = { id, number: partNumberOf(entry.key) };
+    return [{ ...key, position: positionOf(entry.key), version: null, part, record: objectOf(entry)! }];
+  });
+  return (await Promise.all(parts)).flat();
 }

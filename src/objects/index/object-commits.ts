@@ -1,4 +1,5 @@
 /** The steps that create an object: uploads, copies and moves. */
+
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { Attempt, Commit, Committed, NewContent, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
@@ -9,6 +10,7 @@ import { listKey, objectKey } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
 import { hasPieces, lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
 import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
 import { unexpired } from './expiry.ts';
@@ -28,13 +30,13 @@ export class ObjectCommits {
   }
 
   upload(request: Request<'commit'>, attempt: Attempt | null): Promise<Refused | Committed> {
-    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle, slo } = request;
+    const { account, pieces, list, etag, contentType, headers, deleteAt, merkle, slo, partCount } = request;
     const keys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
     return this.commitObject(request, attempt, keys, (step) => {
       const content = this.acceptContent(step, request);
       if ('refused' in content) return content;
-      // The blocks of a hashmap were admitted when they were posted.
-      step.grow(request.takenPostedBytes === undefined ? content.size : 0);
+      // The blocks of a hashmap were admitted when they were posted, and so were those of parts.
+      step.grow(request.takenPostedBytes === undefined && partCount === undefined ? content.size : 0);
       step.takenPostedBytes = request.takenPostedBytes ?? 0;
       const metadata = { contentType, headers: mergeHeaders({}, headers), deleteAt, ...(slo && { slo }) };
       return {
@@ -43,6 +45,7 @@ export class ObjectCommits {
         ...s3FieldsOf(request),
         snapshot: null,
         etag,
+        ...(partCount && { partCount }),
         ...(merkle !== undefined && { merkle }),
       };
     });
@@ -120,18 +123,35 @@ export class ObjectCommits {
 
   /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
   private commitObject(
-    { account, container, name, upload, generation, conditions, inPlace, moved, writer, needsShare, sharing }: Commit,
+    {
+      account,
+      container,
+      name,
+      upload,
+      generation,
+      conditions,
+      inPlace,
+      moved,
+      writer,
+      needsShare,
+      sharing,
+      completes,
+    }: Commit,
     attempt: Attempt | null,
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
   ): Promise<Refused | Committed> {
     const key = { account, container, name };
     const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
+    const completed = completes && { ...key, ...completes };
+    if (completed) allKeys.push(...uploadKeys(completed));
     return this.service.onObject<Refused | Committed>(key, attempt, allKeys, (step, state) => {
       const { before, object } = state;
       // A retry without an id: only this request can have stored its upload.
       const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
       if (done !== null) return committed(done);
+      const outcome = completed && this.service.multipart.checkCompletion(step, completed);
+      if (outcome) return outcome;
       if (!step.isOpen(generation) || mayRepeat(this.service.options, attempt, state)) return refusal('closed');
       if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
       if (state.container === null) return refusal('no-container');
@@ -156,6 +176,7 @@ export class ObjectCommits {
         ...(writer && { writer }),
       };
       const stored = replaceObject(this.service, step, state, after)!;
+      if (completed) endUpload(step, this.service.clock, completed, stored);
       if (moved) replaceObject(this.service, step, readObject(step, moved, this.service.clock), null);
       return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? committed(stored);
     });

@@ -37,6 +37,9 @@ import { Listing, type ListQuery } from '../core/listing.ts';
 import { changesSegments } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { idOf, type VersionId } from '../core/versions.ts';
+import { MultipartIndex } from '../multipart/multipart-index.ts';
+import { UploadCleanup } from '../multipart/upload-cleanup.ts';
+import { listPartContents, listParts, listUploads } from '../multipart/upload-listing.ts';
 import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
 import { ShareIndex } from '../sharing/share-index.ts';
@@ -90,6 +93,8 @@ export class ObjectService implements ObjectCalls {
   private readonly buckets: BucketIndex;
   readonly posted: PostedBlocks;
   readonly commits = new ObjectCommits(this);
+  readonly multipart = new MultipartIndex(this);
+  readonly uploadCleanup = new UploadCleanup(this);
   private readonly claims: HashClaims;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
@@ -191,6 +196,17 @@ export class ObjectService implements ObjectCalls {
   changeConfiguration = (request: Request<'changeConfiguration'>, attempt: Attempt | null = null) =>
     this.buckets.changeConfiguration(request, attempt);
 
+  createUpload = (request: Request<'createUpload'>, attempt: Attempt | null = null) =>
+    this.multipart.create(request, attempt);
+  commitPart = (request: Request<'commitPart'>, attempt: Attempt | null = null) =>
+    this.multipart.commitPart(request, attempt).finally(() => this.claims.release(request.pieces));
+  abortUpload = (request: Request<'abortUpload'>, attempt: Attempt | null = null) =>
+    this.multipart.abort(request, attempt);
+  findUpload = (request: Request<'findUpload'>) => this.multipart.find(request);
+  parts = (request: Request<'parts'>) => listParts(this.options.table, request);
+  partContents = (request: Request<'partContents'>) => listPartContents(this.options.table, request);
+  uploads = (request: Request<'uploads'>) => listUploads(this.options.table, request);
+
   versions = (request: Request<'versions'>): ReturnType<ObjectCalls['versions']> => listVersions(this, request);
 
   /** A step, because the version may move between two keys. */
@@ -217,7 +233,9 @@ export class ObjectService implements ObjectCalls {
   }
 
   removeContainer(request: Request<'removeContainer'>, attempt: Attempt | null = null) {
-    return this.shares.removeContainer(request, attempt, (step) => removeContainer(step, this.clock, request));
+    return this.multipart.removeContainer(request, () =>
+      this.shares.removeContainer(request, attempt, (step) => removeContainer(step, this.clock, request)),
+    );
   }
 
   commit(request: Request<'commit'>, attempt: Attempt | null = null): Promise<Refused | Committed> {
@@ -316,6 +334,7 @@ export class ObjectService implements ObjectCalls {
     await Promise.all(over.entries.map(({ key }) => this.expire(key)));
     const hasMore = (await this.tombstones.purgeExpired(limit, atMs)) || over.next !== null;
     if (hasMore || (await this.posted.dropExpired(limit))) return true;
+    if (await this.uploadCleanup.sweep(limit)) return true;
     await this.lists.dismantleUnheld();
     return false;
   }

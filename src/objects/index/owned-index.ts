@@ -138,6 +138,7 @@ export class OwnedIndex {
     const startedMs = this.context.clock.nowMs();
     await this.generations.closeMaps();
     await this.service.tombstones.releaseData(startedMs);
+    await this.service.uploadCleanup.clearEnded();
     await this.service.lists.dismantleUnheld();
     await this.service.posted.dropTaken();
     await this.removeOrphanedHashmaps();

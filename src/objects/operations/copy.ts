@@ -155,7 +155,10 @@ async function copy(
     copied = await data.copy((ids) => index.copySnapshot({ ...commit, ...ids, snapshotId }));
   else if (foreign !== null) {
     const pieces = data.reader.pieces(foreign, holderOf(objectKey(from)));
-    copied = await data.assemble(to.account, pieces, (content) => index.commit({ ...commit, ...content, etag }));
+    const parts = foreign.partCount && { partCount: foreign.partCount };
+    copied = await data.assemble(to.account, pieces, (content) =>
+      index.commit({ ...commit, ...content, ...parts, etag }),
+    );
   } else {
     const body = source.read(start, end);
     copied = await data.write(

@@ -18,8 +18,7 @@ export async function setAccountQuota(context: RequestContext, quota: QuotaChang
  * size of the largest object that fits.
  */
 export async function checkQuota(context: RequestContext, bytes: number): Promise<number> {
-  const { account, container } = context.found;
-  const rooms = [roomIn(account, account?.quota), roomIn(container, container && containerQuota(container))];
+  const rooms = roomsOf(context);
   if (rooms.every((room) => room.bytes === UNLIMITED && room.objects === UNLIMITED)) return UNLIMITED;
   if (!(await context.core.data.isUpgraded())) return UNLIMITED;
   const replaced = await replacedVersion(context);
@@ -27,6 +26,13 @@ export async function checkQuota(context: RequestContext, bytes: number): Promis
   if (bytes > maxBytes || (replaced === null && rooms.some((room) => room.objects === 0)))
     throw new ObjectError('over-quota');
   return maxBytes;
+}
+
+/** Returns the bytes that the quotas still admit, according to the records in the context. */
+export const freeBytes = (context: RequestContext): number => Math.min(...roomsOf(context).map(({ bytes }) => bytes));
+
+function roomsOf({ found: { account, container } }: RequestContext) {
+  return [roomIn(account, account?.quota), roomIn(container, container && containerQuota(container))];
 }
 
 /** Returns the version that a new object would replace for good. */

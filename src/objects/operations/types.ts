@@ -11,6 +11,7 @@ import type { ObjectRecord } from '../core/records.ts';
 
 export type ObjectErrorReason =
   | Refusal
+  | ('part-number' | 'part-order' | 'bad-part' | 'small-part')
   | ('manifest-by-url' | 'bad-manifest' | 'too-many-segments')
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade' | 'rate-limited')
   | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range')

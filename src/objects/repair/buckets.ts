@@ -59,12 +59,13 @@ async function checkContainer({ records, findings }: StepContext, { names, value
   }
 }
 
-/** A container that has lost its record is rebuilt if it has objects or old versions. */
+/** A container that has lost its record is rebuilt if it has objects, old versions or multipart uploads. */
 async function containerAfterRepair(records: SurvivingRecords, names: readonly ByteString[]) {
   const stored = await records.get('c', names);
   if (stored !== null) return stored.value;
   const scope = `${names.join('\0')}\0`;
-  for await (const _ of records.all('o', scope)) return bucketFieldsOf(records, names);
+  for (const kind of ['o', 'u'] as const)
+    for await (const _ of records.all(kind, scope)) return bucketFieldsOf(records, names);
   for await (const { value } of records.all('v', scope)) if ('upload' in value) return bucketFieldsOf(records, names);
   return null;
 }

@@ -2,12 +2,14 @@
  * Rebuilds containers, accounts and their counts. All three kinds sort alike, so one merge of the three key ranges
  * compares them.
  */
+
 import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { accountEntry, containerEntry } from '../codec.ts';
 import { bucketFieldsOf } from './buckets.ts';
 import type { Findings } from './findings.ts';
 import { END_OF_KEYS, type IndexRecord, type Kind, pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
+import { uploadTotals } from './uploads.ts';
 import { type VersionTotals, versionTotals } from './versions.ts';
 
 /** The correct counts for the record under `key`. */
@@ -15,7 +17,12 @@ interface Totals extends VersionTotals {
   containers: number;
   objects: number;
   bytes: number;
+  uploads: number;
+  partBytes: number;
 }
+
+/** What one kind of record adds to the totals of a container. */
+type Subtotals = Partial<Totals> & Pick<Totals, 'key' | 'oldestMs'>;
 
 const emptyTotals = (key: ByteString): Totals => ({
   key,
@@ -24,6 +31,8 @@ const emptyTotals = (key: ByteString): Totals => ({
   bytes: 0,
   versions: 0,
   versionBytes: 0,
+  uploads: 0,
+  partBytes: 0,
   lastVersion: 0,
   isVersioned: false,
   oldestMs: Number.POSITIVE_INFINITY,
@@ -37,16 +46,16 @@ export class CountsStep implements RebuildStep {
   /** Containers that were not compared yet. More objects may follow for the last one. */
   private readonly counted: Totals[] = [];
   private account: Totals | null = null;
-  /** Old versions sort after the objects, so they are read separately. */
-  private readonly versions: AsyncGenerator<VersionTotals, void>;
-  private nextVersions: IteratorResult<VersionTotals, void> | null = null;
+  /** Old versions and multipart uploads sort after the objects, so they are read separately. */
+  private readonly later: AsyncGenerator<Totals, void>;
+  private nextLater: IteratorResult<Totals, void> | null = null;
   /** By account key. Posted blocks sort before objects, so the sums are complete before an account is compared. */
   private readonly postedBytes = new Map<ByteString, number>();
 
   constructor({ records, findings }: StepContext) {
     this.findings = findings;
     this.records = records;
-    this.versions = versionTotals(records);
+    this.later = sumTotals([versionTotals(records), uploadTotals(records)]);
     this.containers = new Merge(records.all('c'), (totals, stored) => this.compareContainer(totals, stored));
     this.accounts = new Merge(records.all('a'), async (totals, stored) => this.compareAccount(totals, stored));
   }
@@ -77,20 +86,20 @@ export class CountsStep implements RebuildStep {
     await this.accounts.advance(null);
   }
 
-  /** Adds the old versions to the containers up to `totals`, or with null to all remaining ones, and compares them. */
+  /** Adds the later records to the containers up to `totals`, or with null to all remaining ones, and compares them. */
   private async advance(totals: Totals | null): Promise<void> {
-    this.nextVersions ??= await this.versions.next();
-    while (!this.nextVersions.done && this.nextVersions.value.key <= (totals?.key ?? END_OF_KEYS)) {
-      const { value } = this.nextVersions;
+    this.nextLater ??= await this.later.next();
+    while (!this.nextLater.done && this.nextLater.value.key <= (totals?.key ?? END_OF_KEYS)) {
+      const { value } = this.nextLater;
       if (value.key === totals?.key) add(totals, value);
-      else await this.containers.advance({ ...emptyTotals(value.key), ...value });
-      this.nextVersions = await this.versions.next();
+      else await this.containers.advance(value);
+      this.nextLater = await this.later.next();
     }
     await this.containers.advance(totals);
   }
 
   private async compareContainer(totals: Totals, stored: RecordOf<'c'>['value'] | null): Promise<void> {
-    const { key, objects, bytes, versions, versionBytes, oldestMs } = totals;
+    const { key, objects, bytes, versions, versionBytes, uploads, partBytes, oldestMs } = totals;
     const versioning = totals.isVersioned && ({ versioning: 'enabled' } as const);
     const bucket = stored === null && (await bucketFieldsOf(this.records, key.slice(1).split('\0')));
     // Without headers a container has no ACLs, so only a surviving policy admits other accounts.
@@ -100,6 +109,8 @@ export class CountsStep implements RebuildStep {
       bytes,
       versions,
       versionBytes,
+      uploads,
+      partBytes,
     };
     if (stored === null) this.findings.loseAccessRules(key);
     if (stored === null || describe(stored) !== describe(record)) {
@@ -117,12 +128,20 @@ export class CountsStep implements RebuildStep {
   }
 
   private compareAccount(
-    { key, containers, objects, bytes, versions, versionBytes, lastVersion, oldestMs }: Totals,
+    { key, containers, objects, bytes, versions, versionBytes, partBytes, lastVersion, oldestMs }: Totals,
     stored: RecordOf<'a'>['value'] | null,
   ): void {
     const postedBytes = this.postedBytes.get(key) ?? 0;
     const isPostedRight = (stored?.postedBytes ?? 0) === postedBytes;
-    const counts = { containers, objects, bytes, versions, versionBytes, ...(!isPostedRight && { postedBytes }) };
+    const counts = {
+      containers,
+      objects,
+      bytes,
+      versions,
+      versionBytes,
+      partBytes,
+      ...(!isPostedRight && { postedBytes }),
+    };
     const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs, lastVersion }), ...counts };
     if (stored !== null && describe(stored) === describe(record)) {
       const problem = `counts ${stored.postedBytes ?? 0} bytes of posted blocks, but has ${postedBytes}`;
@@ -134,19 +153,44 @@ export class CountsStep implements RebuildStep {
   }
 }
 
-function add(totals: Totals, more: Partial<Totals> & Pick<Totals, 'oldestMs' | 'lastVersion' | 'isVersioned'>): void {
-  for (const count of ['containers', 'objects', 'bytes', 'versions', 'versionBytes'] as const)
-    totals[count] += more[count] ?? 0;
-  totals.oldestMs = Math.min(totals.oldestMs, more.oldestMs);
-  totals.lastVersion = Math.max(totals.lastVersion, more.lastVersion);
-  totals.isVersioned ||= more.isVersioned;
+/** Merges sequences that are in key order. */
+async function* sumTotals(sources: readonly AsyncGenerator<Subtotals, void>[]): AsyncGenerator<Totals, void> {
+  const heads = await Promise.all(sources.map(async (source) => (await source.next()).value));
+  for (;;) {
+    const [key] = heads.flatMap((head) => (head ? head.key : [])).sort();
+    if (key === undefined) return;
+    const totals = emptyTotals(key);
+    for (const [place, head] of heads.entries()) {
+      if (!head || head.key !== key) continue;
+      add(totals, head);
+      heads[place] = (await sources[place]!.next()).value;
+    }
+    yield totals;
+  }
 }
 
-type Counts = Pick<Totals, 'objects' | 'bytes'> & Partial<Pick<Totals, 'containers' | 'versions' | 'versionBytes'>>;
+function add(totals: Totals, more: Omit<Subtotals, 'key'>): void {
+  for (const count of ['containers', 'objects', 'bytes', 'versions', 'versionBytes', 'uploads', 'partBytes'] as const)
+    totals[count] += more[count] ?? 0;
+  totals.oldestMs = Math.min(totals.oldestMs, more.oldestMs);
+  totals.lastVersion = Math.max(totals.lastVersion, more.lastVersion ?? 0);
+  totals.isVersioned ||= more.isVersioned === true;
+}
 
-function describe({ containers, objects, bytes, versions = 0, versionBytes = 0 }: Counts): string {
+type Counts = Pick<Totals, 'objects' | 'bytes'> & Partial<Totals>;
+
+function describe({
+  containers,
+  objects,
+  bytes,
+  versions = 0,
+  versionBytes = 0,
+  uploads = 0,
+  partBytes = 0,
+}: Counts): string {
+  const parts = `${uploads === 0 ? '' : `, uploads ${uploads}`}${partBytes === 0 ? '' : `, bytes in parts ${partBytes}`}`;
   const old = versions + versionBytes === 0 ? '' : `, old versions ${versions} with bytes ${versionBytes}`;
-  return `${containers === undefined ? '' : `containers ${containers}, `}objects ${objects}, bytes ${bytes}${old}`;
+  return `${containers === undefined ? '' : `containers ${containers}, `}objects ${objects}, bytes ${bytes}${old}${parts}`;
 }
 
 function disagreement(actual: Counts, stored: Counts | null): string {

@@ -12,7 +12,7 @@ import { type IndexRecord, pathOf, type RecordOf, type SurvivingRecords } from '
 import type { RebuildStep, StepContext } from './step.ts';
 
 /** The kinds of records that hold content. Their keys begin with the account. */
-const HOLDERS = ['g', 'o', 'v'] as const;
+const HOLDERS = ['e', 'g', 'o', 'v'] as const;
 const BUCKETS = 1 << 18;
 /** The most entries of the hash index that one pass over the holders recounts. */
 const RECOUNTED_AT_ONCE = 200_000;

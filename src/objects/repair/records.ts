@@ -8,6 +8,7 @@ import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes
 import { claimantOf, configurationOf } from '../buckets/records.ts';
 import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
 import { hashmapPageOf } from '../index/stored-hashmaps.ts';
+import { endedOf, uploadOf } from '../multipart/records.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
 import { postedOf } from '../posted-codec.ts';
@@ -20,6 +21,8 @@ export const KINDS = {
   b: { title: 'bucket claims', parts: 1, decode: claimantOf },
   c: { title: 'containers', parts: 2, decode: containerOf },
   d: { title: 'unpacked images', parts: 5, decode: diskOf },
+  e: { title: 'parts', parts: 5, decode: objectOf },
+  f: { title: 'ended multipart uploads', parts: 4, decode: endedOf },
   g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
   h: { title: 'block hashes', parts: 2, decode: hashOf },
   k: { title: 'bucket configurations', parts: 3, decode: configurationOf },
@@ -32,6 +35,7 @@ export const KINDS = {
   r: { title: 'receipts', parts: 1, decode: receiptOf },
   s: { title: 'snapshot references', parts: 1, decode: () => true },
   t: { title: 'unused piece lists', parts: 1, decode: () => true },
+  u: { title: 'multipart uploads', parts: 4, decode: uploadOf },
   v: { title: 'old versions', parts: 4, decode: (entry: TableEntry) => oldVersionOf(entry) ?? historyOf(entry) },
   w: { title: 'share index', parts: 3, decode: tallyOf },
   x: { title: 'expiry keys', parts: 4, decode: () => true },

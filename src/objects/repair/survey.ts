@@ -21,6 +21,7 @@ import { decodeRecord, END_OF_KEYS, SurvivingRecords } from './records.ts';
 import { snapshotsStep, unpackedImagesStep } from './references.ts';
 import { SharesStep } from './shares.ts';
 import type { RebuildStep, StepContext } from './step.ts';
+import { uploadsStep } from './uploads.ts';
 import { historiesStep } from './versions.ts';
 
 /** A new kind of derived record adds its step here. */
@@ -32,6 +33,7 @@ const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
   (context) => new SharesStep(context),
   bucketsStep,
   historiesStep,
+  uploadsStep,
   listsStep,
   hashesStep,
 ];

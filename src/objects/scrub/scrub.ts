@@ -62,14 +62,15 @@ export class Scrub {
   }
 
   private async verifyObject(content: ScannedContent): Promise<void> {
-    const { account, container, name, version, position, record } = content;
+    const { account, container, name, version, part, position, record } = content;
     const verdict = await this.verifier.object(record, this.offsetIn(position), this.advanceIn(position));
     const path = `/${account}/${container}/${name}`;
     if (verdict.problem !== null && (await this.isUnchanged(content))) {
       const item = version === null ? ({ kind: 'object' } as const) : ({ kind: 'version', version } as const);
-      this.addDamage({ ...item, name: path, problem: verdict.problem }, verdict.blocks);
+      const where = part === undefined ? '' : `part ${part.number} of the unfinished upload ${part.id}: `;
+      this.addDamage({ ...item, name: path, problem: where + verdict.problem }, verdict.blocks);
     }
-    this.count('objects', verdict);
+    this.count(part === undefined ? 'objects' : null, verdict);
     this.moveTo('objects', positionAfter(position));
   }
 

@@ -1,0 +1,80 @@
+/** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
+import type { TableEntry } from '../../mapper/index.ts';
+import { prefixEnd } from '../core/keys.ts';
+import type { ObjectService } from '../index/object-service.ts';
+import { contentKeys } from '../index/piece-lists.ts';
+import { entryPages } from '../index/scans.ts';
+import { TOMBSTONE_MS } from '../index/tombstones.ts';
+import { objectOf } from '../object-codec.ts';
+import { ENDED_UPLOADS, endedOf, parseUploadKey, partsOf, UPLOADS, uploadOf } from './records.ts';
+import { endUpload, uploadKeys } from './upload-steps.ts';
+
+/** An upload that receives no part for this long is aborted. */
+export const ABANDONED_MS = 7 * 24 * 3_600_000;
+/** Uploads are not ordered by time, so each pass scans all of them. */
+const SCAN_EVERY_MS = 10 * 60_000;
+/** Such a step changes no more entries of the hash index than a page of a piece list does. */
+const PARTS_A_STEP = 16;
+
+export class UploadCleanup {
+  private readonly service: ObjectService;
+  /** The key at which the current pass continues. A pass covers the unfinished uploads, then the ended ones. */
+  private cursor: Uint8Array = UPLOADS;
+  private nextScanMs = 0;
+
+  constructor(service: ObjectService) {
+    this.service = service;
+  }
+
+  /** Scans up to `limit` uploads. Returns true if the pass has more. */
+  async sweep(limit: number): Promise<boolean> {
+    const { table, clock, isUpgraded } = this.service.options;
+    if (clock.nowMs() < this.nextScanMs || !isUpgraded?.()) return false;
+    const isEnded = this.cursor[0] === ENDED_UPLOADS[0];
+    const to = prefixEnd(isEnded ? ENDED_UPLOADS : UPLOADS);
+    const { entries, next } = await table.scan({ from: this.cursor, to, limit });
+    await Promise.all(entries.map((entry) => (isEnded ? this.clear(entry) : this.abortIfAbandoned(entry))));
+    this.cursor = next ?? (isEnded ? UPLOADS : ENDED_UPLOADS);
+    if (next !== null || !isEnded) return true;
+    this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
+    return false;
+  }
+
+  /** Removes the parts of all ended uploads without waiting for the next pass. */
+  async clearEnded(): Promise<void> {
+    if (!this.service.options.isUpgraded?.()) return;
+    for await (const entries of entryPages(this.service.options.table, ENDED_UPLOADS))
+      await Promise.all(entries.map((entry) => this.clear(entry)));
+  }
+
+  private async abortIfAbandoned(scanned: TableEntry): Promise<void> {
+    const { steps, clock } = this.service;
+    const isAbandoned = (entry: TableEntry | null) =>
+      entry !== null && clock.wallMs() - uploadOf(entry)!.touchedAtMs >= ABANDONED_MS;
+    if (!isAbandoned(scanned)) return;
+    const key = parseUploadKey(scanned.key);
+    await steps.run(null, uploadKeys(key), (step) => {
+      if (isAbandoned(step.get(scanned.key))) endUpload(step, clock, key, null);
+    });
+  }
+
+  /** An upload that has ended gets no more parts, so one scan finds all of them. */
+  private async clear(ended: TableEntry): Promise<void> {
+    const { steps, lists, clock, options } = this.service;
+    const upload = parseUploadKey(ended.key);
+    for await (const parts of entryPages(options.table, partsOf(upload), { limit: PARTS_A_STEP })) {
+      const keys = parts.flatMap((part) => [part.key, ...contentKeys(upload.account, objectOf(part)!)]);
+      await steps.run(null, keys, (step) => {
+        for (const { key } of parts) {
+          const part = objectOf(step.get(key));
+          if (part === null) continue;
+          lists.release(step, upload.account, part);
+          step.remove(key);
+        }
+      });
+    }
+    const { result, endedAtMs } = endedOf(ended)!;
+    if (result === null || clock.wallMs() - endedAtMs >= TOMBSTONE_MS)
+      await steps.run(null, [ended.key], (step) => step.remove(ended.key));
+  }
+}
