@@ -3,6 +3,7 @@
 import { FILE } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
 import { MODEL } from './model/scenario.ts';
+import { MULTIPART } from './multipart/scenario.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
 import { PIECES } from './pieces/scenario.ts';
 import { RAFT } from './raft/scenario.ts';
@@ -10,7 +11,7 @@ import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
 import { VOLUME } from './volume/scenario.ts';
 
-export const SCENARIOS: readonly Scenario[] = [RAFT, OWNERSHIP, VOLUME, FILE, TABLE, PIECES, MODEL, FLEET];
+export const SCENARIOS: readonly Scenario[] = [RAFT, OWNERSHIP, VOLUME, FILE, TABLE, PIECES, MULTIPART, MODEL, FLEET];
 
 export function scenarioOf(name: string): Scenario {
   const found = SCENARIOS.find((scenario) => scenario.name === name);

@@ -9,6 +9,7 @@ import { type ObjectKey, objectKey } from '../../../src/objects/core/keys.ts';
 import { holderOf, INLINE_PIECES, type NewPiece, PAGE_PIECES, zeroPiece } from '../../../src/objects/core/pieces.ts';
 import type { BlockIdRange } from '../../../src/objects/data/block-ids.ts';
 import { ContentReader } from '../../../src/objects/data/content-reader.ts';
+import type { CommitIds } from '../../../src/objects/data/object-data.ts';
 import { DraftRefused, PieceDraft } from '../../../src/objects/data/piece-draft.ts';
 import { PieceWriter } from '../../../src/objects/data/piece-writer.ts';
 import { checkIndex } from '../../../src/objects/repair/check.ts';
@@ -23,17 +24,17 @@ const ACCOUNTS = ['a', 'b'];
 const CONTAINER = 'c';
 const NAMES = ['x', 'y'];
 /** The smallest piece that is deduplicated. */
-const PIECE_BYTES = 64 << 10;
+export const PIECE_BYTES = 64 << 10;
 /** The contents of pieces. Value 0 stands for zeros. */
 const VALUES = Array.from({ length: 7 }, (_, value) => Buffer.alloc(PIECE_BYTES).fill(value, 0, 16));
-const METADATA = { conditions: {}, headers: {}, deleteAt: null };
+export const METADATA = { conditions: {}, headers: {}, deleteAt: null };
 
-interface Content {
+export interface Content {
   readonly etag: string;
   readonly values: readonly number[];
 }
 
-interface SimObject {
+export interface SimObject {
   readonly key: ObjectKey;
   content: Content | null;
   isBusy: boolean;
@@ -45,6 +46,8 @@ interface Tools {
   readonly writer: PieceWriter;
   readonly ids: BlockIdRange;
 }
+
+export type Build = (tools: Tools, draft: PieceDraft) => Promise<void>;
 
 export class PiecesSimulation extends IndexSimulation {
   readonly counts = { uploads: 0, lists: 0, sharedBlocks: 0, refused: 0, copies: 0, foreignCopies: 0, reads: 0 };
@@ -67,10 +70,14 @@ export class PiecesSimulation extends IndexSimulation {
     for (const object of this.objects) await this.until(this.read(object));
     await this.until(this.recount());
     for (const object of this.objects) await this.until(this.remove(object));
+    await this.removeRest();
     await this.expireEverything();
     await this.until(this.recount());
     await this.until(checkNoBlocks(await this.expectNothingDead()));
   }
+
+  /** Removes what a subclass stores besides the objects. */
+  protected async removeRest(): Promise<void> {}
 
   protected async act(): Promise<void> {
     const object = this.pick(this.objects);
@@ -84,22 +91,29 @@ export class PiecesSimulation extends IndexSimulation {
     object.isBusy = false;
   }
 
-  private async upload(object: SimObject): Promise<void> {
+  protected async upload(object: SimObject): Promise<void> {
+    const content = this.newContent();
+    if (await this.store(object, content, this.writing(object.key.account, content))) this.counts.uploads++;
+  }
+
+  protected newContent(): Content {
     const { prng } = this;
     const count = this.pick([1, 2, INLINE_PIECES + 1, PAGE_PIECES + 2]);
     const hasData = (place: number) => count <= 2 || place < 2 || place >= count - 2;
     const values = Array.from({ length: count }, (_, place) => (hasData(place) ? prng.below(VALUES.length) : 0));
-    const content = { etag: this.nextId(), values };
-    const isStored = await this.store(object, content, async ({ writer, ids }, draft) => {
+    return { etag: this.nextId(), values };
+  }
+
+  protected writing(account: string, { values }: Content): Build {
+    return async ({ writer, ids }, draft) => {
       for (const [place, value] of values.entries()) {
         const block = { generation: ids.generation, index: ids.first + place };
         const written = value === 0 ? zeroPiece(PIECE_BYTES) : await writer.write(block, VALUES[value]!, true);
-        const piece: NewPiece = await writer.deduplicate(written, object.key.account, draft);
+        const piece: NewPiece = await writer.deduplicate(written, account, draft);
         if (piece.shared !== undefined) this.counts.sharedBlocks++;
         await draft.add(piece);
       }
-    });
-    if (isStored) this.counts.uploads++;
+    };
   }
 
   private async copy(object: SimObject): Promise<void> {
@@ -121,22 +135,33 @@ export class PiecesSimulation extends IndexSimulation {
     const request = { ...object.key, ...METADATA, upload: this.nextId(), generation: ids.generation };
     const result = await this.ask('copy', { ...request, from, fromConditions: {}, contentType: null, isFresh: false });
     source.isBusy = false;
-    if (this.finish(object, content, ids, result)) this.counts.copies++;
+    if ('refused' in this.finish(ids, result)) return;
+    object.content = content;
+    this.counts.copies++;
   }
 
-  /** Builds content at a gateway that may pause or die, and commits it. */
-  private async store(
-    object: SimObject,
+  private async store(object: SimObject, content: Content, build: Build): Promise<boolean> {
+    const result = await this.buildAndCommit(object.key.account, content, build, (data) =>
+      this.ask('commit', { ...object.key, ...METADATA, ...data, etag: content.etag, contentType: '' }),
+    );
+    if (result === null || 'refused' in result) return false;
+    object.content = content;
+    return true;
+  }
+
+  /** Builds content at a gateway that may pause, and commits it. Returns null if the gateway has died. */
+  protected async buildAndCommit<Result extends object>(
+    account: string,
     content: Content,
-    build: (tools: Tools, draft: PieceDraft) => Promise<void>,
-  ): Promise<boolean> {
+    build: Build,
+    commit: (data: NewContent & CommitIds) => Promise<Result | Refused>,
+  ): Promise<Result | Refused | null> {
     const gateway = this.pick(this.gateways);
     const ids = await gateway.stock.take(this.prng.chance(0.5) ? null : content.values.length);
     const [upload, { generation }] = [this.nextId(), ids];
     const index = objectCalls(this.callerOf(gateway));
     const reader = new ContentReader({ blockStore: gateway.store, pageCache: new PageCache(), index });
     const writer = new PieceWriter({ blockStore: gateway.store, index }, reader);
-    const { account } = object.key;
     const review = (pieces: NewPiece[]) => writer.deduplicateRest(pieces, account);
     const draft = new PieceDraft(index, { account, list: upload, generation }, review);
     const built = build({ reader, writer, ids }, draft)
@@ -148,21 +173,19 @@ export class PiecesSimulation extends IndexSimulation {
         built.then(() => undefined),
       ))
     )
-      return false;
+      return null;
     const data = await built;
-    if ('refused' in data) return this.finish(object, content, ids, data);
+    if ('refused' in data) return this.finish(ids, data);
     if (data.list !== undefined) this.counts.lists++;
     await this.delay(gateway);
-    const request = { ...object.key, ...METADATA, ...data, upload, generation, etag: content.etag, contentType: '' };
-    return this.finish(object, content, ids, await this.ask('commit', request));
+    return this.finish(ids, await commit({ ...data, upload, generation }));
   }
 
-  private finish(object: SimObject, content: Content, ids: BlockIdRange, result: object): boolean {
+  private finish<Result extends object>(ids: BlockIdRange, result: Result): Result {
     const isRefused = 'refused' in result;
     ids.end(isRefused);
     if (isRefused) this.counts.refused++;
-    else object.content = content;
-    return !isRefused;
+    return result;
   }
 
   /** A page of a draft is delayed, and sometimes arrives twice. */
@@ -235,7 +258,7 @@ export class PiecesSimulation extends IndexSimulation {
   }
 
   /** Returns a new upload id, which also serves as an ETag. */
-  private nextId(): string {
+  protected nextId(): string {
     return (++this.ids).toString(16).padStart(32, '0');
   }
 }
