@@ -32,6 +32,8 @@ export interface HttpRequest {
   readonly origin: string;
   /** By lower-case name. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  /** Names and values in turn, as received. `headers` joins the values of a repeated header. */
+  readonly rawHeaders?: readonly string[] | undefined;
   /** The client's IP address. */
   readonly address?: string;
   /** Can be read once. The first read sends `100 Continue` if the client expects it. */

@@ -71,7 +71,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   /** The connections whose request body is not being read, for example while an upload waits for memory. */
   const paused = new WeakSet<Duplex>();
   const serve = (request: IncomingMessage, response: ServerResponse, expectsContinue: boolean) => {
-    const { method = '', url = '/', headers, socket } = request;
+    const { method = '', url = '/', headers, rawHeaders, socket } = request;
     const { origin, address } = resolveClient(
       { scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' },
       headers,
@@ -88,7 +88,16 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     const pending =
       release === null
         ? Promise.resolve(ACCOUNT_BUSY)
-        : handler.handle({ method, url, origin, headers, address, body, keepAlive: keepAliveOf(request, response) });
+        : handler.handle({
+            method,
+            url,
+            origin,
+            headers,
+            rawHeaders,
+            address,
+            body,
+            keepAlive: keepAliveOf(request, response),
+          });
     pending
       .then((reply) => {
         record.requestId = reply.requestId ?? null;

@@ -7,13 +7,17 @@ import { type XmlTree, xmlResponse } from './xml-output.ts';
 /** The status and the default message of each code, in alphabetical order. */
 const CODES = {
   AccessDenied: [403, 'Access to this resource is denied.'],
+  AuthorizationHeaderMalformed: [400, 'The Authorization header is malformed.'],
+  AuthorizationQueryParametersError: [400, 'The parameters of the presigned URL are malformed.'],
   BadDigest: [400, 'The Content-MD5 of the request does not match its body.'],
   BucketAlreadyExists: [409, 'Another account has a bucket with this name. Choose another name.'],
   BucketNotEmpty: [409, 'The bucket has objects or old versions. Delete them first.'],
   ConditionalRequestConflict: [409, 'Another request changed the object meanwhile. Send the request again.'],
   EntityTooLarge: [400, 'An object must not exceed 5 TiB.'],
+  IncompleteBody: [400, 'The body does not have its declared length.'],
   InsufficientStorage: [507, 'The store has no free space.'],
   InternalError: [500, 'The request failed on the server. The log of the node has the cause.'],
+  InvalidAccessKeyId: [403, 'The access key does not exist. `archipelago account s3` prints the keys of a user.'],
   InvalidArgument: [400, 'An argument of the request is invalid.'],
   InvalidBucketName: [400, 'The bucket name is invalid.'],
   InvalidDigest: [400, 'Content-MD5 must be 16 bytes in base64.'],
@@ -22,6 +26,7 @@ const CODES = {
   InvalidTag: [400, 'A tag is invalid.'],
   InvalidURI: [400, 'The URL must be percent-encoded UTF-8 without a zero byte.'],
   KeyTooLongError: [400, `A key must not exceed ${MAX_NAME_BYTES} bytes.`],
+  MalformedTrailerError: [400, 'The trailers of the body differ from what x-amz-trailer announces.'],
   MalformedXML: [400, 'The body is not the XML document that this operation takes.'],
   MaxMessageLengthExceeded: [400, 'The body of the request is too long.'],
   MetadataTooLarge: [400, 'The metadata of the object is too large.'],
@@ -33,8 +38,11 @@ const CODES = {
   NotImplemented: [501, 'This server does not implement the request.'],
   PreconditionFailed: [412, 'A precondition of the request failed.'],
   QuotaExceeded: [403, 'The upload would exceed the quota of the account or the bucket.'],
+  RequestTimeTooSkewed: [403, "The time of the request is more than 15 minutes from the server's."],
   ServiceUnavailable: [503, 'The cluster is unavailable. Send the request again.'],
+  SignatureDoesNotMatch: [403, 'The signature does not match. Check the secret key, and what a proxy changes.'],
   SlowDown: [503, 'The account has exceeded its request rate. Send the request again later.'],
+  XAmzContentSHA256Mismatch: [400, 'The body does not match x-amz-content-sha256. Send it again.'],
 } as const satisfies Record<string, readonly [status: number, message: string]>;
 
 export type S3ErrorCode = keyof typeof CODES;

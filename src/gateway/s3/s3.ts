@@ -8,7 +8,7 @@ import { openContext } from './contexts.ts';
 import { errorResponse, S3Error } from './errors.ts';
 import type { Route, S3Request } from './request.ts';
 import { findRoute, ROUTES } from './routes.ts';
-import { bucketInHost, parseTarget, type Target } from './target.ts';
+import { bucketInHost, parseTarget } from './target.ts';
 import { notImplemented, refuseUnsupported } from './unsupported.ts';
 
 type RequestHead = Pick<HttpRequest, 'method' | 'url' | 'headers'>;
@@ -79,9 +79,8 @@ export class S3 implements http.ProtocolHandler {
   private async parse(request: HttpRequest, requestId: string): Promise<S3Request> {
     await core.requireUpgrade(this.core);
     const target = parseTarget(request, this.domain);
-    const authenticated = await authenticate(request, target, this.core);
-    const headers = withQueryHeaders(request.headers, target);
-    return { ...request, ...target, ...authenticated, headers, core: this.core, requestId };
+    const authenticated = await authenticate(request, target, this.core, this.domain);
+    return { ...request, ...target, ...authenticated, core: this.core, requestId };
   }
 }
 
@@ -98,13 +97,4 @@ async function dispatch(request: S3Request): Promise<HttpResponse> {
 function unknownRequest({ method, query }: S3Request): S3Error {
   const [subresource] = query.keys();
   return subresource === undefined ? new S3Error('MethodNotAllowed') : notImplemented(`${method} ?${subresource}`);
-}
-
-function withQueryHeaders(headers: HttpRequest['headers'], { query }: Target): HttpRequest['headers'] {
-  if (query.size === 0) return headers;
-  const merged = { ...headers };
-  // Each character of a header value is one byte.
-  for (const [name, value] of query)
-    if (/^x-amz-/i.test(name)) merged[name.toLowerCase()] = Buffer.from(value).toString('latin1');
-  return merged;
 }

@@ -3,11 +3,16 @@
  * request with another effect: `PUT ?acl` would replace the object by its ACL. They are refused, never ignored.
  */
 import { abbreviate } from '../../base/index.ts';
+import { V2_PARAMETERS } from './auth/signature-v2.ts';
+import { BODY_HEADERS } from './body/body.ts';
 import { S3Error } from './errors.ts';
 import { headerOf, type Route, type S3Request } from './request.ts';
 
-/** The parameters of signature version 2, and the name of the operation, which SDKs add for their logs. */
-const COMMON_PARAMETERS = new Set(['AWSAccessKeyId', 'Expires', 'Signature', 'x-id']);
+/**
+ * The parameters of signature version 2, with the headers that boto3 repeats in a presigned URL, and the name of the
+ * operation, which SDKs add for their logs.
+ */
+const COMMON_PARAMETERS = new Set([...V2_PARAMETERS, 'content-md5', 'content-type', 'x-id']);
 
 /** The `x-amz-*` headers that are implemented, or that request nothing. In alphabetical order. */
 const KNOWN_HEADERS = new Set(
@@ -16,7 +21,6 @@ const KNOWN_HEADERS = new Set(
     'api-version',
     'bypass-governance-retention',
     'checksum-mode',
-    'content-sha256',
     'copy-source',
     'copy-source-if-match',
     'copy-source-if-modified-since',
@@ -34,7 +38,9 @@ const KNOWN_HEADERS = new Set(
     'tagging-directive',
     'te',
     'user-agent',
-  ].map((name) => `x-amz-${name}`),
+  ]
+    .map((name) => `x-amz-${name}`)
+    .concat(BODY_HEADERS),
 );
 
 /** The headers that are implemented for one value, which is the default. */
