@@ -44,6 +44,8 @@ export type Refusal =
   | ('nothing-to-publish' | 'public-folder')
   /** The share that allowed the request no longer does. */
   | 'revoked'
+  /** The container's policy is not the one that authorized the request. */
+  | 'policy-changed'
   /** A block that the request wanted to share is no longer where it was found. */
   | 'stale-source'
   /** The upload's generation was closed because its gateway seemed dead. The client must upload again. */
@@ -110,6 +112,8 @@ export interface Commit extends ObjectKey {
   readonly writer?: string;
   /** Sent from feature level 4. Only a share lets `writer` write here, and it must still do so. */
   readonly needsShare?: true;
+  /** The revision of the container's policy when the request was authorized. Absent for no policy. */
+  readonly policyRevision?: string;
   /** Sent from feature level 4. It takes effect together with the object. */
   readonly sharing?: SharingChange;
   /** Sent from feature level 4. The multipart upload that ends in the same step. Its parts must be unchanged. */

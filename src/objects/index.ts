@@ -65,20 +65,25 @@ export { objectParts } from './multipart/object-parts.ts';
 export { MULTIPART_LIMITS, type UploadSettings } from './multipart/records.ts';
 export { snapshotTag } from './object-codec.ts';
 export { changeAttributes } from './operations/attributes.ts';
+export * from './operations/bucket-access.ts';
 export * from './operations/buckets.ts';
+export { deleteMany } from './operations/bulk-delete.ts';
 export * from './operations/configurations.ts';
 export * from './operations/containers.ts';
 export {
+  confirmAuthorized,
   enforce,
+  isAllowed,
   isFiltered,
   isOwner,
   isVirtual,
   type ObjectCore,
+  openOther,
   openRequest,
-  type Permission,
   type RequestContext,
   requireUpgrade,
   whileAuthorized,
+  withConditionValues,
 } from './operations/context.ts';
 export { copyObject } from './operations/copy.ts';
 export { deleteFolder } from './operations/folders.ts';
@@ -125,6 +130,10 @@ export * from './operations/sharing.ts';
 export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
 export * from './operations/versions.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
+export type { CannedAcl } from './policy/canned-acls.ts';
+export type { ConditionValues } from './policy/conditions.ts';
+export { InvalidPolicy, POLICY_LIMITS } from './policy/document.ts';
+export type { Permission } from './policy/permissions.ts';
 export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';
 export { IndexRepairs } from './repair/index-repairs.ts';
 export type { IndexProgress } from './repair/survey.ts';

@@ -36,6 +36,8 @@ export interface HttpRequest {
   readonly rawHeaders?: readonly string[] | undefined;
   /** The client's IP address. */
   readonly address?: string;
+  /** Whether the client has used TLS, to this server or to a trusted proxy. */
+  readonly isSecure?: boolean;
   /** Can be read once. The first read sends `100 Continue` if the client expects it. */
   readonly body?: AsyncIterable<Uint8Array>;
   /** For long work before the response: prevents the idle timeout, and throws if the client has disconnected. */

@@ -24,7 +24,7 @@ interface Connection {
 export type ClientResolver = (
   connection: Connection,
   headers: HttpRequest['headers'],
-) => { origin: string; address: string };
+) => { origin: string; address: string; isSecure: boolean };
 
 const HOST = /^([\w.-]+|\[[0-9a-f:.]+\])(:\d{1,5})?$/i;
 
@@ -43,6 +43,8 @@ export function createClientResolver({ publicUrl = null, trustedProxies = null }
     return {
       origin: publicUrl ?? (maySetOrigin ? forwardedOrigin(scheme, host, headers) : `${scheme}://${host}`),
       address: isProxy ? forwardedAddress(peer, headers, isListed) : peer,
+      // A client may have forged all values but the last one.
+      isSecure: ((isProxy && valuesOf(headers, 'x-forwarded-proto').at(-1)?.toLowerCase()) || scheme) === 'https',
     };
   };
 }

@@ -72,7 +72,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   const paused = new WeakSet<Duplex>();
   const serve = (request: IncomingMessage, response: ServerResponse, expectsContinue: boolean) => {
     const { method = '', url = '/', headers, rawHeaders, socket } = request;
-    const { origin, address } = resolveClient(
+    const { origin, address, isSecure } = resolveClient(
       { scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' },
       headers,
     );
@@ -95,6 +95,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
             headers,
             rawHeaders,
             address,
+            isSecure,
             body,
             keepAlive: keepAliveOf(request, response),
           });

@@ -1,7 +1,7 @@
 /** CopyObject. The copy shares the blocks of its source. */
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, split } from '../object-http/exchange.ts';
-import { accountOf } from './contexts.ts';
+import { accountOf, checkOwner } from './contexts.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
 import { attributesOf, parseMetadata } from './metadata.ts';
@@ -34,8 +34,10 @@ export async function copySourceOf(request: S3Request): Promise<CopySource> {
   const [container, name] = split(decode(path).replace(/^\//, ''), '/');
   if (!container || !name || query?.startsWith('versionId=') === false)
     throw new S3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY[?versionId=ID], percent-encoded.');
+  const account = await accountOf(request, container);
+  checkOwner(request, 'x-amz-source-expected-bucket-owner', account);
   return {
-    from: { account: await accountOf(request, container), container, name },
+    from: { account, container, name },
     version: parseVersionId(query?.slice('versionId='.length)),
     fromConditions: parseConditions(request.headers, 'x-amz-copy-source-'),
   };

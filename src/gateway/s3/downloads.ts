@@ -60,7 +60,7 @@ function objectHeaders(context: core.ObjectContext, object: core.StoredObject): 
     'content-type': contentType,
     'last-modified': httpTime(modifiedAtMs),
     ...versionHeaders(context, context.found.object ?? undefined),
-    ...(tags && { 'x-amz-tagging-count': tags.length }),
+    ...(tags && core.isAllowed(context, 'read', 's3:GetObjectTagging') && { 'x-amz-tagging-count': tags.length }),
   };
 }
 

@@ -1,7 +1,9 @@
 /** The headers that are stored with an object. They are stored with Swift's names, so both protocols see them. */
+
 import type * as core from '../../objects/index.ts';
 import { type HttpResponse, headerText } from '../object-http/exchange.ts';
 import { S3Error } from './errors.ts';
+import { aclInHeaders, isPublicObject } from './grants.ts';
 import { headerOf, type S3Request } from './request.ts';
 import { parseTagHeader } from './tags.ts';
 
@@ -34,6 +36,7 @@ export function attributesOf(request: WithHeaders): core.ObjectAttributes {
   const tagging = headerOf(request, 'x-amz-tagging');
   return {
     ...(tagging && { tags: parseTagHeader(headerText(tagging)) }),
+    ...(isPublicObject(aclInHeaders(request)) && { isPublic: true }),
   };
 }
 

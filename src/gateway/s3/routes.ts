@@ -1,18 +1,23 @@
 /** All S3 operations, and the choice between them. */
+
 import type { HttpRequest } from '../object-http/exchange.ts';
+import { ACL_ROUTES } from './acls.ts';
 import { COPY_ROUTES } from './copies.ts';
 import { DOWNLOAD_ROUTES } from './downloads.ts';
 import { OBJECT_TAG_ROUTES } from './object-tags.ts';
 import { OBJECT_ROUTES } from './objects.ts';
+import { POLICY_ROUTES } from './policies.ts';
 import type { Route } from './request.ts';
 import type { Target } from './target.ts';
 
 export const ROUTES: readonly Route[] = [
   // One line for each feature.
+  ACL_ROUTES,
   COPY_ROUTES,
   DOWNLOAD_ROUTES,
   OBJECT_ROUTES,
   OBJECT_TAG_ROUTES,
+  POLICY_ROUTES,
 ].flat();
 
 const specificity = ({ subresource, header }: Route) => (subresource ? 2 : 0) + (header ? 1 : 0);

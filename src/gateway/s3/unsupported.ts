@@ -17,6 +17,7 @@ const COMMON_PARAMETERS = new Set([...V2_PARAMETERS, 'content-md5', 'content-typ
 /** The `x-amz-*` headers that are implemented, or that request nothing. In alphabetical order. */
 const KNOWN_HEADERS = new Set(
   [
+    'acl',
     'algorithm',
     'api-version',
     'bypass-governance-retention',
@@ -29,11 +30,18 @@ const KNOWN_HEADERS = new Set(
     'credential',
     'date',
     'expires',
+    'expected-bucket-owner',
+    'grant-full-control',
+    'grant-read',
+    'grant-read-acp',
+    'grant-write',
+    'grant-write-acp',
     'metadata-directive',
     'optional-object-attributes',
     'request-payer',
     'signature',
     'signedheaders',
+    'source-expected-bucket-owner',
     'tagging',
     'tagging-directive',
     'te',

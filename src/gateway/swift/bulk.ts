@@ -65,6 +65,7 @@ async function remove(lines: readonly string[], context: core.RequestContext, ou
   for (const [index, result] of (await core.deleteMany(context, targets)).entries()) {
     if (result === null) outcome.removed++;
     else if (result.refused === 'not-empty') outcome.errors.push([named[index]!.line, '409 Conflict']);
+    else if (result.refused === 'forbidden') outcome.errors.push([named[index]!.line, '403 Forbidden']);
     else outcome.missing++;
   }
 }

@@ -1,5 +1,7 @@
 /** Public links: URLs that serve one object to any client. The token in the path is the only credential. */
+
 import * as core from '../../objects/index.ts';
+import { conditionValuesOf } from '../object-http/condition-values.ts';
 import type { HttpRequest, HttpResponse } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
 import { isReading } from './parsing.ts';
@@ -26,7 +28,7 @@ export const linkUrl = ({ origin }: HttpRequest, token: string): string => `${or
 /** The query is ignored, so a link never serves a manifest, a hashmap or an older version. */
 export async function handleLink(request: HttpRequest, objectCore: core.ObjectCore, token: string) {
   if (!isReading(request.method)) return notAllowed(['GET', 'HEAD']);
-  const object = await core.getLinkedObject(objectCore, token);
+  const object = await core.getLinkedObject(objectCore, token, conditionValuesOf(request));
   const response: HttpResponse = downloadResponse(object, request.headers);
   const shown = Object.fromEntries(Object.entries(response.headers).filter(([name]) => SHOWN.test(name)));
   const disposition = `inline; ${filenameParameters(object.name.split('/').at(-1)!)}`;

@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
+import { conditionValuesOf } from '../object-http/condition-values.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { handleAstakos, isAstakosPath } from './astakos.ts';
@@ -158,6 +159,9 @@ export class Swift implements http.ProtocolHandler {
       identity,
       {
         action: actionOf(method, resource),
+        permission:
+          resource.name !== null && (method === 'DELETE' || method === 'MOVE') ? 's3:DeleteObject' : undefined,
+        conditionValues: conditionValuesOf(request, request.query),
         resource,
         mayDefer: resource.name !== null && isSmallUpload(request),
       },

@@ -3,11 +3,15 @@ import type { Headers } from '../core/records.ts';
 import type { Identity, UserRecord } from './authentication.ts';
 
 /** The metadata that only owners may read. */
-const SECRET = /^x-container-(read|write)$|-meta-temp-url-key(-2)?$/;
+const SECRET = /^x-container-(read|write|canned-acl)$|-meta-temp-url-key(-2)?$/;
 
 export function withoutSecrets(headers: Headers): Headers {
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !SECRET.test(name)));
 }
+
+/** Whether a change of metadata sets an ACL or a temporary URL key. */
+export const grantsAccess = (change: Headers): boolean =>
+  Object.entries(change).some(([name, value]) => value !== '' && SECRET.test(name));
 
 export function temporaryUrlKeys(headers: Headers | undefined, level: 'account' | 'container'): string[] {
   return ['', '-2'].flatMap((suffix) => headers?.[`x-${level}-meta-temp-url-key${suffix}`] || []);
@@ -15,6 +19,13 @@ export function temporaryUrlKeys(headers: Headers | undefined, level: 'account' 
 
 export const aclOf = (headers: Headers, action: 'read' | 'write') =>
   (headers[`x-container-${action}`] ?? '').split(',');
+
+/** Any client can send any referrer. `.r:-*` cancels the referrer rules before it. */
+export const opensToAnyReferrer = (entries: readonly string[]): boolean =>
+  entries.slice(entries.lastIndexOf('.r:-*') + 1).some((entry) => /^\.r:[^-]/.test(entry));
+
+/** Whether an entry is about anonymous clients or about all users. */
+export const isPublicEntry = (entry: string): boolean => entry.startsWith('.r') || entry === '*:*';
 
 /**
  * Whether a container's read ACL admits a client outside `account`, now or after an account is created. Operators may
@@ -26,8 +37,7 @@ export function isReadableByOthers(
   users: readonly Pick<UserRecord, 'account' | 'name' | 'role'>[],
 ): boolean {
   const entries = aclOf(headers, 'read');
-  // Any client can send any referrer. `.r:-*` cancels the referrer rules before it.
-  if (entries.slice(entries.lastIndexOf('.r:-*') + 1).some((entry) => /^\.r:[^-]/.test(entry))) return true;
+  if (opensToAnyReferrer(entries)) return true;
   return entries.some((entry) => {
     const [named = '', name = '*'] = entry.split(':');
     if (named === '' || named.startsWith('.') || named === account) return false;

@@ -1,4 +1,7 @@
-/** The one access decision for accounts, containers and objects, whichever protocol carries the request. */
+/**
+ * The access decision for accounts, containers and objects, whichever protocol carries the request. The policy of a
+ * bucket can overrule it: see `policy/decision.ts`.
+ */
 
 import type { Headers } from '../core/records.ts';
 import type { SharingState } from '../sharing/calls.ts';
@@ -41,6 +44,8 @@ export interface GuardedResource extends Resource {
 
 /** `owner` and `granted` allow the action: the first by the user's role, the second by any other right. */
 export type Verdict = 'owner' | 'granted' | 'forbidden' | 'unauthenticated';
+
+export const allows = (verdict: Verdict): boolean => verdict === 'owner' || verdict === 'granted';
 
 export function authorize(principal: Principal, action: Action, resource: GuardedResource): Verdict {
   const { identity, temporaryUrl, referer, link } = principal;

@@ -1,6 +1,9 @@
 /** A gateway's cache of configurations. An entry is used only for its own revision, so none is ever stale. */
+
+import type { ContainerRecord } from '../core/records.ts';
+import type { ContainerName } from '../sharing/records.ts';
 import type { BucketCalls, ConfigurationName } from './calls.ts';
-import type { Configuration } from './records.ts';
+import type { Configuration, ConfigurationKind } from './records.ts';
 
 /** In characters of text. The parsed values take a small multiple of that. */
 const CAPACITY = 4 << 20;
@@ -52,4 +55,24 @@ export class ConfigurationCache {
     if (entry !== undefined) this.size -= entry.text.length + OVERHEAD;
     this.entries.delete(key);
   }
+}
+
+const caches = new WeakMap<BucketCalls, ConfigurationCache>();
+
+/**
+ * Returns a configuration without authorizing the request. It is that of `record`, or a newer one. The result of
+ * `parse` is cached, so `parse` must be the same function in each call, and its result must not be changed.
+ */
+export async function readConfiguration<Value>(
+  { index }: { readonly index: BucketCalls },
+  { account, container }: ContainerName,
+  record: ContainerRecord | null,
+  kind: ConfigurationKind,
+  parse: (text: string) => Value,
+): Promise<Value | null> {
+  const revision = record?.configurations?.[kind];
+  if (revision === undefined) return null;
+  const cache = caches.get(index) ?? new ConfigurationCache(index);
+  caches.set(index, cache);
+  return cache.read({ account, container, kind }, revision, parse);
 }

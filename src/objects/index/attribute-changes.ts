@@ -1,4 +1,5 @@
 /** The step that changes the attributes of a version, current or old. */
+import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Attempt, Committed, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import { hasId } from '../core/versions.ts';
@@ -24,6 +25,7 @@ export function changeAttributes(
     if (JSON.stringify(after.attributes ?? {}).length > JSON.stringify(before ?? {}).length) step.grow();
     if (target === object) setCurrent(service.clock, step, state, after);
     else old.update(after);
+    if (change.isPublic) claimBucket(step, key);
     return committed(after);
   });
 }

@@ -9,6 +9,7 @@ import { accountKey, containerKey } from '../core/keys.ts';
 import { changeQuota } from '../core/quotas.ts';
 import type { ContainerRecord } from '../core/records.ts';
 import { UploadsRemain } from '../multipart/upload-steps.ts';
+import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { exceedsGroupLimits } from '../sharing/grants.ts';
 import { indexGroups } from '../sharing/share-steps.ts';
 import { readAccount } from './replace-object.ts';
@@ -58,7 +59,8 @@ export function changeContainer(
   };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();
-  const wantsClaim = isBucket || headers['x-container-read'] || headers['x-container-write'];
+  const wantsClaim =
+    isBucket || headers['x-container-read'] || headers['x-container-write'] || headers[CANNED_ACL_HEADER];
   step.put(containerEntry(key, wantsClaim ? claimName(step, place, after) : after));
   if (isNew) countContainer(step, clock, account, 1);
   return { isNew };

@@ -1,6 +1,7 @@
 /** The steps that create an object: uploads, copies and moves. */
 
 import { ArchipelagoError, assert } from '../../base/index.ts';
+import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Attempt, Commit, Committed, NewContent, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import { evaluateConditions } from '../core/conditions.ts';
@@ -123,24 +124,13 @@ export class ObjectCommits {
 
   /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
   private commitObject(
-    {
-      account,
-      container,
-      name,
-      upload,
-      generation,
-      conditions,
-      inPlace,
-      moved,
-      writer,
-      needsShare,
-      sharing,
-      completes,
-    }: Commit,
+    request: Commit,
     attempt: Attempt | null,
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
   ): Promise<Refused | Committed> {
+    const { account, container, name, upload, generation, conditions, inPlace, moved } = request;
+    const { writer, needsShare, sharing, policyRevision, completes } = request;
     const key = { account, container, name };
     const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
     const completed = completes && { ...key, ...completes };
@@ -155,6 +145,7 @@ export class ObjectCommits {
       if (!step.isOpen(generation) || mayRepeat(this.service.options, attempt, state)) return refusal('closed');
       if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
       if (state.container === null) return refusal('no-container');
+      if (state.container.configurations?.policy !== policyRevision) return refusal('policy-changed');
       if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
       if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
       const metadata = inPlace && metadataOfCopy(inPlace, object!);
@@ -177,6 +168,7 @@ export class ObjectCommits {
       };
       const stored = replaceObject(this.service, step, state, after)!;
       if (completed) endUpload(step, this.service.clock, completed, stored);
+      if (after.attributes?.isPublic) claimBucket(step, key);
       if (moved) replaceObject(this.service, step, readObject(step, moved, this.service.clock), null);
       return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? committed(stored);
     });

@@ -1,10 +1,12 @@
 /** Changes the tags, the ACL or the lock of a version. */
+
 import type { Committed } from '../calls.ts';
 import type { AttributeChange } from '../core/attributes.ts';
 import type { VersionId } from '../core/versions.ts';
 import { confirmAuthorized, enforce, requireUpgrade } from './context.ts';
 import type { ObjectContext } from './objects.ts';
 import { unlessRefused } from './types.ts';
+import { enforceOnVersion } from './versions.ts';
 
 /** The default version is the current one. Naming one needs the right to use old versions. */
 export async function changeAttributes(
@@ -13,7 +15,8 @@ export async function changeAttributes(
   change: AttributeChange,
 ): Promise<Committed> {
   const { core, resource } = context;
-  enforce(context, version === undefined ? 'write' : 'administer');
+  if (version !== undefined) await enforceOnVersion(context, version);
+  else enforce(context, change.isPublic === undefined ? 'write' : 'administer');
   await requireUpgrade(core);
   // The body with the change may have taken long to arrive.
   await confirmAuthorized(context);

@@ -1,33 +1,12 @@
 /** Operations on the stored configurations of a container, such as its policy. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { ConfigurationCache } from '../buckets/configuration-cache.ts';
+import { readConfiguration } from '../buckets/configuration-cache.ts';
 import { type ConfigurationKind, MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
-import type { ObjectCalls } from '../calls.ts';
-import type { ContainerRecord } from '../core/records.ts';
-import type { ContainerName } from '../sharing/records.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, type ObjectCore, requireUpgrade } from './context.ts';
+import { enforce, requireUpgrade } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
-const caches = new WeakMap<ObjectCalls, ConfigurationCache>();
-
-/**
- * Returns a configuration without authorizing the request. It is that of `record`, or a newer one. The result of
- * `parse` is cached, so `parse` must be the same function in each call, and its result must not be changed.
- */
-export async function readConfiguration<Value>(
-  { index }: Pick<ObjectCore, 'index'>,
-  { account, container }: ContainerName,
-  record: ContainerRecord | null,
-  kind: ConfigurationKind,
-  parse: (text: string) => Value,
-): Promise<Value | null> {
-  const revision = record?.configurations?.[kind];
-  if (revision === undefined) return null;
-  const cache = caches.get(index) ?? new ConfigurationCache(index);
-  caches.set(index, cache);
-  return cache.read({ account, container, kind }, revision, parse);
-}
+export { readConfiguration };
 
 /** Returns the text of a configuration to a client that may administer the container. */
 export async function getConfiguration(context: ContainerContext, kind: ConfigurationKind): Promise<string | null> {

@@ -1,14 +1,23 @@
 /** Operations on accounts and containers. In a change of metadata, an empty value removes the entry. */
 
-import { withoutSecrets } from '../auth/acl.ts';
-import type { Resource } from '../auth/authorize.ts';
-import { type DeleteTarget, LISTED_AT_ONCE, type ListedContainer, type Refused } from '../calls.ts';
+import { grantsAccess, withoutSecrets } from '../auth/acl.ts';
+import { allows, type Resource } from '../auth/authorize.ts';
+import { LISTED_AT_ONCE, type ListedContainer } from '../calls.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
 import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
 import { groupsOf } from '../sharing/grants.ts';
-import { enforce, isVirtual, type ObjectCore, type RequestContext, requireUpgrade, verdictOf } from './context.ts';
+import {
+  baseVerdictOf,
+  enforce,
+  enforceListing,
+  isOwner,
+  isVirtual,
+  type ObjectCore,
+  type RequestContext,
+  requireUpgrade,
+} from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export const MAX_CONTAINER_BYTES = 256;
@@ -50,7 +59,8 @@ export async function updateAccount(context: RequestContext, headers: Headers): 
 
 /** Returns the container's counts and a function that lists its objects. A virtual container has no `record`. */
 export async function getContainer(context: ContainerContext) {
-  enforce({ ...context, resource: { ...context.resource, name: null } }, 'read');
+  const whole = { ...context, resource: { ...context.resource, name: null } };
+  enforce(whole, 'read');
   const { core, principal, resource, found } = context;
   const { account, container } = resource;
   const rows = isVirtual(core, resource) ? await core.virtual.objects(account, container, principal.identity!) : null;
@@ -60,9 +70,13 @@ export async function getContainer(context: ContainerContext) {
   }
   if (found.container === null) throw new ObjectError('no-container');
   const { objects, bytes, versionBytes = 0, headers, ...times } = found.container;
-  const list = (query: ListQuery) =>
-    inPages(query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
-  const visible = verdictOf(context, 'administer') === 'owner' ? headers : withoutSecrets(headers);
+  const list = async (query: ListQuery) => {
+    enforceListing(context, 'read', query, 's3:ListBucket');
+    return inPages(query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
+  };
+  // A policy or a canned ACL opens the listing, perhaps only for a prefix, and nothing else about the container.
+  if (!allows(baseVerdictOf(whole, 'read'))) return { objects: 0, bytes: 0, record: { ...times, headers: {} }, list };
+  const visible = isOwner(context) ? headers : withoutSecrets(headers);
   return { objects, bytes: bytes + versionBytes, record: { ...times, headers: visible }, list };
 }
 
@@ -84,6 +98,8 @@ export async function putContainer(
   enforce(context, 'administer');
   const { account, container } = context.resource;
   checkContainerName(container);
+  if (grantsAccess(headers)) enforce(context, 'administer', 's3:PutBucketAcl');
+  if (isVersioning !== undefined) enforce(context, 'administer', 's3:PutBucketVersioning');
   if (isVersioning || Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name]))
     await requireUpgrade(context.core);
   const versioning = isVersioning !== undefined && (await context.core.data.isUpgraded()) && { isVersioning };
@@ -93,15 +109,9 @@ export async function putContainer(
 }
 
 export async function deleteContainer(context: ContainerContext): Promise<void> {
-  enforce(context, 'administer');
+  enforce(context, 'administer', 's3:DeleteBucket');
   const { account, container } = context.resource;
   unlessRefused(await context.core.index.removeContainer({ account, container }));
-}
-
-/** Deletes up to `REMOVED_AT_ONCE` objects and containers of the account. Returns a result for each, in order. */
-export function deleteMany(context: RequestContext, targets: readonly DeleteTarget[]): Promise<(Refused | null)[]> {
-  enforce(context, 'administer');
-  return context.core.index.removeAll({ account: context.resource.account, doomed: targets });
 }
 
 const nameOf = (row: { readonly name: string } | Subdirectory) => ('subdir' in row ? row.subdir : row.name);

@@ -7,11 +7,24 @@ import type { Clock } from '../../base/index.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
-import { type Action, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
+import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
 import type { RateLimiter } from '../auth/rate-limit.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
+import type { ListQuery } from '../core/listing.ts';
 import type { ObjectData } from '../data/object-data.ts';
+import type { ConditionKey, ConditionValues } from '../policy/conditions.ts';
+import { decide, type Lookup } from '../policy/decision.ts';
+import {
+  isBucketPermission,
+  isPerObject,
+  isReadOnly,
+  managesPolicy,
+  type Permission,
+  permissionFor,
+  reachesOldVersions,
+} from '../policy/permissions.ts';
 import type { SharingChange } from '../sharing/calls.ts';
+import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
 
@@ -35,19 +48,17 @@ export interface Credentials {
   readonly referer: string | undefined;
 }
 
-/** An action of S3's policies, such as `s3:GetObject`. */
-export type Permission = `s3:${string}`;
-
 export interface RequestContext<Target extends Resource = Resource> {
   readonly core: ObjectCore;
   readonly credentials: Credentials;
   readonly principal: Principal;
   readonly action: Action;
-  /** What a bucket policy calls the request. */
+  /** What the request does, in the terms of a bucket policy. Without it, that follows from each action. */
   readonly permission?: Permission | undefined;
+  readonly conditionValues?: ConditionValues | undefined;
   readonly resource: Target;
   /** The records of the resource when the context was opened. */
-  readonly found: StatResult;
+  readonly found: Lookup;
   readonly wallMs: number;
   /** The same moment on the monotonic clock. */
   readonly openedMs: number;
@@ -58,24 +69,35 @@ export interface RequestContext<Target extends Resource = Resource> {
 /** Replaces the lookup for a small upload by an owner. The commit makes the same checks. */
 export const NOT_LOOKED_UP: StatResult = { account: null, container: null, object: null };
 
-/** Authorizes `action`. `mayDefer` marks an upload that costs less to store and then refuse than to check first. */
+export interface Opening extends Pick<RequestContext, 'action' | 'permission' | 'conditionValues' | 'resource'> {
+  /** Marks an upload that costs less to store and then refuse than to check first. */
+  readonly mayDefer: boolean;
+}
+
+/** Authorizes `action`. A request to a bucket with the permission of an object is left to `openOther`. */
 export async function openRequest(
   core: ObjectCore,
   credentials: Credentials,
   identity: Identity | null,
-  {
-    action,
-    permission,
-    resource,
-    mayDefer,
-  }: Pick<RequestContext, 'action' | 'permission' | 'resource'> & { mayDefer: boolean },
+  { action, permission, conditionValues, resource, mayDefer }: Opening,
 ): Promise<RequestContext> {
   if (core.rateLimiter !== undefined && identity !== null) await countRequest(core, identity.account);
   const { isSignedWith, referer } = credentials;
   const unsigned = { identity, temporaryUrl: null, referer };
-  const request = { core, credentials, principal: unsigned, action, permission, resource, found: NOT_LOOKED_UP };
-  const isDeferred = mayDefer && isSignedWith === null && verdictOf(request, action) === 'owner';
-  const found = isDeferred ? NOT_LOOKED_UP : await lookUp(core, resource, unsigned);
+  const request = {
+    core,
+    credentials,
+    principal: unsigned,
+    action,
+    permission,
+    conditionValues,
+    resource,
+    found: NOT_LOOKED_UP,
+  };
+  const isDeferrable = mayDefer && isSignedWith === null && isOwner(request);
+  const isDeferred = isDeferrable && !isKnownToHavePolicy(core.index, resource);
+  const found = isDeferred ? NOT_LOOKED_UP : await lookUp(request);
+  if (isDeferrable && !isDeferred) rememberPolicy(core.index, resource, hasPolicy(found));
   const principal = principalOf({ ...request, found }, identity, core.clock.wallMs());
   if (isSignedWith !== null && principal.temporaryUrl === null)
     throw new ObjectError('bad-signature', resource.account);
@@ -90,8 +112,22 @@ async function countWithoutIdentity(context: RequestContext): Promise<RequestCon
 }
 
 /** Opens another resource for the same principal, such as the other end of a copy. */
-export async function openOther<Target extends Resource>(context: RequestContext, action: Action, resource: Target) {
-  return admit({ ...context, action, resource, found: await lookUp(context.core, resource, context.principal) });
+export async function openOther<Target extends Resource>(
+  context: RequestContext,
+  action: Action,
+  resource: Target,
+  permission?: Permission,
+) {
+  const request = { ...context, action, permission, resource };
+  return admit({ ...request, found: await lookUp(request) });
+}
+
+/** Overrides values for the conditions of a policy, with what the request turns out to do. */
+export function withConditionValues<Context extends Request>(
+  context: Context,
+  values: Partial<Record<ConditionKey, string>>,
+): Context {
+  return { ...context, conditionValues: (key: ConditionKey) => values[key] ?? context.conditionValues?.(key) };
 }
 
 /** Must precede every use of a feature that version 0.3.0 lacks. */
@@ -102,16 +138,20 @@ export async function requireUpgrade({ data }: ObjectCore): Promise<void> {
 export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
   container !== null && virtual.has(container);
 
-/** Looks for shares only if they can matter, so an owner's request costs one lookup. */
-async function lookUp(core: ObjectCore, { account, container, name }: Resource, principal: Principal) {
+/** Looks for shares and a policy only if they can matter, so an owner's request usually costs one lookup. */
+async function lookUp(request: Request): Promise<Lookup> {
+  const { core, principal, permission } = request;
+  const { account, container, name } = request.resource;
   const resource = { account, container, name };
   if (isVirtual(core, resource)) return NOT_LOOKED_UP;
-  const found = await core.index.look(resource);
+  let found = await core.index.look(resource);
   const { identity } = principal;
-  if (identity === null || !(container === null ? found.account : found.container?.hasShares)) return found;
-  const isOwner = authorize(principal, 'administer', { ...resource, headers: {}, isVirtual: false }) === 'owner';
-  if (isOwner || !(await core.data.isUpgraded())) return found;
-  return core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
+  const mayBeShared = identity !== null && (container === null ? found.account : found.container?.hasShares);
+  if (mayBeShared && !isOwner(request) && (await core.data.isUpgraded()))
+    found = await core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
+  // An owner must be able to replace a policy that cannot be read.
+  if (!hasPolicy(found) || (managesPolicy(permission) && isOwner(request))) return found;
+  return withPolicy(core.index, resource, found);
 }
 
 type Request<Target extends Resource = Resource> = Omit<RequestContext<Target>, 'wallMs' | 'openedMs'>;
@@ -131,27 +171,63 @@ function principalOf({ credentials, resource, found }: Request, identity: Identi
 
 async function admit<Target extends Resource>(request: Request<Target>): Promise<RequestContext<Target>> {
   const { core, principal, action, resource } = request;
-  // An account without users serves only operators: its ACLs and temporary URLs have no effect.
-  if (enforce(request, action) === 'granted' && !(await core.authentication.isOpen(resource.account))) {
+  const verdict = isPerObject(request.permission, resource) ? null : admissionOf(request, action);
+  // An account without users serves only operators: its ACLs, policies and temporary URLs have no effect.
+  if (verdict === 'granted' && !(await core.authentication.isOpen(resource.account))) {
     const isAnonymous = principal.identity === null || principal.temporaryUrl !== null;
     throw new ObjectError(isAnonymous ? 'unauthenticated' : 'forbidden', resource.account);
   }
   return { ...request, wallMs: core.clock.wallMs(), openedMs: core.clock.nowMs() };
 }
 
-export function verdictOf({ core, principal, resource, found }: Request, action: Action): Verdict {
+/** Unless a container ACL or a share admits the reader, only the right to list discloses that an object is missing. */
+function admissionOf(request: Request, action: Action): Verdict {
+  const { found, resource } = request;
+  const isMissing = action === 'read' && resource.name !== null && found.container !== null && found.object === null;
+  if (!isMissing || allows(baseVerdictOf(request, action)) || reachesOldVersions(request.permission))
+    return enforce(request, action);
+  const listing = withConditionValues(
+    { ...request, resource: { ...resource, name: null } },
+    { 's3:prefix': resource.name },
+  );
+  return enforce(listing, 'read', 's3:ListBucket');
+}
+
+/** Returns the verdict as it would be without a policy and canned ACLs. */
+export function baseVerdictOf({ core, principal, resource, found }: Request, action: Action): Verdict {
   const headers = found.container?.headers ?? {};
   const sharing = found.sharing && { ...found.sharing, ownerHeaders: found.account?.headers ?? {} };
   return authorize(principal, action, { ...resource, headers, isVirtual: isVirtual(core, resource), sharing });
 }
 
-export const isOwner = (request: Request): boolean => verdictOf(request, 'administer') === 'owner';
+/** `permission` defaults to that of the request if it covers the action, and otherwise follows from the action. */
+export function verdictOf(request: Request, action: Action, permission?: Permission): Verdict {
+  const base = baseVerdictOf(request, action);
+  if (request.found.container === null || (request.found.policy === undefined && allows(base))) return base;
+  const wanted = permission ?? permissionFor(action, request.resource, request.permission);
+  return isBucketPermission(wanted) ? decide(request, base, action, wanted) : base;
+}
+
+export const isAllowed = (request: Request, action: Action, permission?: Permission): boolean =>
+  allows(verdictOf(request, action, permission));
+
+/** By the user's role. A policy may still deny an owner something. */
+export const isOwner = (request: Request): boolean => baseVerdictOf(request, 'administer') === 'owner';
+
+/** Must guard each listing, because a policy can depend on the prefix. */
+export function enforceListing(request: Request, action: Action, query: ListQuery, permission: Permission): void {
+  const values = { 's3:prefix': query.prefix, 's3:delimiter': query.delimiter };
+  enforce(
+    withConditionValues({ ...request, resource: { ...request.resource, name: null } }, values),
+    action,
+    permission,
+  );
+}
 
 /** Whether the client sees the account or container only through its shares. */
 export function isFiltered(context: Request): boolean {
   enforce(context, 'browse');
-  const verdict = verdictOf(context, 'read');
-  return verdict !== 'owner' && verdict !== 'granted';
+  return !isAllowed(context, 'read');
 }
 
 /** Returns the request as it would be if nothing were shared. A share covers only the current version of an object. */
@@ -161,11 +237,11 @@ export function withoutShares<Context extends Request>(context: Context): Contex
 }
 
 /** Throws unless the action is allowed. A denial does not disclose whether the resource exists. */
-export function enforce(request: Request, action: Action): Verdict {
-  const verdict = verdictOf(request, action);
+export function enforce(request: Request, action: Action, permission?: Permission): Verdict {
+  const verdict = verdictOf(request, action, permission);
   if (verdict !== 'owner' && verdict !== 'granted') throw new ObjectError(verdict, request.resource.account);
-  if (action !== 'read' && action !== 'browse' && isVirtual(request.core, request.resource))
-    throw new ObjectError('read-only');
+  if (action === 'read' || action === 'browse' || !isVirtual(request.core, request.resource)) return verdict;
+  if (!isReadOnly(permission ?? request.permission)) throw new ObjectError('read-only');
   return verdict;
 }
 
@@ -188,7 +264,7 @@ export async function confirmAuthorized(context: RequestContext): Promise<void> 
     credentials.signer
       ? core.authentication.confirmSigner(credentials.signer)
       : core.authentication.identifyAt(credentials.token, wallMs),
-    lookUp(core, resource, context.principal),
+    lookUp(context),
   ]);
   await admit({ ...context, found, principal: principalOf({ ...context, found }, identity, wallMs) }).catch((error) => {
     throw error instanceof ObjectError ? new ObjectError('revoked', resource.account) : error;

@@ -10,7 +10,7 @@ import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.t
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
-import { enforce, isVirtual, openOther, requireUpgrade } from './context.ts';
+import { enforce, isAllowed, isVirtual, openOther, requireUpgrade } from './context.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
 import {
@@ -61,7 +61,7 @@ export async function copyObject(
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const opened = await openOther(context, 'read', from);
+    const opened = await openOther(context, 'read', from, version === undefined ? undefined : 's3:GetObjectVersion');
     if (isMove) await checkMove(opened, to);
     // Without versioning, the `null` version is whichever is current.
     const isCurrent = version === undefined || (version === 'null' && opened.found.container?.versioning === undefined);
@@ -70,7 +70,7 @@ export async function copyObject(
     const pinned = !isCurrent && selected.found.object !== null && { fromVersion: numberOf(selected.found.object) };
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
-    const options = { ...describe(source, target.wallMs), ...pinned };
+    const options = { ...withReadableTags(selected, describe(source, target.wallMs)), ...pinned };
     const { record } = source;
     const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
     const copied = await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
@@ -81,10 +81,16 @@ export async function copyObject(
   });
 }
 
+/** A copy must not disclose the tags of its source to a client that may read only the content. */
+function withReadableTags(source: ObjectContext, options: CopyOptions): CopyOptions {
+  if (isAllowed(source, 'read', 's3:GetObjectTagging')) return options;
+  return { ...options, attributes: { tags: [], ...options.attributes } };
+}
+
 async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
   // A temporary URL for a PUT must not delete other objects.
   if (source.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
-  enforce(source, 'write');
+  enforce(source, 'write', 's3:DeleteObject');
   await requireUpgrade(source.core);
   const { found, resource } = source;
   // A manifest names segments in its own account.

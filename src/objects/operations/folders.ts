@@ -1,6 +1,8 @@
 /** Deletes a folder: the objects whose names begin with one prefix. */
+
 import { LISTED_AT_ONCE, REMOVED_AT_ONCE } from '../calls.ts';
 import { objectsIn } from '../packed-list.ts';
+import { deleteMany } from './bulk-delete.ts';
 import type { ContainerContext } from './containers.ts';
 import { confirmAuthorized, enforce } from './context.ts';
 import { ObjectError } from './types.ts';
@@ -15,8 +17,11 @@ export async function deleteFolder(context: ContainerContext, delimiter: string,
   const { core, resource, found } = context;
   const { account, container, name } = resource;
   if (found.container === null) throw new ObjectError('no-container');
-  const remove = (names: readonly string[]) =>
-    core.index.removeAll({ account, doomed: names.map((each) => ({ container, name: each })) });
+  const remove = async (names: readonly string[]) => {
+    const targets = names.map((each) => ({ container, name: each }));
+    const results = await deleteMany(context, targets);
+    if (results.some((result) => result?.refused === 'forbidden')) throw new ObjectError('forbidden', account);
+  };
   const prefix = name === null ? '' : name.endsWith(delimiter) ? name : `${name}${delimiter}`;
   const limit = Math.min(LISTED_AT_ONCE, REMOVED_AT_ONCE);
   let marker = '';

@@ -1,6 +1,6 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
 
-import type { Commit, Committed, Removed } from '../calls.ts';
+import type { Commit, Committed, Refused, Removed, UploadCommit } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
@@ -8,17 +8,21 @@ import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import type { Checksum, ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
+import type { SharingChange } from '../sharing/calls.ts';
 import {
   enforce,
   NOT_LOOKED_UP,
+  openOther,
   type RequestContext,
   requireUpgrade,
   verdictOf,
   whileAuthorized,
+  withConditionValues,
   withoutShares,
 } from './context.ts';
 import { conditionsOnRecord, openLargeObject } from './large/open.ts';
 import { existingRecord, getOwnContent } from './own-content.ts';
+import { rememberPolicy } from './policy-lookups.ts';
 import { checkQuota, withinQuota } from './quotas.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
@@ -26,6 +30,9 @@ export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
 export const MAX_NAME_BYTES = 1024;
 /** The container header whose value `none` switches the hashing of uploads off. */
 export const DEDUPLICATION_POLICY = 'x-container-policy-deduplication';
+
+/** For a policy that keeps changing. */
+const MAX_COMMITS = 5;
 
 export type ObjectContext = RequestContext<ObjectKey>;
 
@@ -63,17 +70,22 @@ export async function putObject(
       if (written.size > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
       if (md5 !== undefined && md5 !== written.etag) throw new ObjectError('md5-mismatch');
       const checksum = checksumOf?.();
-      return core.index.commit({
-        ...resource,
-        ...written,
-        ...fields,
-        ...writerOf(context),
-        ...(checksum && { checksum }),
-      });
+      return commitUnderPolicy(context, { ...resource, ...written, ...fields, ...(checksum && { checksum }) });
     },
     targetOf(context),
   );
   return unlessRefused(result);
+}
+
+/** Authorizes the upload again if the policy has changed, or was not looked up. The data is not written again. */
+async function commitUnderPolicy(opened: ObjectContext, upload: UploadCommit): Promise<Refused | Committed> {
+  for (let [context, attempt] = [opened, 1]; ; attempt++) {
+    const result = await context.core.index.commit({ ...upload, ...writerOf(context) });
+    if (!('refused' in result) || result.refused !== 'policy-changed' || attempt === MAX_COMMITS) return result;
+    rememberPolicy(context.core.index, context.resource, true);
+    context = await openOther(opened, 'write', opened.resource);
+    enforceMetadata(context, upload);
+  }
 }
 
 /** Replaces the object's metadata, or merges into it. `describe` is called only if the object exists. */
@@ -84,6 +96,7 @@ export async function updateObject(
   enforce(context, 'write');
   const { upload, slo } = existingRecord(context);
   const described = describe();
+  enforceMetadata(context, described);
   const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) });
   const { writer } = writerOf(context);
   const change = { ...described, conditions, ...(described.headers[MANIFEST_HEADER] && writer && { writer }) };
@@ -94,7 +107,7 @@ export async function updateObject(
 
 /** Returns the delete marker, if one was added. */
 export async function deleteObject(context: ObjectContext, requested: Conditions): Promise<Removed | null> {
-  enforce(context, 'write');
+  enforce(context, 'write', 's3:DeleteObject');
   // With versioning, an absent object gets a marker too.
   const mayBeAbsent =
     context.found.container?.versioning === 'enabled' && Buffer.byteLength(context.resource.name) <= MAX_NAME_BYTES;
@@ -104,8 +117,10 @@ export async function deleteObject(context: ObjectContext, requested: Conditions
 }
 
 /** Refuses a write before its data is transferred. The commit checks the container and the conditions again. */
-export function checkTarget(context: ObjectContext, { headers, conditions }: Pick<Upload, 'headers' | 'conditions'>) {
-  enforce(context, context.sharing === undefined ? 'write' : 'administer');
+export function checkTarget(context: ObjectContext, fields: Pick<Upload, 'headers' | 'conditions'> & GuardedMetadata) {
+  enforce(context, 'write', 's3:PutObject');
+  enforceMetadata(context, fields);
+  const { headers, conditions } = fields;
   const { resource, found } = context;
   if (headersProblem(headers) !== null) throw new ObjectError('too-many-headers');
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
@@ -113,6 +128,30 @@ export function checkTarget(context: ObjectContext, { headers, conditions }: Pic
   if (found === NOT_LOOKED_UP) return;
   if (found.container === null) throw new ObjectError('no-container');
   if (evaluateConditions(conditions, found.object) !== 'met') throw new ObjectError('unmet');
+}
+
+type GuardedMetadata = Partial<Pick<Metadata, 'deleteAt' | 'attributes'>>;
+
+/** Enforces the permissions that a write needs besides `s3:PutObject`. */
+function enforceMetadata(context: ObjectContext, { deleteAt, attributes }: GuardedMetadata): void {
+  if (context.sharing !== undefined) enforceSharing(context, context.sharing);
+  if (deleteAt) enforce(context, 'write', 's3:DeleteObject');
+  if (attributes === undefined) return;
+  if (attributes.tags?.length) enforce(context, 'write', 's3:PutObjectTagging');
+  if (attributes.retention) enforce(context, 'administer', 's3:PutObjectRetention');
+  if (attributes.hasLegalHold) enforce(context, 'administer', 's3:PutObjectLegalHold');
+  if (!attributes.isPublic) return;
+  // Grant headers and form fields publish without the header that a condition tests.
+  const acl = context.conditionValues?.('s3:x-amz-acl') || 'public-read';
+  const publishing = withConditionValues(context, { 's3:x-amz-acl': acl });
+  enforce(publishing, 'write', 's3:PutObject');
+  enforce(publishing, 'administer', 's3:PutObjectAcl');
+}
+
+/** Only owners share, and a Deny of `s3:PutObjectAcl` stops them. Revoking always works. */
+export function enforceSharing(context: RequestContext, { grants, link }: SharingChange): void {
+  enforce(context, 'administer');
+  if (grants?.length || link) enforce(context, 'administer', 's3:PutObjectAcl');
 }
 
 /** A request uses the upload memory of the client's account, or else of the target's. */
@@ -123,13 +162,17 @@ export function targetOf({ principal, resource: { account }, found }: RequestCon
 }
 
 /** Returns the fields of a commit that depend on the client and its rights. */
-export function writerOf(context: RequestContext): Pick<Commit, 'writer' | 'needsShare' | 'sharing'> {
+export function writerOf(
+  context: RequestContext,
+): Pick<Commit, 'writer' | 'needsShare' | 'sharing' | 'policyRevision'> {
   const { principal, sharing, found } = context;
   if (sharing !== undefined) enforce(context, 'administer');
-  if (principal.identity === null || principal.temporaryUrl !== null) return {};
+  const policyRevision = found.container?.configurations?.policy;
+  const policy = policyRevision !== undefined && { policyRevision };
+  if (principal.identity === null || principal.temporaryUrl !== null) return { ...policy };
   const writer = `${principal.identity.account}:${principal.identity.user}`;
   const needsShare = found.sharing !== undefined && verdictOf(withoutShares(context), 'write') === 'forbidden';
-  return { writer, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
+  return { writer, ...policy, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
 }
 
 /** A manifest would extend a temporary URL to other objects. */

@@ -8,7 +8,9 @@ import { ObjectError, type StoredObject } from './types.ts';
 
 /** Returns the object's attributes. No data is read before `read` is called. */
 export async function getOwnContent(context: RequestContext<ObjectKey>): Promise<StoredObject> {
-  enforce(context, 'read');
+  // A client that may only list has been admitted to learn that the object is missing.
+  const isMissing = context.action === 'read' && context.found.container !== null && context.found.object === null;
+  if (!isMissing) enforce(context, 'read');
   const { core, principal, resource } = context;
   const { account, container, name } = resource;
   if (!isVirtual(core, resource)) return ownContentOf(core, name, existingRecord(context));

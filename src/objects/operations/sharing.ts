@@ -9,13 +9,24 @@ import type { ObjectKey } from '../core/keys.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import { isManifest } from '../core/manifests.ts';
 import { objectsIn } from '../packed-list.ts';
+import type { ConditionValues } from '../policy/conditions.ts';
+import { ANYONE, readersOf } from '../policy/policy.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
 import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
 import { type ContainerContext, inPages } from './containers.ts';
-import { enforce, isOwner, type ObjectCore, type RequestContext, requireUpgrade } from './context.ts';
+import {
+  enforce,
+  enforceListing,
+  isAllowed,
+  isOwner,
+  type ObjectCore,
+  type RequestContext,
+  requireUpgrade,
+} from './context.ts';
 import { openLargeObjectAsWriter } from './large/open.ts';
-import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
+import { enforceSharing, MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
+import { hasPolicy, parseStoredPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
 
@@ -48,7 +59,7 @@ export async function isEffective(core: ObjectCore, { grants, link }: SharingCha
 
 export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {
   const { core, resource } = context;
-  enforce(context, 'administer');
+  enforceSharing(context, change);
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
   unlessRefused(await core.index.changeSharing({ ...resource, ...change, conditions }));
 }
@@ -66,10 +77,16 @@ export async function getSharing(context: ObjectContext): Promise<SharingView | 
 }
 
 /** Fails with `no-object` for a link that does not work. Segments are read with the rights of the manifest's writer. */
-export async function getLinkedObject(core: ObjectCore, token: string): Promise<StoredObject> {
-  const context = await openLink(core, token);
+export async function getLinkedObject(
+  core: ObjectCore,
+  token: string,
+  conditionValues?: ConditionValues,
+): Promise<StoredObject> {
+  const context = { ...(await openLink(core, token)), conditionValues };
+  if (!isAllowed(context, 'read')) throw new ObjectError('no-object');
   const own = await getOwnContent(context);
-  return own.record && isManifest(own.record) ? openLargeObjectAsWriter(core, context.resource, own.record) : own;
+  if (own.record === undefined || !isManifest(own.record)) return own;
+  return openLargeObjectAsWriter(core, context.resource, own.record, conditionValues);
 }
 
 async function openLink(core: ObjectCore, token: string): Promise<ObjectContext> {
@@ -85,14 +102,14 @@ async function openLink(core: ObjectCore, token: string): Promise<ObjectContext>
     principal: { identity: null, temporaryUrl: null, referer: undefined, link: resource },
     action: 'read',
     resource,
-    found,
+    found: await withPolicy(core.index, resource, found),
     wallMs: core.clock.wallMs(),
     openedMs: core.clock.nowMs(),
   };
 }
 
 export function listSharedObjects(context: ContainerContext, query: ListQuery) {
-  enforce(context, 'browse');
+  enforceListing(context, 'browse', query, 's3:ListBucket');
   const { account, container } = context.resource;
   const reader = readerOf(context.principal.identity!);
   return inPages(query, (page) =>
@@ -124,6 +141,7 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
   const filter = await filterOf(context, linksOnly);
   const { account, container } = context.resource;
   if (filter === null) return [];
+  enforceListing(context, 'browse', query, 's3:ListBucket');
   const list = (page: ListQuery) => context.core.index.sharedPaths({ account, container, ...filter, query: page });
   const audiences = filter.reader && audiencesOf(filter.reader, context.found.account?.headers ?? {});
   const folder = { bytes: 0, etag: '', contentType: 'application/directory', modifiedAtMs: 0 };
@@ -155,7 +173,7 @@ export async function listSharers(core: ObjectCore, identity: Identity, { marker
   return found.slice(0, limit);
 }
 
-/** Whether a client outside the object's account may read it, by an ACL, a share or a public link. */
+/** Whether a client outside the object's account may read it, by an ACL, a policy, a share or a public link. */
 export async function isExposed(
   ask: IndexCaller,
   key: ObjectKey,
@@ -165,7 +183,11 @@ export async function isExposed(
   const { account, container, sharing } = plain.container?.hasShares
     ? await ask('lookShared', { ...key, reader: null })
     : plain;
+  if (plain.object?.attributes?.isPublic) return true;
   if (container === null || sharing?.link || isReadableByOthers(container.headers, key.account, users)) return true;
-  const entries = aclEntriesOf(sharing?.share?.grants ?? [], account?.headers ?? {});
+  const entries = [...aclEntriesOf(sharing?.share?.grants ?? [], account?.headers ?? {})];
+  const policy = hasPolicy(plain) ? await ask('configuration', { ...key, kind: 'policy' }) : null;
+  const readers = policy === null ? [] : readersOf(parseStoredPolicy(policy.text), key.container, key.name);
+  entries.push(...readers.map((reader) => (reader === ANYONE ? '.r:*' : reader)));
   return isReadableByOthers({ 'x-container-read': entries.join(',') }, key.account, users);
 }

@@ -1,13 +1,24 @@
 /**
- * Operations on object versions. Only the owners of an account may list, read or delete old versions: overwriting or
- * deleting an object must take its content from all who had access through an ACL, a share or a temporary URL.
+ * Operations on object versions. Only the owners of an account may list, read or delete old versions, unless a policy
+ * names versions: overwriting or deleting an object must take its content from all who had access through an ACL, a
+ * share or a temporary URL.
  */
+
 import { LISTED_AT_ONCE, type ListedVersion, type Removed } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import { hasId, idOf, numberOf, type VersionId } from '../core/versions.ts';
+import type { Permission } from '../policy/permissions.ts';
 import { type ContainerContext, getContainer } from './containers.ts';
-import { enforce, isVirtual, type RequestContext, requireUpgrade } from './context.ts';
+import {
+  enforce,
+  enforceListing,
+  isAllowed,
+  isVirtual,
+  type RequestContext,
+  requireUpgrade,
+  withConditionValues,
+} from './context.ts';
 import { getObject, type ObjectContext } from './objects.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -26,7 +37,7 @@ export async function openVersion(context: ObjectContext, version: VersionId) {
   const isCurrent = found.object !== null && hasId(found.object, version);
   if (isCurrent) return { ...context, marker: null };
   if (found.container?.versioning === undefined) return { ...context, found: { ...found, object: null }, marker: null };
-  enforce(context, 'administer');
+  enforce(context, 'administer', context.permission ?? 's3:GetObjectVersion');
   const record = await core.index.findVersion({ ...resource, version });
   const [object, marker] = record?.isMarker ? [null, record] : [record, null];
   return { ...context, found: { ...found, object }, marker };
@@ -34,8 +45,7 @@ export async function openVersion(context: ObjectContext, version: VersionId) {
 
 /** Returns the id of the delete marker that hides the object, or null. */
 export async function currentMarker(context: ObjectContext): Promise<VersionId | null> {
-  enforce(context, 'read');
-  if (context.found.container?.versioning === undefined) return null;
+  if (context.found.container?.versioning === undefined || !isAllowed(context, 'read')) return null;
   const { account, container, name } = context.resource;
   const [newest] = (await context.core.index.versions({ account, container, query: versionsQuery(name, 1) })).rows;
   return newest !== undefined && 'name' in newest && newest.isMarker ? idOf(newest) : null;
@@ -52,17 +62,18 @@ export async function deleteVersion(
   version: VersionId,
   conditions: Conditions,
 ): Promise<Removed> {
-  enforce(context, 'administer');
+  await enforceOnVersion(context, version, 's3:DeleteObjectVersion');
   await requireUpgrade(context.core);
   return unlessRefused(await context.core.index.removeVersion({ ...context.resource, version, conditions }));
 }
 
 /** Authorizes the listing, and returns the function that lists. `versionMarker` refers to the name in `marker`. */
 export async function versionLister(context: ContainerContext) {
-  enforceVersionAccess(context);
+  enforce(context, 'administer', 's3:ListBucketVersions');
   await requireUpgrade(context.core);
   const { account, container } = context.resource;
   return async (query: ListQuery, start?: VersionId): Promise<(ListedVersion | Subdirectory)[]> => {
+    enforceListing(context, 'administer', query, 's3:ListBucketVersions');
     if (isVirtual(context.core, context.resource))
       return (await (await getContainer(context)).list(query)).map((row) =>
         'name' in row ? { ...row, isLatest: true } : row,
@@ -83,7 +94,7 @@ export async function versionLister(context: ContainerContext) {
 
 /** Returns the newest `MAX_VERSIONS` versions of an object, newest first and without delete markers. */
 export async function versionsOf(context: ObjectContext): Promise<ListedVersion[]> {
-  const list = await versionLister(context);
+  const list = await versionLister(withConditionValues(context, { 's3:prefix': context.resource.name }));
   if (isVirtual(context.core, context.resource)) return [{ ...(await getObject(context)), isLatest: true }];
   const rows = await list(versionsQuery(context.resource.name, MAX_VERSIONS));
   const versions = rows.filter((row): row is ListedVersion => 'name' in row && !row.isMarker);
@@ -94,4 +105,11 @@ export async function versionsOf(context: ObjectContext): Promise<ListedVersion[
 export function enforceVersionAccess(context: RequestContext): void {
   // A virtual container is read-only, which refuses `administer`, so the account is authorized instead.
   enforce({ ...context, resource: { ...context.resource, container: null, name: null } }, 'administer');
+}
+
+/** A policy can depend on the tags of the version, which the context has only for the current one. */
+export async function enforceOnVersion(context: ObjectContext, version: VersionId, permission?: Permission) {
+  const { core, resource, found } = context;
+  const object = found.policy === undefined ? found.object : await core.index.findVersion({ ...resource, version });
+  enforce({ ...context, found: { ...found, object } }, 'administer', permission);
 }

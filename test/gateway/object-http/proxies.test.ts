@@ -36,15 +36,20 @@ describe('forwarding headers', () => {
       expect(resolve(PROXIES, peer, FORWARDED)).toEqual({
         origin: 'https://files.example.org',
         address: '198.51.100.7',
+        isSecure: true,
       });
-      expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer });
+      expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer, isSecure: false });
     },
   );
 
   it.each(['127.0.0.1', '::ffff:127.0.0.1', '::1'])(
     'of the loopback peer %s set only the origin by default',
     (peer) => {
-      expect(resolve('', peer, FORWARDED)).toEqual({ origin: 'https://files.example.org', address: peer });
+      expect(resolve('', peer, FORWARDED)).toEqual({
+        origin: 'https://files.example.org',
+        address: peer,
+        isSecure: false,
+      });
     },
   );
 
@@ -55,7 +60,7 @@ describe('forwarding headers', () => {
     ['127.0.0.1', 'trustedProxies = []'],
     ['', PROXIES],
   ])('of the peer %j are ignored with %j', (peer, keys) => {
-    expect(resolve(keys, peer, FORWARDED)).toEqual({ origin: 'http://node:8080', address: peer });
+    expect(resolve(keys, peer, FORWARDED)).toEqual({ origin: 'http://node:8080', address: peer, isSecure: false });
   });
 
   it.each([
@@ -65,6 +70,10 @@ describe('forwarding headers', () => {
     ['10.0.0.3, 10.0.0.2', '10.0.0.3'],
   ])('with the chain %s name the client %s', (chain, address) => {
     expect(resolve(PROXIES, '10.0.0.9', { 'x-forwarded-for': chain }).address).toBe(address);
+  });
+
+  it('count as TLS only by the value of the nearest proxy', () => {
+    expect(resolve(PROXIES, '10.0.0.9', { 'x-forwarded-proto': 'https, http' }).isSecure).toBe(false);
   });
 
   it.each<[RequestHeaders, string]>([

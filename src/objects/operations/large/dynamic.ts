@@ -12,7 +12,7 @@ import { listRows } from '../../core/listing.ts';
 import { type ByteRange, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
 import { objectsIn } from '../../packed-list.ts';
 import type { Reader } from '../../sharing/grants.ts';
-import { isFiltered, isVirtual, openOther, type RequestContext } from '../context.ts';
+import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
 import { ObjectError, type Segment } from '../types.ts';
 import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
 
@@ -58,7 +58,8 @@ async function authorizeListing(reader: RequestContext, container: string, prefi
   const { account } = resource;
   // A temporary URL cannot list a container, but may use the segments wherever its key could have signed for them.
   const name = principal.temporaryUrl === null ? null : prefix;
-  const opened = await openOther(reader, 'browse', { account, container, name });
+  const listing = withConditionValues(reader, { 's3:prefix': prefix, 's3:delimiter': '' });
+  const opened = await openOther(listing, 'browse', { account, container, name });
   const filter = isFiltered(opened) && { reader: await sharedReader(reader, container, prefix) };
   const rows =
     isVirtual(core, opened.resource) && (await core.virtual.objects(account, container, principal.identity!));

@@ -1,8 +1,10 @@
 /** Turns a manifest into the object that its segments form. A manifest grants no access to them. */
+
 import { type Conditions, exactTime } from '../../core/conditions.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { type ByteRange, isManifest, MANIFEST_HEADER } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import type { ConditionValues } from '../../policy/conditions.ts';
 import { NOT_LOOKED_UP, type ObjectCore, type RequestContext } from '../context.ts';
 import { ownContentOf } from '../own-content.ts';
 import { ObjectError, type StoredObject } from '../types.ts';
@@ -41,7 +43,12 @@ export async function openLargeObject(reader: RequestContext<ObjectKey>, record:
  * Like `openLargeObject`, for clones and public links, which have no reader with rights of its own. Segments are read
  * with the current rights of the user who wrote the manifest. The caller must have authorized the use of the manifest.
  */
-export async function openLargeObjectAsWriter(core: ObjectCore, key: ObjectKey, record: ObjectRecord) {
+export async function openLargeObjectAsWriter(
+  core: ObjectCore,
+  key: ObjectKey,
+  record: ObjectRecord,
+  conditionValues?: ConditionValues,
+) {
   const [account = '', user = ''] = record.writer?.split(':') ?? [];
   const identity = record.writer === undefined ? null : await core.authentication.identityOf(account, user);
   if (identity === null) throw new SegmentError(key, 'is a manifest whose writer no longer exists');
@@ -50,6 +57,7 @@ export async function openLargeObjectAsWriter(core: ObjectCore, key: ObjectKey, 
     credentials: { token: undefined, isSignedWith: null, referer: undefined },
     principal: { identity, temporaryUrl: null, referer: undefined },
     action: 'read',
+    conditionValues,
     resource: key,
     found: NOT_LOOKED_UP,
     wallMs: core.clock.wallMs(),

@@ -158,7 +158,7 @@ export async function deleteWithSegments(
   conditions: Conditions,
   deleteVersion?: () => Promise<unknown>,
 ) {
-  enforce(context, 'write');
+  enforce(context, 'write', 's3:DeleteObject');
   if (context.principal.temporaryUrl !== null) throw new ObjectError('manifest-by-url');
   const manifest = await getOwnContent(context);
   if (evaluateConditions(conditions, manifest.record!) !== 'met') throw new ObjectError('unmet');
@@ -174,7 +174,7 @@ export async function deleteWithSegments(
   for (const level of levels.reverse()) {
     if (outcome.problems.length > 0) return outcome;
     await forEachBounded(level, PARALLEL_REQUESTS, (path) => {
-      const opened = openOther(context, 'write', { account, ...path });
+      const opened = openOther(context, 'write', { account, ...path }, 's3:DeleteObject');
       return remove(
         path,
         opened.then((segment) => deleteObject(segment, {})),

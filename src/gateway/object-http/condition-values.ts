@@ -1,0 +1,23 @@
+/** The values of a request that the conditions of a bucket policy can test, in every protocol. */
+import type { ConditionValues } from '../../objects/index.ts';
+import { decodeName, firstHeader, type HttpRequest, headerText, split } from './exchange.ts';
+
+export type ClientRequest = Pick<HttpRequest, 'headers' | 'address' | 'isSecure'>;
+
+interface Parameters {
+  get(name: string): string | null | undefined;
+}
+
+/** The core tests a listing again with the prefix that it really uses. */
+export function conditionValuesOf({ headers, address, isSecure }: ClientRequest, query?: Parameters): ConditionValues {
+  return (key) => {
+    if (key === 'aws:SourceIp') return address;
+    if (key === 'aws:SecureTransport') return String(isSecure === true);
+    const name = key.slice(key.indexOf(':') + 1);
+    if (key === 's3:prefix' || key === 's3:delimiter') return query?.get(name) ?? undefined;
+    const value = firstHeader(headers, key === 'aws:UserAgent' ? 'user-agent' : name.toLowerCase());
+    if (value === undefined || key !== 's3:x-amz-copy-source') return value && headerText(value);
+    // One source has many spellings, and a Deny must match all of them.
+    return decodeName(split(value, '?')[0])?.replace(/^\//, '');
+  };
+}

@@ -1,0 +1,73 @@
+/** The ACLs of buckets and objects. */
+import * as core from '../../objects/index.ts';
+import type { HttpResponse } from '../object-http/exchange.ts';
+import { readDocument } from './documents.ts';
+import { S3Error } from './errors.ts';
+import { aclInDocument, aclInHeaders, isPublicObject, renderAcl } from './grants.ts';
+import { bucketRoutes, empty, objectRoutes, type S3Request } from './request.ts';
+import { selectVersion, updateAttributes, versionHeaders } from './versions.ts';
+import { parseXml } from './xml-input.ts';
+import { xmlResponse } from './xml-output.ts';
+
+const ROOT = 'AccessControlPolicy';
+const MAX_ACL_BYTES = 64 << 10;
+const ACL = { subresource: 'acl', action: 'administer' } as const;
+
+export const ACL_ROUTES = [
+  ...bucketRoutes([
+    { ...ACL, operation: 'GetBucketAcl', method: 'GET', permission: 's3:GetBucketAcl', handle: getBucketAcl },
+    { ...ACL, operation: 'PutBucketAcl', method: 'PUT', permission: 's3:PutBucketAcl', handle: putBucketAcl },
+  ]),
+  ...objectRoutes([
+    {
+      ...ACL,
+      operation: 'GetObjectAcl',
+      method: 'GET',
+      parameters: ['versionId'],
+      permission: 's3:GetObjectAcl',
+      versionPermission: 's3:GetObjectVersionAcl',
+      handle: getObjectAcl,
+    },
+    {
+      ...ACL,
+      operation: 'PutObjectAcl',
+      method: 'PUT',
+      parameters: ['versionId'],
+      permission: 's3:PutObjectAcl',
+      versionPermission: 's3:PutObjectVersionAcl',
+      handle: putObjectAcl,
+    },
+  ]),
+];
+
+async function getBucketAcl(_request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
+  return xmlResponse(ROOT, renderAcl(core.getBucketAcl(context), context.resource.account));
+}
+
+async function putBucketAcl(request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
+  await core.putBucketAcl(context, await readAcl(request, context));
+  return empty(200);
+}
+
+async function getObjectAcl(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
+  const context = await selectVersion(request, opened);
+  const { record } = await core.getOwnContent(context);
+  const acl = record?.attributes?.isPublic ? 'public-read' : 'private';
+  return xmlResponse(ROOT, renderAcl(acl, context.resource.account), versionHeaders(context, record));
+}
+
+async function putObjectAcl(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
+  const acl = await readAcl(request, opened);
+  const context = core.withConditionValues(opened, { 's3:x-amz-acl': acl });
+  return empty(200, await updateAttributes(request, context, { isPublic: isPublicObject(acl) || null }));
+}
+
+async function readAcl(request: S3Request, context: core.RequestContext): Promise<core.CannedAcl> {
+  const { account } = context.resource;
+  const inHeaders = aclInHeaders(request, account);
+  const document = await readDocument(request, MAX_ACL_BYTES);
+  if ((inHeaders === undefined) === (document.byteLength === 0))
+    throw new S3Error('InvalidRequest', 'The ACL must be either in the headers or in the body.');
+  await core.confirmAuthorized(context);
+  return inHeaders ?? aclInDocument(parseXml(document, ROOT), account);
+}

@@ -1,0 +1,59 @@
+/** Operations on the policy and the canned ACL of a bucket. */
+import { aclOf, isPublicEntry, opensToAnyReferrer } from '../auth/acl.ts';
+import type { Headers } from '../core/records.ts';
+import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
+import { parsePolicy } from '../policy/parse.ts';
+import { isPublicPolicy } from '../policy/policy.ts';
+import { putConfiguration } from './configurations.ts';
+import type { ContainerContext } from './containers.ts';
+import { enforce, isVirtual, openOther, withConditionValues } from './context.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+
+/** Throws `InvalidPolicy`. The text is stored as it is. */
+export async function putPolicy(context: ContainerContext, text: string): Promise<void> {
+  enforce(context, 'administer', 's3:PutBucketPolicy');
+  headersOf(context);
+  parsePolicy(text, context.resource.container);
+  await putConfiguration(context, 'policy', text);
+}
+
+/** Whether a policy or an ACL opens anything in the bucket to every client or every user. Object ACLs do not count. */
+export function isPublicBucket(context: ContainerContext): boolean {
+  enforce(context, 'administer', 's3:GetBucketPolicyStatus');
+  const headers = headersOf(context);
+  const { policy } = context.found;
+  const [read, write] = [aclOf(headers, 'read'), aclOf(headers, 'write')];
+  if (opensToAnyReferrer(read) || [...read, ...write].includes('*:*')) return true;
+  return headers[CANNED_ACL_HEADER] !== undefined || (policy !== undefined && isPublicPolicy(policy));
+}
+
+/** A container ACL that lets every client or user list counts as the corresponding canned ACL. */
+export function getBucketAcl(context: ContainerContext): CannedAcl {
+  enforce(context, 'administer', 's3:GetBucketAcl');
+  const headers = headersOf(context);
+  const [canned, read] = [headers[CANNED_ACL_HEADER] as CannedAcl | undefined, aclOf(headers, 'read')];
+  if (canned !== 'public-read-write' && opensToAnyReferrer(read) && read.includes('.rlistings')) return 'public-read';
+  return canned ?? (read.includes('*:*') ? 'authenticated-read' : 'private');
+}
+
+/** Also removes the public entries of the container ACLs. Those for named users stay, because S3 does not show them. */
+export async function putBucketAcl(opened: ContainerContext, acl: CannedAcl): Promise<void> {
+  const { account, container } = opened.resource;
+  const requested = withConditionValues(opened, { 's3:x-amz-acl': acl });
+  // The body of the request may have taken long, and an entry that was revoked meanwhile must not return.
+  const context = await openOther(requested, 'administer', opened.resource, 's3:PutBucketAcl');
+  const headers: Record<string, string> = { ...cannedAclHeaders(acl) };
+  for (const action of ['read', 'write'] as const) {
+    const entries = aclOf(headersOf(context), action);
+    if (entries.some(isPublicEntry))
+      headers[`x-container-${action}`] = entries.filter((entry) => !isPublicEntry(entry)).join(',');
+  }
+  unlessRefused(await context.core.index.changeContainer({ account, container, headers, mayCreate: false }));
+}
+
+export const cannedAclHeaders = (acl: CannedAcl): Headers => ({ [CANNED_ACL_HEADER]: acl === 'private' ? '' : acl });
+
+function headersOf({ core, resource, found }: ContainerContext): Headers {
+  if (found.container === null && !isVirtual(core, resource)) throw new ObjectError('no-container');
+  return found.container?.headers ?? {};
+}

@@ -1,0 +1,47 @@
+/** Finds the policy that applies to a request. */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Resource } from '../auth/authorize.ts';
+import { readConfiguration } from '../buckets/configuration-cache.ts';
+import type { ObjectCalls, StatResult } from '../calls.ts';
+import type { Lookup } from '../policy/decision.ts';
+import { InvalidPolicy } from '../policy/document.ts';
+import { parsePolicy } from '../policy/parse.ts';
+import type { Policy } from '../policy/policy.ts';
+
+const MAX_REMEMBERED = 10_000;
+
+export const hasPolicy = ({ container }: StatResult): boolean => container?.configurations?.policy !== undefined;
+
+/** Fails with `corrupt` if the policy is lost, because it may have had a Deny. */
+export async function withPolicy(index: ObjectCalls, { account, container }: Resource, found: StatResult) {
+  const place = { account, container: container ?? '' };
+  const policy = await readConfiguration({ index }, place, found.container, 'policy', parseStoredPolicy);
+  return (policy === null ? found : { ...found, policy }) as Lookup;
+}
+
+export function parseStoredPolicy(text: string): Policy {
+  try {
+    return parsePolicy(text);
+  } catch (error) {
+    if (!(error instanceof InvalidPolicy)) throw error;
+    throw new ArchipelagoError('corrupt', `a stored bucket policy is invalid: ${error.message}`, {
+      hint: 'an owner of the account must set it again, or delete it',
+    });
+  }
+}
+
+/**
+ * The containers in which a gateway has found a policy after an upload without a lookup. The commit of each further such
+ * upload would be refused too. This is only a hint.
+ */
+const guarded = new WeakMap<ObjectCalls, Set<string>>();
+
+export const isKnownToHavePolicy = (index: ObjectCalls, { account, container }: Resource): boolean =>
+  guarded.get(index)?.has(`${account}/${container}`) ?? false;
+
+export function rememberPolicy(index: ObjectCalls, { account, container }: Resource, isPresent: boolean): void {
+  const known = guarded.get(index) ?? new Set();
+  if (known.size >= MAX_REMEMBERED) known.clear();
+  if (isPresent) guarded.set(index, known.add(`${account}/${container}`));
+  else known.delete(`${account}/${container}`);
+}

@@ -1,0 +1,148 @@
+/** Canned ACLs and anonymous requests. */
+import { GetBucketAclCommand, GetObjectAclCommand, PutBucketAclCommand } from '@aws-sdk/client-s3';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { S3Error } from '../../../src/gateway/s3/errors.ts';
+import { aclInDocument, aclInHeaders, renderAcl } from '../../../src/gateway/s3/grants.ts';
+import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
+import { xmlResponse } from '../../../src/gateway/s3/xml-output.ts';
+import { type IndexCaller, isExposed } from '../../../src/objects/index.ts';
+import { send } from '../swift/client.ts';
+import { raw, statusOf, store } from './access.ts';
+import { s3World } from './world.ts';
+
+const ALL_USERS = 'http://acs.amazonaws.com/groups/global/AllUsers';
+const CANNED = ['private', 'authenticated-read', 'public-read', 'public-read-write'] as const;
+const acl = (value: string) => ({ headers: { 'x-amz-acl': value } });
+
+describe('the ACL of a bucket', () => {
+  it.each([
+    ['private', [403, 403, 403, 403, 403]],
+    ['authenticated-read', [200, 403, 403, 403, 403]],
+    ['public-read', [200, 200, 404, 403, 403]],
+    ['public-read-write', [200, 200, 404, 403, 200]],
+  ])('%s opens listing and writing, but no object', async (canned, statuses) => {
+    const world = await s3World();
+    await store(world, 'a');
+    await raw(world, 'anna', 'PUT /bucket?acl', acl('public-read-write'));
+    expect(await statusOf(world, 'anna', 'PUT /bucket?acl', acl(canned))).toBe(200);
+    expect([
+      (await world.viaSwift({ method: 'GET', path: 'demo/bucket' }, 'bob')).status,
+      await statusOf(world, 'anonymous', 'GET /v1/AUTH_demo/bucket').then((status) => (status === 401 ? 403 : status)),
+      await statusOf(world, 'anonymous', 'GET /bucket/missing'),
+      await statusOf(world, 'anonymous', 'GET /bucket/a'),
+      await statusOf(world, 'anonymous', 'PUT /bucket/b', { body: 'b' }),
+    ]).toEqual(statuses);
+    expect(await statusOf(world, 'anonymous', 'PUT /bucket/c', acl('public-read'))).toBe(403);
+  });
+
+  it('shows a public container ACL, and private removes it but keeps named users', async () => {
+    const world = await s3World();
+    const headers = { 'x-container-read': '.r:*,other:bob,.rlistings', 'x-container-write': '*:*' };
+    await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers });
+    const { Owner, Grants = [] } = await world.anna.send(new GetBucketAclCommand({ Bucket: 'bucket' }));
+    expect(Grants.map(({ Grantee }) => Grantee?.URI ?? Grantee?.ID)).toEqual([ALL_USERS, 'demo']);
+    await world.anna.send(
+      new PutBucketAclCommand({ Bucket: 'bucket', AccessControlPolicy: { Owner, Grants: Grants.slice(1) } }),
+    );
+    const after = (await world.viaSwift({ method: 'HEAD', path: 'demo/bucket' })).headers;
+    expect([after['x-container-read'], after['x-container-write']]).toEqual(['other:bob', undefined]);
+  });
+});
+
+describe('a public object', () => {
+  it('is readable in both protocols until it is made private or replaced', async () => {
+    const world = await s3World();
+    const read = async () => [
+      await statusOf(world, 'anonymous', 'GET /bucket/a'),
+      (await send(world.swift, { method: 'GET', path: 'demo/bucket/a' })).status,
+    ];
+    await raw(world, 'anna', 'PUT /bucket/a', { ...acl('public-read'), body: '<script>' });
+    expect(await read()).toEqual([200, 200]);
+    const { Grants } = await world.anna.send(new GetObjectAclCommand({ Bucket: 'bucket', Key: 'a' }));
+    expect(Grants?.[0]).toEqual({ Grantee: { Type: 'Group', URI: ALL_USERS }, Permission: 'READ' });
+    const ask = ((name: 'look', request: never) => world.objects[name](request)) as IndexCaller;
+    expect(await isExposed(ask, { account: 'demo', container: 'bucket', name: 'a' }, [])).toBe(true);
+    expect((await raw(world, 'anonymous', 'GET /bucket/a')).headers['x-content-type-options']).toBe('nosniff');
+    expect(await statusOf(world, 'anonymous', 'GET /bucket/a?response-content-type=text/html')).toBe(400);
+    for (const line of ['GET /bucket/a?acl', 'GET /bucket/a?tagging', 'GET /bucket/missing', 'DELETE /bucket/a'])
+      expect(await statusOf(world, 'anonymous', line), line).toBe(403);
+    await raw(world, 'anna', 'PUT /bucket/a?acl', acl('bucket-owner-full-control'));
+    expect(await read()).toEqual([403, 401]);
+    await raw(world, 'anna', 'PUT /bucket/a?acl', acl('public-read'));
+    expect(await read()).toEqual([200, 200]);
+    await store(world, 'a');
+    expect(await read()).toEqual([403, 401]);
+  });
+
+  it('has private copies and private old versions', async () => {
+    const world = await s3World();
+    await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers: { 'x-versions-enabled': 'true' } });
+    const [first] = await store(world, 'a');
+    await raw(world, 'anna', 'PUT /bucket/a?acl', acl('public-read'));
+    await raw(world, 'anna', 'PUT /bucket/copy', { headers: { 'x-amz-copy-source': 'bucket/a' } });
+    expect(await statusOf(world, 'anonymous', `GET /bucket/a?versionId=${first}`)).toBe(200);
+    await raw(world, 'anna', 'PUT /bucket/a', {
+      headers: { 'x-amz-copy-source': 'bucket/copy', 'x-amz-acl': 'public-read' },
+    });
+    const statuses = ['a', 'copy', `a?versionId=${first}`].map((path) =>
+      statusOf(world, 'anonymous', `GET /bucket/${path}`),
+    );
+    expect(await Promise.all(statuses)).toEqual([200, 403, 403]);
+  });
+
+  it('cannot be made by a user who may only write', async () => {
+    const world = await s3World();
+    await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers: { 'x-container-write': 'demo:carl' } });
+    expect(await statusOf(world, 'carl', 'PUT /bucket/a', acl('private'))).toBe(200);
+    for (const path of ['a', 'a?acl'])
+      expect(await statusOf(world, 'carl', `PUT /bucket/${path}`, acl('public-read'))).toBe(403);
+  });
+});
+
+it('refuses a bucket of another account than the expected one', async () => {
+  const world = await s3World();
+  await store(world, 'a');
+  const copy = (header: string, owner: string) =>
+    statusOf(world, 'anna', 'PUT /bucket/b', { headers: { 'x-amz-copy-source': 'bucket/a', [header]: owner } });
+  for (const header of ['x-amz-expected-bucket-owner', 'x-amz-source-expected-bucket-owner'])
+    expect([await copy(header, 'other'), await copy(header, 'demo')]).toEqual([403, 200]);
+});
+
+describe('grants', () => {
+  function parse(headers: Record<string, string>) {
+    try {
+      return aclInHeaders({ headers }, 'demo');
+    } catch (error) {
+      if (error instanceof S3Error) return error.code;
+      throw error;
+    }
+  }
+
+  it.each([
+    [{ 'x-amz-grant-read': `uri="${ALL_USERS}", id=demo`, 'x-amz-grant-full-control': 'id="demo"' }, 'public-read'],
+    [{ 'x-amz-grant-read': 'id=other' }, 'NotImplemented'],
+    [{ 'x-amz-grant-write-acp': `uri=${ALL_USERS}` }, 'NotImplemented'],
+    [{ 'x-amz-grant-read': 'id=demo', 'x-amz-acl': 'private' }, 'InvalidRequest'],
+    [{ 'x-amz-acl': 'constructor' }, 'InvalidArgument'],
+  ])('%j give %s', (headers, expected) => expect(parse(headers)).toBe(expected));
+
+  it('in any header never publish without naming all users', () => {
+    const part = fc.oneof(fc.constantFrom('id', 'uri', '=', '"', ',', ' ', 'demo', ALL_USERS), fc.string());
+    const property = fc.property(fc.array(part), (parts) => {
+      const value = parts.join('');
+      if (parse({ 'x-amz-grant-read': value }) === 'public-read') expect(value).toMatch(/uri *= *"?http/);
+    });
+    fc.assert(property, { numRuns: 1000 });
+  });
+
+  it('are read back from the XML of each canned ACL, only for its owner', () => {
+    const property = fc.property(fc.constantFrom(...CANNED), fc.stringMatching(/^[\w.-]{1,64}$/), (canned, owner) => {
+      const { body } = xmlResponse('AccessControlPolicy', renderAcl(canned, owner));
+      const document = parseXml(Buffer.from(body), 'AccessControlPolicy');
+      expect(aclInDocument(document, owner)).toBe(canned);
+      expect(() => aclInDocument(document, `${owner}2`)).toThrow('owner');
+    });
+    fc.assert(property, { numRuns: 50 });
+  });
+});
