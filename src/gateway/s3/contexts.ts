@@ -5,12 +5,39 @@ import { conditionValuesOf } from '../object-http/condition-values.ts';
 import { S3Error } from './errors.ts';
 import { type Access, headerOf, type S3Request } from './request.ts';
 
+const EXPECTED_OWNER = 'x-amz-expected-bucket-owner';
+
 export async function openContext(request: S3Request, access: Access): Promise<core.RequestContext> {
-  const { identity, credentials, bucket, key, query } = request;
-  const account = bucket === null || access.isInOwnAccount ? identity?.account : await accountOf(request, bucket);
-  if (account === undefined) throw new S3Error('AccessDenied', 'The request must be signed.');
-  checkOwner(request, 'x-amz-expected-bucket-owner', account);
-  return core.openRequest(request.core, credentials, identity, {
+  const { identity, bucket, ownBuckets } = request;
+  if (bucket === null || access.isInOwnAccount) {
+    if (identity === null) throw new S3Error('AccessDenied', 'The request must be signed.');
+    return openIn(identity.account, request, access);
+  }
+  if (identity !== null && ownBuckets.has(identity.account, bucket)) {
+    const context = await openIn(identity.account, request, access);
+    // A request that skips the lookup has no records at all.
+    if (context.found.container !== null || context.found.account === null) return context;
+    ownBuckets.forget(identity.account, bucket);
+  }
+  const account = await accountOf(request, bucket);
+  if (account === identity?.account) ownBuckets.remember(account, bucket);
+  return openIn(account, request, access);
+}
+
+/**
+ * Any tenant can claim the name that an operator's job uses. The operator's role would then let that job upload to the
+ * tenant's bucket, or empty it. For a change, the role therefore counts only if the request names the owner.
+ */
+function identityIn(account: string, request: S3Request): core.Identity | null {
+  const { identity, method } = request;
+  if (!identity?.isOperator || identity.account === account || method === 'GET' || method === 'HEAD') return identity;
+  return headerOf(request, EXPECTED_OWNER) === account ? identity : { ...identity, isOperator: false };
+}
+
+function openIn(account: string, request: S3Request, access: Access): Promise<core.RequestContext> {
+  const { credentials, bucket, key, query } = request;
+  checkOwner(request, EXPECTED_OWNER, account);
+  return core.openRequest(request.core, credentials, identityIn(account, request), {
     action: access.action,
     permission: (query.has('versionId') && access.versionPermission) || access.permission,
     conditionValues: conditionValuesOf(request, query),

@@ -63,19 +63,25 @@ export function checksumHeaders(checksum: core.Checksum | undefined): HttpRespon
 
 export const checksumType = ({ value }: core.Checksum) => (value.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT');
 
-/** Deleting what does not exist succeeds. */
 async function deleteObject(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
   const version = versionIdOf(request);
-  const conditions = parseConditions(request.headers);
+  const marker = await removeObject(request, context, version, parseConditions(request.headers));
+  if (marker !== null) return empty(204, markerHeaders(marker));
+  return empty(204, version === undefined ? {} : { 'x-amz-version-id': version });
+}
+
+/** Returns the delete marker that was added or deleted, or null. Deleting what does not exist succeeds. */
+export async function removeObject(
+  _request: S3Request,
+  context: core.ObjectContext,
+  version: core.VersionId | undefined,
+  conditions: core.Conditions,
+): Promise<core.VersionId | null> {
   try {
-    if (version === undefined) {
-      const marker = await core.deleteObject(context, conditions);
-      return empty(204, marker === null ? {} : markerHeaders(marker.version));
-    }
-    const { wasMarker } = await core.deleteVersion(context, version, conditions);
-    return empty(204, wasMarker ? markerHeaders(version) : { 'x-amz-version-id': version });
+    if (version === undefined) return (await core.deleteObject(context, conditions))?.version ?? null;
+    return (await core.deleteVersion(context, version, conditions)).wasMarker ? version : null;
   } catch (error) {
-    if (isRefusal(error, 'no-object')) return empty(204);
+    if (isRefusal(error, 'no-object')) return null;
     throw error;
   }
 }

@@ -2,11 +2,13 @@
 import type * as core from '../../objects/index.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import type { Authenticated } from './auth/authenticate.ts';
+import type { OwnBuckets } from './buckets/own-buckets.ts';
 import type { Target } from './target.ts';
 
 /** `headers` include the `x-amz-*` parameters of the query, where presigned URLs carry them. */
 export interface S3Request extends Omit<HttpRequest, 'body'>, Target, Authenticated {
   readonly core: core.ObjectCore;
+  readonly ownBuckets: OwnBuckets;
   readonly requestId: string;
 }
 

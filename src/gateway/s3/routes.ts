@@ -2,6 +2,10 @@
 
 import type { HttpRequest } from '../object-http/exchange.ts';
 import { ACL_ROUTES } from './acls.ts';
+import { BUCKET_ROUTES } from './buckets/buckets.ts';
+import { LISTING_ROUTES } from './buckets/listings.ts';
+import { MULTI_DELETE_ROUTES } from './buckets/multi-delete.ts';
+import { BUCKET_TAG_ROUTES } from './buckets/tagging.ts';
 import { COPY_ROUTES } from './copies.ts';
 import { DOWNLOAD_ROUTES } from './downloads.ts';
 import { OBJECT_TAG_ROUTES } from './object-tags.ts';
@@ -13,8 +17,12 @@ import type { Target } from './target.ts';
 export const ROUTES: readonly Route[] = [
   // One line for each feature.
   ACL_ROUTES,
+  BUCKET_ROUTES,
+  BUCKET_TAG_ROUTES,
   COPY_ROUTES,
   DOWNLOAD_ROUTES,
+  LISTING_ROUTES,
+  MULTI_DELETE_ROUTES,
   OBJECT_ROUTES,
   OBJECT_TAG_ROUTES,
   POLICY_ROUTES,

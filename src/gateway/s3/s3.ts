@@ -4,6 +4,7 @@ import * as core from '../../objects/index.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { authenticate } from './auth/authenticate.ts';
+import { OwnBuckets } from './buckets/own-buckets.ts';
 import { openContext } from './contexts.ts';
 import { errorResponse, S3Error } from './errors.ts';
 import type { Route, S3Request } from './request.ts';
@@ -30,10 +31,12 @@ export interface S3Options {
 export class S3 implements http.ProtocolHandler {
   private readonly core: core.ObjectCore;
   private readonly domain: string | null;
+  private readonly ownBuckets: OwnBuckets;
 
   constructor(objectCore: core.ObjectCore, { domain }: S3Options) {
     this.core = objectCore;
     this.domain = domain;
+    this.ownBuckets = new OwnBuckets(objectCore.clock);
   }
 
   /** Whether the request is for S3 rather than for Swift, which shares the port. */
@@ -80,7 +83,7 @@ export class S3 implements http.ProtocolHandler {
     await core.requireUpgrade(this.core);
     const target = parseTarget(request, this.domain);
     const authenticated = await authenticate(request, target, this.core, this.domain);
-    return { ...request, ...target, ...authenticated, core: this.core, requestId };
+    return { ...request, ...target, ...authenticated, core: this.core, ownBuckets: this.ownBuckets, requestId };
   }
 }
 

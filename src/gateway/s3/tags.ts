@@ -11,7 +11,11 @@ const MAX_VALUE_LENGTH = 256;
 
 /** Parses a `Tagging` element. The result is sorted by key. */
 export function parseTagging(tagging: XmlElement, maxTags: number): Tag[] {
-  return checked(tagging.only('TagSet').required('TagSet').only('Tag').children.map(parseTag), maxTags);
+  return parseTagSet(tagging.only('TagSet').required('TagSet'), maxTags);
+}
+
+export function parseTagSet(tagSet: XmlElement, maxTags: number): Tag[] {
+  return checked(tagSet.only('Tag').children.map(parseTag), maxTags);
 }
 
 export function parseTag(tag: XmlElement): Tag {

@@ -3,7 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { readConfiguration } from '../buckets/configuration-cache.ts';
 import { type ConfigurationKind, MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, requireUpgrade } from './context.ts';
+import { enforce, isVirtual, requireUpgrade } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export { readConfiguration };
@@ -11,10 +11,8 @@ export { readConfiguration };
 /** Returns the text of a configuration to a client that may administer the container. */
 export async function getConfiguration(context: ContainerContext, kind: ConfigurationKind): Promise<string | null> {
   const { core, resource, found } = context;
-  // A virtual container is read-only, which refuses `administer`, and has no configurations.
-  const isVirtual = core.virtual.has(resource.container);
-  enforce(isVirtual ? { ...context, resource: { ...resource, container: null } } : context, 'administer');
-  if (found.container === null && !isVirtual) throw new ObjectError('no-container');
+  enforce(context, 'administer');
+  if (found.container === null && !isVirtual(core, resource)) throw new ObjectError('no-container');
   return readConfiguration(core, resource, found.container, kind, String);
 }
 

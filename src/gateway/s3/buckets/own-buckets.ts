@@ -1,0 +1,33 @@
+/**
+ * The containers that their own account has used recently. They need no index call to find their account.
+ *
+ * A stale entry directs a request to the caller's own account, where it fails with `NoSuchBucket`. The bucket of
+ * another account is never remembered, because its name may pass to a third tenant.
+ */
+import type { Clock } from '../../../base/index.ts';
+
+const REMEMBERED_MS = 1000;
+const MAX_REMEMBERED = 10_000;
+
+export class OwnBuckets {
+  private readonly clock: Clock;
+  /** By `ACCOUNT/BUCKET`. */
+  private readonly untilMs = new Map<string, number>();
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  has(account: string, bucket: string): boolean {
+    return (this.untilMs.get(`${account}/${bucket}`) ?? 0) > this.clock.nowMs();
+  }
+
+  remember(account: string, bucket: string): void {
+    if (this.untilMs.size >= MAX_REMEMBERED) this.untilMs.clear();
+    this.untilMs.set(`${account}/${bucket}`, this.clock.nowMs() + REMEMBERED_MS);
+  }
+
+  forget(account: string, bucket: string): void {
+    this.untilMs.delete(`${account}/${bucket}`);
+  }
+}
