@@ -40,7 +40,7 @@ function openIn(account: string, request: S3Request, access: Access): Promise<co
   return core.openRequest(request.core, credentials, identityIn(account, request), {
     action: access.action,
     permission: (query.has('versionId') && access.versionPermission) || access.permission,
-    conditionValues: conditionValuesOf(request, query),
+    conditionValues: valuesOf(request),
     resource: { account, container: bucket, name: key },
     mayDefer: access.mayDefer?.(request) ?? false,
   });
@@ -56,4 +56,10 @@ export async function accountOf(request: S3Request, bucket: string): Promise<str
 export function checkOwner(request: S3Request, header: string, account: string): void {
   if ((headerOf(request, header) || account) !== account)
     throw new S3Error('AccessDenied', `The bucket does not belong to the account in ${header}.`);
+}
+
+/** Only the request that creates a multipart upload has its ACL. */
+function valuesOf(request: S3Request): core.ConditionValues {
+  const values = conditionValuesOf(request, request.query);
+  return request.query.has('uploadId') ? (key) => (key === 's3:x-amz-acl' ? null : values(key)) : values;
 }

@@ -19,11 +19,15 @@ export const TAG_KEY = 's3:ExistingObjectTag/';
 
 export type ConditionKey = keyof typeof KEY_TYPES | `${typeof TAG_KEY}${string}`;
 
-/** Returns the value of a condition key for one request, or undefined if the request has none. */
-export type ConditionValues = (key: ConditionKey) => string | undefined;
+/**
+ * Returns the value of a condition key for one request, or undefined if the request has none. Null means that the
+ * request continues another one, which has met the conditions on this key.
+ */
+export type ConditionValues = (key: ConditionKey) => string | undefined | null;
 
 export interface Condition {
-  readonly isMet: (values: ConditionValues) => boolean;
+  readonly key: ConditionKey;
+  readonly isMet: (value: string | undefined) => boolean;
   /** Whether only clients from a private or small network meet it. */
   readonly limitsNetwork: boolean;
 }
@@ -57,8 +61,8 @@ function parseCondition(operator: string, key: ConditionKey, given: Json, compil
   const element = `The condition on ${quote(key)}`;
   if (operator === 'Null') {
     const wanted = booleansOf(given, element);
-    const isMet = (values: ConditionValues) => wanted.includes(String(values(key) === undefined));
-    return { isMet, limitsNetwork: false };
+    const isMet = (value: string | undefined) => wanted.includes(String(value === undefined));
+    return { key, isMet, limitsNetwork: false };
   }
   const [known, notString, comparison, notAddress, address, , ifExists] = OPERATOR.exec(operator) ?? [];
   if (known === undefined) throw new InvalidPolicy(`The condition operator ${quote(operator)} is not supported.`);
@@ -71,8 +75,8 @@ function parseCondition(operator: string, key: ConditionKey, given: Json, compil
   const isNegated = (notString ?? notAddress) !== undefined;
   const isMetIfAbsent = isNegated || ifExists !== undefined;
   return {
-    isMet(values: ConditionValues) {
-      const value = values(key);
+    key,
+    isMet(value: string | undefined) {
       return value === undefined ? isMetIfAbsent : matches(value.slice(0, MAX_VALUE_LENGTH)) !== isNegated;
     },
     limitsNetwork: !isMetIfAbsent && ranges?.every(({ bits, family }) => bits >= MIN_PRIVATE_BITS[family]) === true,

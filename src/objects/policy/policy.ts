@@ -37,7 +37,10 @@ export function hasStatement({ statements }: Policy, effect: Statement['effect']
       statement.permissions.has(permission) &&
       (statement.principals.has(ANYONE) || principals.some((each) => statement.principals.has(each))) &&
       statement.resources.some((matches) => matches(path)) &&
-      statement.conditions.every(({ isMet }) => isMet(values)),
+      statement.conditions.every(({ key, isMet }) => {
+        const value = values(key);
+        return value === null ? effect === 'Allow' : isMet(value);
+      }),
   );
 }
 

@@ -38,7 +38,12 @@ interface SourceRange extends ByteRange {
 /** The range is read even if it is shared, because clients expect its MD5 as the ETag of the part. */
 export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<StoredPart & { source: StoredObject }> {
   const { number, from, version, conditions } = copy;
-  const opened = await openOther(upload.context, 'read', from);
+  const opened = await openOther(
+    upload.context,
+    'read',
+    from,
+    version === undefined ? undefined : 's3:GetObjectVersion',
+  );
   const selected = version === undefined ? opened : await openVersion(opened, version);
   const source = await getObject(selected);
   const range = copy.range ?? { start: 0, end: source.bytes };
