@@ -18,6 +18,7 @@ import type { UsageCalls } from './index/account-usage.ts';
 import type { ScanCalls } from './index/content-scan.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
+import type { LifecycleSubject } from './lifecycle/rules.ts';
 import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion } from './multipart/calls.ts';
 import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
@@ -167,6 +168,8 @@ export interface SnapshotCopy extends Commit, Pick<ObjectRecord, 'checksum' | 'a
 }
 
 export interface Committed extends VersionFields {
+  /** Present for a new object in a container with lifecycle rules. */
+  readonly lifecycle?: LifecycleSubject;
   readonly etag: string;
   readonly modifiedAtMs: number;
 }

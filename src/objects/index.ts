@@ -4,6 +4,7 @@ export { Authentication, type Identity, REVOCATION_MS } from './auth/authenticat
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export { RateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
+export { decodeRules, encodeRules, isCount, isText, listOf, shape } from './buckets/stored-rules.ts';
 export type {
   Committed,
   DeleteTarget,
@@ -60,6 +61,16 @@ export { type SnapshotReferences, snapshotReferences } from './index/kept-snapsh
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export type { ObjectRange } from './index/piece-maps.ts';
 export { type IndexRequest, IndexRequests, upgradeCheck } from './index-requests.ts';
+export {
+  currentExpiry,
+  DAY_MS,
+  decodeLifecycle,
+  encodeLifecycle,
+  type LifecycleFilter,
+  type LifecycleRule,
+  type LifecycleSubject,
+  lifecycleSubject,
+} from './lifecycle/rules.ts';
 export type { ListedPart, ListedUpload } from './multipart/calls.ts';
 export { objectParts } from './multipart/object-parts.ts';
 export { MULTIPART_LIMITS, type UploadSettings } from './multipart/records.ts';

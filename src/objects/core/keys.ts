@@ -10,6 +10,7 @@
  *     e ACCOUNT 0 CONTAINER 0 NAME 0 ID 0 NUMBER   a part of a multipart upload; from feature level 4
  *     f ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload that has ended; from feature level 4
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
+ *     j                                        the progress of the lifecycle walk; from feature level 4
  *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy; from feature level 4
  *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
@@ -45,6 +46,7 @@ export interface ObjectKey {
 }
 
 export const TOMBSTONES = Buffer.from('g');
+export const LIFECYCLE_PROGRESS = Buffer.from('j');
 export const POSTED = Buffer.from('n');
 export const TENURES = Buffer.from('q');
 export const RECEIPTS = Buffer.from('r');
@@ -121,6 +123,12 @@ export function parseExpiryKey(found: Uint8Array): { readonly seconds: number; r
     SEPARATOR,
   );
   return { seconds: Number(seconds), place: { account, container, name } };
+}
+
+/** Takes any key that has the full name of an object after its letter. */
+export function placeOf(found: Uint8Array): ObjectKey {
+  const [account = '', container = '', name = ''] = textOf(found.subarray(1)).split(SEPARATOR);
+  return { account, container, name };
 }
 
 export function parseTombstoneKey(tombstone: Uint8Array): { readonly upload: string; readonly place: ObjectKey } {

@@ -11,6 +11,7 @@ import { listKey, objectKey } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
 import { hasPieces, lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+import { lifecycleSubject } from '../lifecycle/rules.ts';
 import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
 import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
@@ -170,7 +171,9 @@ export class ObjectCommits {
       if (completed) endUpload(step, this.service.clock, completed, stored);
       if (after.attributes?.isPublic) claimBucket(step, key);
       if (moved) replaceObject(this.service, step, readObject(step, moved, this.service.clock), null);
-      return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? committed(stored);
+      const lifecycle = lifecycleSubject(state.container, name, stored);
+      const result = lifecycle === undefined ? committed(stored) : { ...committed(stored), lifecycle };
+      return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? result;
     });
   }
 }

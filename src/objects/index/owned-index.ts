@@ -1,8 +1,10 @@
 /** The open object index during one ownership: the calls that it serves, and its periodic maintenance. */
+
 import { type Epoch, nextTurn, type Timer } from '../../base/index.ts';
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import { LifecycleWalk } from '../lifecycle/walk.ts';
 import { accountUsage } from './account-usage.ts';
 import { scanContents } from './content-scan.ts';
 import { DiskMaps } from './disk-maps.ts';
@@ -32,6 +34,7 @@ export class OwnedIndex {
   private readonly space: IndexSpace;
   private readonly service: ObjectService;
   private readonly pieceMaps: PieceMaps;
+  private readonly lifecycle: LifecycleWalk;
   private checkpointedAtMs: number;
   private hasDroppedUnnamed = false;
   private timer: Timer | null = null;
@@ -69,6 +72,7 @@ export class OwnedIndex {
     });
     const maps = new DiskMaps({ table, generations, findDisk: (query) => findDisk(service, query) });
     this.pieceMaps = new PieceMaps({ table, generations, index: service, clock });
+    this.lifecycle = new LifecycleWalk(service, log);
     [this.context, this.epoch, this.table] = [context, epoch, table];
     [this.generations, this.space, this.service] = [generations, space, service];
     this.checkpointedAtMs = clock.nowMs();
@@ -121,7 +125,7 @@ export class OwnedIndex {
       await this.removeOrphanedHashmaps();
     }
     if (this.isStopped || context.level() < RECEIPTS_LEVEL) return;
-    const recorded = service.recordTime(startedMs);
+    const recorded = service.recordTime(startedMs).then(() => this.lifecycle.run(() => this.isStopped));
     // A release must not mark the index clean before these changes are durable.
     const ended = Promise.allSettled([recorded]);
     this.inFlight.add(ended);

@@ -8,6 +8,7 @@ import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes
 import { claimantOf, configurationOf } from '../buckets/records.ts';
 import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
 import { hashmapPageOf } from '../index/stored-hashmaps.ts';
+import { progressOf } from '../lifecycle/progress.ts';
 import { endedOf, uploadOf } from '../multipart/records.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
@@ -25,6 +26,7 @@ export const KINDS = {
   f: { title: 'ended multipart uploads', parts: 4, decode: endedOf },
   g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
   h: { title: 'block hashes', parts: 2, decode: hashOf },
+  j: { title: 'lifecycle progress', parts: 1, decode: progressOf },
   k: { title: 'bucket configurations', parts: 3, decode: configurationOf },
   l: { title: 'piece lists', parts: 2, decode: listOrPageOf },
   m: { title: 'computed hashmaps', parts: 5, decode: hashmapPageOf },

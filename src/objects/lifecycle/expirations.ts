@@ -1,0 +1,176 @@
+/**
+ * Applies one bucket's rules to the entries that a scan has returned. A scan only selects candidates: the step that
+ * removes one reads the rules' revision, the version and all that its expiry depends on again.
+ */
+import type { TableEntry } from '../../mapper/index.ts';
+import { containerOf } from '../codec.ts';
+import { containerKey, type ObjectKey, objectKey, placeOf } from '../core/keys.ts';
+import type { ContainerRecord, ObjectRecord } from '../core/records.ts';
+import { numberOf } from '../core/versions.ts';
+import type { ObjectService } from '../index/object-service.ts';
+import { OldVersions } from '../index/old-versions.ts';
+import { bury, replaceObject } from '../index/replace-object.ts';
+import { parseUploadKey, uploadKey, uploadOf } from '../multipart/records.ts';
+import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
+import { objectOf } from '../object-codec.ts';
+import { historyKey, historyOf, oldVersionOf, type VersionHistory, versionKey } from '../version-codec.ts';
+import {
+  candidateOf,
+  currentExpiry,
+  type Expiry,
+  type LifecycleRule,
+  markerExpiry,
+  noncurrentExpiry,
+  uploadExpiry,
+} from './rules.ts';
+
+export interface Judgement {
+  readonly rules: readonly LifecycleRule[];
+  readonly revision: string;
+  /** See `time.ts` for both. */
+  presentMs(): number;
+  writtenMs(stampMs: number): number;
+}
+
+/**
+ * What a walk has seen of one name, from its newest version down. Any newer version proves that an old one has been
+ * noncurrent since that was written, so missing some of them can only delay an expiry.
+ */
+export interface NewerVersions {
+  readonly name: string;
+  readonly history: VersionHistory;
+  /** The oldest of them that stays. */
+  successor: Pick<ObjectRecord, 'version' | 'modifiedAtMs'> | null;
+  /** The numbers of the noncurrent ones that stay and have data, as many as any rule keeps. */
+  readonly kept: number[];
+}
+
+export class Expirations {
+  private readonly service: ObjectService;
+  private readonly judgement: Judgement;
+
+  constructor(service: ObjectService, judgement: Judgement) {
+    this.service = service;
+    this.judgement = judgement;
+  }
+
+  /** Deletes as a request without a version id does: with versioning, it adds a delete marker. */
+  async ofObjects(entries: readonly TableEntry[]): Promise<void> {
+    const { service } = this;
+    const due = entries.filter((entry) => this.isObjectDue(placeOf(entry.key).name, objectOf(entry)));
+    await settleAll(
+      due.map(({ key }) =>
+        service.onObject(placeOf(key), null, [], (step, state) => {
+          if (this.hasRules(state.container) && this.isObjectDue(state.key.name, state.object))
+            replaceObject(service, step, state, null);
+          return null;
+        }),
+      ),
+    );
+  }
+
+  async ofUploads(entries: readonly TableEntry[]): Promise<void> {
+    const { steps, clock } = this.service;
+    const due = entries.filter((entry) => this.isUploadDue(entry)).map(({ key }) => parseUploadKey(key));
+    await settleAll(
+      due.map((key) =>
+        steps.run(null, uploadKeys(key), (step) => {
+          const container = containerOf(step.get(containerKey(key.account, key.container)));
+          if (this.hasRules(container) && this.isUploadDue(step.get(uploadKey(key)))) endUpload(step, clock, key, null);
+          return null;
+        }),
+      ),
+    );
+  }
+
+  /** `seen` is the result for the preceding entries, because a name can have any number of versions. */
+  async ofOldVersions(entries: readonly TableEntry[], seen: NewerVersions | null): Promise<NewerVersions | null> {
+    const mostKept = Math.max(...this.judgement.rules.map(({ noncurrent }) => noncurrent?.keptVersions ?? 0));
+    const removals: (() => Promise<unknown>)[] = [];
+    let newer = seen;
+    for (const entry of entries) {
+      const key = placeOf(entry.key);
+      const version = oldVersionOf(entry);
+      if (version === null) continue;
+      if (newer?.name !== key.name) newer = await this.startName(key);
+      const { history, successor, kept } = newer;
+      const number = numberOf(version);
+      if (this.isOldVersionDue(key.name, version, history, successor, kept.length)) {
+        const proof = { successor: successor && numberOf(successor), kept: [...kept] };
+        removals.push(() => this.removeOldVersion(key, number, proof));
+      } else {
+        newer.successor = { version: number, modifiedAtMs: version.modifiedAtMs };
+        if (!version.isMarker && kept.length < mostKept) kept.push(number);
+      }
+    }
+    await settleAll(removals.map((remove) => remove()));
+    return newer;
+  }
+
+  private async startName(key: ObjectKey): Promise<NewerVersions> {
+    const { table } = this.service.options;
+    const [history, current] = await Promise.all([table.get(historyKey(key)), table.get(objectKey(key))]);
+    return { name: key.name, history: historyOf(history), successor: objectOf(current), kept: [] };
+  }
+
+  private removeOldVersion(key: ObjectKey, number: number, proof: { successor: number | null; kept: number[] }) {
+    const { service } = this;
+    const numbers = new Set([number, proof.successor ?? number, ...proof.kept]);
+    const keys = [historyKey(key), ...Array.from(numbers, (each) => versionKey(key, each))];
+    return service.onObject(key, null, keys, (step, { container, before }) => {
+      const old = new OldVersions(step, key);
+      const version = old.get(number);
+      if (version === null || !this.hasRules(container)) return null;
+      const successor = (proof.successor === null ? null : old.get(proof.successor)) ?? before;
+      const kept = proof.kept.filter((each) => old.get(each) !== null).length;
+      if (!this.isOldVersionDue(key.name, version, old.history, successor, kept)) return null;
+      // The version is noncurrent or the last one, so no predecessor takes its place.
+      old.take(version);
+      bury(service, step, key, version);
+      return null;
+    });
+  }
+
+  private hasRules(container: ContainerRecord | null): boolean {
+    return container?.configurations?.lifecycle === this.judgement.revision;
+  }
+
+  private isObjectDue(name: string, object: ObjectRecord | null): boolean {
+    const { rules, writtenMs } = this.judgement;
+    return (
+      object !== null && this.isDue(currentExpiry(rules, candidateOf(name, object), writtenMs(object.modifiedAtMs)))
+    );
+  }
+
+  private isUploadDue(entry: TableEntry | null): boolean {
+    const { rules, writtenMs } = this.judgement;
+    if (entry === null) return false;
+    return this.isDue(uploadExpiry(rules, placeOf(entry.key).name, writtenMs(uploadOf(entry)!.createdAtMs)));
+  }
+
+  private isOldVersionDue(
+    name: string,
+    version: ObjectRecord,
+    history: VersionHistory,
+    successor: NewerVersions['successor'],
+    newerVersions: number,
+  ): boolean {
+    const { rules, writtenMs } = this.judgement;
+    const ownMs = writtenMs(version.modifiedAtMs);
+    if (history.marker === numberOf(version))
+      return history.count === 1 && this.isDue(markerExpiry(rules, name, ownMs));
+    if (successor === null || numberOf(successor) <= numberOf(version)) return false;
+    const sinceMs = Math.max(ownMs, writtenMs(successor.modifiedAtMs));
+    return this.isDue(noncurrentExpiry(rules, candidateOf(name, version), sinceMs, newerVersions));
+  }
+
+  private isDue(expiry: Expiry | null): boolean {
+    return expiry !== null && expiry.atMs <= this.judgement.presentMs();
+  }
+}
+
+/** A failure is reported only when no step is in flight any more. Object lock refuses a step without failing it. */
+async function settleAll(steps: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(steps);
+  await Promise.all(steps);
+}

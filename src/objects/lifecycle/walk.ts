@@ -1,0 +1,229 @@
+/**
+ * The paced walk that applies lifecycle rules. The buckets take turns with one slice each, so a huge bucket delays no
+ * other. An index without rules costs one empty scan for each run, and is never changed.
+ */
+import { crc32 } from 'node:zlib';
+import { type Log, nextTurn } from '../../base/index.ts';
+import type { TableEntry } from '../../mapper/index.ts';
+import { configurationOf } from '../buckets/records.ts';
+import { containerOf } from '../codec.ts';
+import { configurationKey, containerKey, LIFECYCLE_PROGRESS, objectsOf, placeOf, prefixEnd } from '../core/keys.ts';
+import type { ContainerRecord } from '../core/records.ts';
+import type { ObjectService } from '../index/object-service.ts';
+import { UPLOADS } from '../multipart/records.ts';
+import type { ContainerName } from '../sharing/records.ts';
+import { VERSIONS } from '../version-codec.ts';
+import { Expirations, type NewerVersions } from './expirations.ts';
+import { progressEntry, progressOf } from './progress.ts';
+import { DAY_MS, decodeLifecycle, type LifecycleRule } from './rules.ts';
+import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } from './time.ts';
+
+/** The key prefix of all lifecycle configurations. */
+const CONFIGURATIONS = configurationKey('lifecycle', { account: '', container: '' }).subarray(0, -1);
+const SLICE_ENTRIES = 100;
+/** The limits of one run. */
+const MAX_SLICES = 200;
+const MAX_RUN_MS = 2000;
+const SEARCHED_AT_ONCE = 200;
+/** Further buckets wait for a later search. */
+const MAX_WALKS = 1000;
+/** A bucket whose rest is forgotten is only walked sooner. */
+const MAX_RESTS = 100_000;
+/** A bucket rests after its walk: longer if it is large, or if there are many. */
+const REST_MS = { least: 60_000, perEntry: 10, perBucket: 1000, afterFailure: 10 * 60_000 };
+const RECORD_EVERY_MS = 60_000;
+
+/** What a walk has begun with. A change of either ends the rest that follows it. */
+interface Occasion {
+  /** Of the stored configuration, which is not decoded before its turn: a damaged one must not stop the search. */
+  readonly checksum: number;
+  /** Versions become due at midnight. */
+  readonly day: number;
+}
+
+interface Walk extends Occasion {
+  readonly place: ContainerName;
+  /** Null at the start. */
+  cursor: Uint8Array | null;
+  entries: number;
+  newer: NewerVersions | null;
+}
+
+export class LifecycleWalk {
+  private readonly service: ObjectService;
+  private readonly log: Log;
+  /** In the order of their turns. */
+  private readonly walks = new Map<string, Walk>();
+  private readonly rests = new Map<string, Occasion & { readonly untilMs: number }>();
+  private search: Uint8Array = CONFIGURATIONS;
+  private isLoaded = false;
+  /** Null while there are no rules. */
+  private time: LifecycleTime | null = null;
+  /** Lifecycle time at the start of the run. */
+  private presentMs = 0;
+  private advancedMs: number;
+  private recordedMs = Number.NEGATIVE_INFINITY;
+  private isLagging = false;
+
+  constructor(service: ObjectService, log: Log) {
+    this.service = service;
+    this.log = log;
+    this.advancedMs = service.clock.nowMs();
+  }
+
+  /** Does a limited amount of work. Needs feature level 4. Runs must not overlap. */
+  async run(isStopped: () => boolean): Promise<void> {
+    const { table, clock } = this.service.options;
+    if (!this.isLoaded) await this.load();
+    const { entries, next } = await table.scan({
+      from: this.search,
+      to: prefixEnd(CONFIGURATIONS),
+      limit: SEARCHED_AT_ONCE,
+    });
+    if (entries.length === 0 && next === null && Buffer.compare(this.search, CONFIGURATIONS) === 0)
+      return this.forget();
+    const time = await this.advance();
+    const waiting = entries.find((entry) => !this.admit(entry));
+    this.search = waiting?.key ?? next ?? CONFIGURATIONS;
+    const endMs = clock.nowMs() + MAX_RUN_MS;
+    let slices = 0;
+    // A walk that continues moves to the end of the map, where this loop reaches it again.
+    for (const [id, walk] of this.walks) {
+      if (slices++ === MAX_SLICES || clock.nowMs() >= endMs || isStopped()) break;
+      await this.takeTurn(id, walk, time);
+      await nextTurn();
+    }
+    if (!isStopped() && clock.nowMs() - this.recordedMs >= RECORD_EVERY_MS) await this.record(time);
+  }
+
+  private async load(): Promise<void> {
+    const progress = progressOf(await this.service.options.table.get(LIFECYCLE_PROGRESS));
+    this.isLoaded = true;
+    if (progress === null) return;
+    [this.time, this.search] = [progress.time, progress.search];
+    for (const cursor of progress.cursors) {
+      const { account, container } = placeOf(cursor);
+      // With a day that has passed, a complete walk follows this one.
+      const walk = { place: { account, container }, checksum: 0, day: 0, cursor, entries: 0, newer: null };
+      this.walks.set(idOf(walk.place), walk);
+    }
+  }
+
+  private async record(time: LifecycleTime): Promise<void> {
+    const { table, clock } = this.service.options;
+    const longestFirst = [...this.walks.values()].sort((a, b) => b.entries - a.entries);
+    const cursors = longestFirst.flatMap(({ cursor }) => (cursor === null ? [] : [cursor]));
+    const entry = progressEntry({ time, search: this.search, cursors });
+    await table.change([], () => ({ result: null, put: [entry], remove: [] }));
+    this.recordedMs = clock.nowMs();
+  }
+
+  /** A lifecycle time that nothing advances would hold back the rules of a later day. */
+  private async forget(): Promise<void> {
+    if (this.time === null) return;
+    await this.service.options.table.change([], () => ({ result: null, put: [], remove: [LIFECYCLE_PROGRESS] }));
+    [this.time, this.recordedMs] = [null, Number.NEGATIVE_INFINITY];
+    this.walks.clear();
+    this.rests.clear();
+  }
+
+  private async advance(): Promise<LifecycleTime> {
+    const { clock } = this.service;
+    const [before, nowMs, wallMs] = [this.time, clock.nowMs(), clock.wallMs()];
+    const time = before === null ? startTime(wallMs) : advanceTime(before, wallMs, nowMs - this.advancedMs);
+    [this.time, this.advancedMs, this.presentMs] = [time, nowMs, Math.min(time.reachedMs, wallMs)];
+    const lagMs = wallMs - time.reachedMs;
+    if (lagMs > MAX_SKEW_MS && !this.isLagging)
+      this.log.warn({ lagMs }, 'lifecycle rules are delayed: the clock jumped ahead, or the object index had no owner');
+    this.isLagging = lagMs > MAX_SKEW_MS;
+    // The next owner must know of a setback even if this one fails soon.
+    if (time.setback?.fromMs !== before?.setback?.fromMs) await this.record(time);
+    return time;
+  }
+
+  /** Begins the walk of a bucket that is due. Returns false if it must wait for a free place. */
+  private admit(entry: TableEntry): boolean {
+    const [account = '', container = ''] = Buffer.from(entry.key.subarray(CONFIGURATIONS.length))
+      .toString()
+      .split('\0');
+    const place = { account, container };
+    const [id, day] = [idOf(place), Math.floor(this.presentMs / DAY_MS)];
+    const checksum = crc32(entry.value);
+    const rest = this.rests.get(id);
+    const isResting = rest?.checksum === checksum && rest.day === day && this.service.clock.nowMs() < rest.untilMs;
+    if (isResting || this.walks.has(id)) return true;
+    if (this.walks.size >= MAX_WALKS) return false;
+    this.walks.set(id, { place, checksum, day, cursor: null, entries: 0, newer: null });
+    return true;
+  }
+
+  private async takeTurn(id: string, walk: Walk, time: LifecycleTime): Promise<void> {
+    const restMs = await this.applySlice(walk, time).then(
+      (hasMore) =>
+        hasMore ? null : Math.max(REST_MS.least, walk.entries * REST_MS.perEntry, this.rests.size * REST_MS.perBucket),
+      (error: unknown) => {
+        this.log.warn({ ...walk.place, error: String(error) }, 'the lifecycle rules of a bucket were not applied');
+        return REST_MS.afterFailure;
+      },
+    );
+    this.walks.delete(id);
+    this.rests.delete(id);
+    if (restMs === null) this.walks.set(id, walk);
+    else this.rests.set(id, { checksum: walk.checksum, day: walk.day, untilMs: this.service.clock.nowMs() + restMs });
+    if (this.rests.size > MAX_RESTS) this.rests.delete(this.rests.keys().next().value!);
+  }
+
+  /** Returns true if the walk has more. */
+  private async applySlice(walk: Walk, time: LifecycleTime): Promise<boolean> {
+    const { table, clock } = this.service.options;
+    const { place, cursor } = walk;
+    const container = containerOf(await table.get(containerKey(place.account, place.container)));
+    const configuration = configurationOf(await table.get(configurationKey('lifecycle', place)));
+    if (container === null || configuration === null) return false;
+    const rules = decodeLifecycle(configuration.text).filter(({ isEnabled }) => isEnabled);
+    const [range, following] = rangesOf(place, container, rules).filter(
+      (prefix) => cursor === null || Buffer.compare(cursor, prefixEnd(prefix)) < 0,
+    );
+    if (range === undefined) return false;
+    const from = cursor !== null && Buffer.compare(cursor, range) > 0 ? cursor : range;
+    const { entries, next } = await table.scan({ from, to: prefixEnd(range), limit: SLICE_ENTRIES });
+    const expirations = new Expirations(this.service, {
+      rules,
+      revision: configuration.revision,
+      // The clock may be set back during the run.
+      presentMs: () => Math.min(this.presentMs, clock.wallMs()),
+      writtenMs: (stampMs) => writtenMs(time, stampMs),
+    });
+    if (range[0] === VERSIONS[0]) walk.newer = await expirations.ofOldVersions(entries, walk.newer);
+    else if (range[0] === UPLOADS[0]) await expirations.ofUploads(entries);
+    else await expirations.ofObjects(entries);
+    walk.entries += entries.length;
+    walk.cursor = next ?? following ?? null;
+    return walk.cursor !== null;
+  }
+}
+
+const idOf = ({ account, container }: ContainerName): string => `${account}/${container}`;
+
+/** Returns the key prefixes within which the rules can find something, in key order. */
+function rangesOf(place: ContainerName, container: ContainerRecord, rules: readonly LifecycleRule[]): Uint8Array[] {
+  const objects = objectsOf(place.account, place.container);
+  const kinds = [
+    [objects.subarray(0, 1), container.objects, (rule) => rule.expiration?.days ?? rule.expiration?.dateMs],
+    [UPLOADS, container.uploads, (rule) => rule.abortUploadDays],
+    [VERSIONS, container.versions, (rule) => rule.noncurrent ?? rule.expiration],
+  ] satisfies [Uint8Array, number | undefined, (rule: LifecycleRule) => unknown][];
+  return kinds.flatMap(([letter, count, actionOf]) => {
+    const prefixes = rules.filter((rule) => actionOf(rule) !== undefined).map(({ filter }) => filter.prefix ?? '');
+    return count && prefixes.length > 0 ? [Buffer.concat([letter, objects.subarray(1), commonPrefix(prefixes)])] : [];
+  });
+}
+
+function commonPrefix(texts: readonly string[]): Uint8Array {
+  return texts
+    .map((text) => Buffer.from(text))
+    .reduce((common, bytes) => {
+      const end = common.findIndex((byte, at) => byte !== bytes[at]);
+      return end === -1 ? common : common.subarray(0, end);
+    });
+}
