@@ -1,9 +1,11 @@
 /** CopyObject. The copy shares the blocks of its source. */
+
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, split } from '../object-http/exchange.ts';
 import { accountOf, checkOwner } from './contexts.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
+import { expirationHeaders } from './expiration.ts';
 import { attributesOf, parseMetadata } from './metadata.ts';
 import { writeConditions } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
@@ -72,6 +74,7 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
     { LastModified: isoSeconds(committed.modifiedAtMs), ETag: etagOf(committed) },
     {
       ...newVersionHeaders(committed),
+      ...(committed.lifecycle && (await expirationHeaders(context, committed.lifecycle))),
       ...(sourceRecord?.isVersioned && { 'x-amz-copy-source-version-id': core.idOf(sourceRecord) }),
     },
   );

@@ -1,9 +1,11 @@
 /** GetObject and HeadObject. */
+
 import * as core from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 import { contentRange, requestedRanges } from '../object-http/ranges.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
+import { expirationHeaders } from './expiration.ts';
 import { checkValue, metadataHeaders, STANDARD_HEADERS } from './metadata.ts';
 import { checksumHeaders } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
@@ -30,7 +32,14 @@ async function download(request: S3Request, opened: core.ObjectContext): Promise
   const object = await core.getObject(context).catch((error: unknown) => explainAbsence(context, error));
   const { bytes } = object;
   const etag = etagOf(object);
-  const headers = { ...objectHeaders(context, object), etag, ...replacedHeaders(request) };
+  // The version that a request names may be noncurrent, and then has another expiry.
+  const subject = core.lifecycleSubject(
+    context.found.container,
+    object.name,
+    context === opened ? context.found.object : null,
+  );
+  const expiration = subject && (await expirationHeaders(context, subject));
+  const headers = { ...objectHeaders(context, object), ...expiration, etag, ...replacedHeaders(request) };
   const verdict = core.evaluateConditions(parseConditions(request.headers), object);
   if (verdict === 'unmet') throw new S3Error('PreconditionFailed');
   if (verdict === 'known') return { status: 304, headers };

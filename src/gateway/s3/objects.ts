@@ -1,9 +1,11 @@
 /** PutObject and DeleteObject. */
+
 import * as core from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 import { declaredMd5 } from './documents.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
+import { expirationHeaders } from './expiration.ts';
 import { describeObject } from './metadata.ts';
 import { empty, headerOf, objectRoutes, type S3Request } from './request.ts';
 import { markerHeaders, newVersionHeaders, versionIdOf } from './versions.ts';
@@ -44,7 +46,15 @@ async function putObject(request: S3Request, context: core.ObjectContext): Promi
     md5: declaredMd5(request),
     checksum: () => body.checksum(),
   });
-  return empty(200, { etag: etagOf(committed), ...newVersionHeaders(committed), ...checksumHeaders(body.checksum()) });
+  const headers = uploadHeaders(committed, body.checksum());
+  return empty(
+    200,
+    committed.lifecycle ? { ...headers, ...(await expirationHeaders(context, committed.lifecycle)) } : headers,
+  );
+}
+
+export function uploadHeaders(committed: core.Committed, checksum: core.Checksum | undefined): HttpResponse['headers'] {
+  return { etag: etagOf(committed), ...newVersionHeaders(committed), ...checksumHeaders(checksum) };
 }
 
 /** Returns the conditions on the object that a request replaces. `If-Match` needs one. */

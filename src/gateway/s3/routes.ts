@@ -7,7 +7,10 @@ import { LISTING_ROUTES } from './buckets/listings.ts';
 import { MULTI_DELETE_ROUTES } from './buckets/multi-delete.ts';
 import { BUCKET_TAG_ROUTES } from './buckets/tagging.ts';
 import { COPY_ROUTES } from './copies.ts';
+import { CORS_ROUTES } from './cors.ts';
 import { DOWNLOAD_ROUTES } from './downloads.ts';
+import { FORM_ROUTES } from './forms/post-object.ts';
+import { LIFECYCLE_ROUTES } from './lifecycle.ts';
 import { OBJECT_TAG_ROUTES } from './object-tags.ts';
 import { OBJECT_ROUTES } from './objects.ts';
 import { POLICY_ROUTES } from './policies.ts';
@@ -20,7 +23,10 @@ export const ROUTES: readonly Route[] = [
   BUCKET_ROUTES,
   BUCKET_TAG_ROUTES,
   COPY_ROUTES,
+  CORS_ROUTES,
   DOWNLOAD_ROUTES,
+  FORM_ROUTES,
+  LIFECYCLE_ROUTES,
   LISTING_ROUTES,
   MULTI_DELETE_ROUTES,
   OBJECT_ROUTES,

@@ -1,15 +1,18 @@
 /** The S3 API. It parses and renders; the object core decides. */
+
 import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
+import { withCors } from '../object-http/cors.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { authenticate } from './auth/authenticate.ts';
 import { OwnBuckets } from './buckets/own-buckets.ts';
 import { openContext } from './contexts.ts';
+import { handlePreflight, withBucketCors } from './cors.ts';
 import { errorResponse, S3Error } from './errors.ts';
 import type { Route, S3Request } from './request.ts';
 import { findRoute, ROUTES } from './routes.ts';
-import { bucketInHost, parseTarget } from './target.ts';
+import { bucketInHost, parseTarget, type Target } from './target.ts';
 import { notImplemented, refuseUnsupported } from './unsupported.ts';
 
 type RequestHead = Pick<HttpRequest, 'method' | 'url' | 'headers'>;
@@ -61,16 +64,25 @@ export class S3 implements http.ProtocolHandler {
 
   async handle(received: HttpRequest): Promise<HttpResponse> {
     const requestId = `tx${randomUUID().replaceAll('-', '')}`;
+    let target: Target | undefined;
     let request: S3Request | undefined;
     let response: HttpResponse;
     try {
-      request = await this.parse(received, requestId);
-      response = await dispatch(request);
-      if (request.method === 'GET') response = await http.prefetch(response);
+      await core.requireUpgrade(this.core);
+      target = parseTarget(received, this.domain);
+      if (received.method === 'OPTIONS') response = await handlePreflight(received, this.core, target.bucket);
+      else {
+        request = await this.parse(received, target, requestId);
+        response = await dispatch(request);
+      }
+      if (received.method === 'GET') response = await http.prefetch(response);
     } catch (error) {
       response = errorResponse(error, requestId);
     }
-    const identity = request?.identity;
+    const identity = request?.identity ?? null;
+    if (received.method === 'OPTIONS') response = withCors(response);
+    else if (target !== undefined && received.headers.origin !== undefined)
+      response = await withBucketCors(response, received, this.core, { bucket: target.bucket, identity });
     return {
       user: identity ? `${identity.account}:${identity.user}` : null,
       ...response,
@@ -79,9 +91,7 @@ export class S3 implements http.ProtocolHandler {
     };
   }
 
-  private async parse(request: HttpRequest, requestId: string): Promise<S3Request> {
-    await core.requireUpgrade(this.core);
-    const target = parseTarget(request, this.domain);
+  private async parse(request: HttpRequest, target: Target, requestId: string): Promise<S3Request> {
     const authenticated = await authenticate(request, target, this.core, this.domain);
     return { ...request, ...target, ...authenticated, core: this.core, ownBuckets: this.ownBuckets, requestId };
   }

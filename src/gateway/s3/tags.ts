@@ -15,7 +15,7 @@ export function parseTagging(tagging: XmlElement, maxTags: number): Tag[] {
 }
 
 export function parseTagSet(tagSet: XmlElement, maxTags: number): Tag[] {
-  return checked(tagSet.only('Tag').children.map(parseTag), maxTags);
+  return checkTags(tagSet.only('Tag').children.map(parseTag), maxTags);
 }
 
 export function parseTag(tag: XmlElement): Tag {
@@ -24,7 +24,7 @@ export function parseTag(tag: XmlElement): Tag {
 
 /** Parses `x-amz-tagging`, which has the syntax of a query. It may be empty. */
 export function parseTagHeader(text: string): Tag[] {
-  return checked(
+  return checkTags(
     Array.from(new URLSearchParams(`&${text}`), ([key, value]) => ({ key, value })),
     MAX_OBJECT_TAGS,
   );
@@ -34,7 +34,7 @@ export const renderTag = ({ key, value }: Tag): XmlTree => ({ Key: key, Value: v
 
 export const renderTagging = (tags: readonly Tag[]): XmlTree => ({ TagSet: { Tag: tags.map(renderTag) } });
 
-function checked(tags: readonly Tag[], maxTags: number): Tag[] {
+export function checkTags(tags: readonly Tag[], maxTags: number): Tag[] {
   const invalid = (message: string) => new S3Error('InvalidTag', message);
   if (tags.length > maxTags) throw invalid(`There must not be more than ${maxTags} tags.`);
   if (new Set(tags.map(({ key }) => key)).size < tags.length) throw invalid('Two tags have the same key.');

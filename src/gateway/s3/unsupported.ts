@@ -45,6 +45,7 @@ const KNOWN_HEADERS = new Set(
     'tagging',
     'tagging-directive',
     'te',
+    'transition-default-minimum-object-size',
     'user-agent',
   ]
     .map((name) => `x-amz-${name}`)

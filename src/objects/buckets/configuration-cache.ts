@@ -66,7 +66,7 @@ const caches = new WeakMap<BucketCalls, ConfigurationCache>();
 export async function readConfiguration<Value>(
   { index }: { readonly index: BucketCalls },
   { account, container }: ContainerName,
-  record: ContainerRecord | null,
+  record: Pick<ContainerRecord, 'configurations'> | null,
   kind: ConfigurationKind,
   parse: (text: string) => Value,
 ): Promise<Value | null> {
