@@ -2,7 +2,7 @@
  * An S3 client with signature version 4, on plain sockets. It shares the cores with the server under test, and Node's
  * HTTP client would take as much CPU time as that server.
  */
-import { createHmac, hash } from 'node:crypto';
+import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 
 export const REGION = 'us-east-1';
@@ -38,7 +38,7 @@ export class S3Client {
   private readonly signal: AbortSignal;
   private readonly url: URL;
   private readonly idle: Connection[] = [];
-  private signing = { day: '', key: Buffer.alloc(0) };
+  private signing: { day: string; key: KeyObject } | null = null;
 
   /** `signal` prevents further requests. */
   constructor(access: S3Access, signal: AbortSignal) {
@@ -76,9 +76,9 @@ export class S3Client {
     const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
     const day = time.slice(0, 8);
     const scope = `${day}/${REGION}/s3/aws4_request`;
-    if (this.signing.day !== day) {
-      const derive = (key: Buffer, part: string) => createHmac('sha256', key).update(part).digest();
-      this.signing = { day, key: scope.split('/').reduce(derive, Buffer.from(`AWS4${secretKey}`)) };
+    if (this.signing?.day !== day) {
+      const derive = (key: KeyObject, part: string) => createSecretKey(createHmac('sha256', key).update(part).digest());
+      this.signing = { day, key: scope.split('/').reduce(derive, createSecretKey(`AWS4${secretKey}`, 'utf8')) };
     }
     const names = 'host;x-amz-content-sha256;x-amz-date';
     const lines = `host:${this.url.host}\nx-amz-content-sha256:${payload}\nx-amz-date:${time}\n`;

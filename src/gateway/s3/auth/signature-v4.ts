@@ -1,5 +1,5 @@
 /** AWS signature version 4: in the `Authorization` header, in a presigned URL, on chunks, and on a form's policy. */
-import { createHmac, hash } from 'node:crypto';
+import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { firstHeader } from '../../object-http/exchange.ts';
 import { CONTENT_SHA256, UNSIGNED_PAYLOAD } from '../body/body.ts';
 import { S3Error } from '../errors.ts';
@@ -161,29 +161,32 @@ function refuseUnsignedHeaders({ headers }: SignedRequest, signed: ReadonlySet<s
     if (name.startsWith(AMZ_PREFIX) && name !== CONTENT_SHA256 && !signed.has(name)) throw refuse(name);
 }
 
-/** Deriving a key costs four HMACs. An entry is found only with its secret key, so none can outlive a revocation. */
-const signingKeys = new Map<string, Buffer>();
+/**
+ * Deriving a key costs four HMACs, and an HMAC is eight times faster with a `KeyObject` than with bytes. An entry is
+ * found only with its secret key, so none can outlive a revocation.
+ */
+const signingKeys = new Map<string, KeyObject>();
 
-function signingKey(secretKey: string, scope: string): Buffer {
+function signingKey(secretKey: string, scope: string): KeyObject {
   const id = `${secretKey}/${scope}`;
   let key = signingKeys.get(id);
   if (key !== undefined) return key;
-  key = Buffer.from(`AWS4${secretKey}`);
-  for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest();
+  key = createSecretKey(`AWS4${secretKey}`, 'utf8');
+  for (const part of scope.split('/')) key = createSecretKey(createHmac('sha256', key).update(part).digest());
   if (signingKeys.size >= MAX_SIGNING_KEYS) signingKeys.clear();
   signingKeys.set(id, key);
   return key;
 }
 
-const sign = (key: Buffer, text: string) => createHmac('sha256', key).update(text).digest('hex');
+const sign = (key: KeyObject, text: string) => createHmac('sha256', key).update(text).digest('hex');
 
 /** Verifies the signatures in an `aws-chunked` body. Each one covers its predecessor, starting with the request's. */
 export class ChunkSignatures {
-  private readonly key: Buffer;
+  private readonly key: KeyObject;
   private readonly context: string;
   private previous: string;
 
-  constructor(key: Buffer, { timestamp, scope, signature }: Pick<Fields, 'timestamp' | 'scope' | 'signature'>) {
+  constructor(key: KeyObject, { timestamp, scope, signature }: Pick<Fields, 'timestamp' | 'scope' | 'signature'>) {
     this.key = key;
     this.context = `${timestamp}\n${scope}`;
     this.previous = signature;
