@@ -36,7 +36,7 @@ export {
   parseSegmentPath,
   rangeOf,
 } from './core/manifests.ts';
-export { BLOCK_BYTES, hasPieces } from './core/pieces.ts';
+export { BLOCK_BYTES, hasPieces, type ObjectPart } from './core/pieces.ts';
 export { CONTAINER_QUOTA_HEADERS, containerQuota, parseLimit, type QuotaChange, quotaStatus } from './core/quotas.ts';
 export type {
   AccountRecord,
@@ -71,7 +71,7 @@ export {
   type LifecycleSubject,
   lifecycleSubject,
 } from './lifecycle/rules.ts';
-export type { ListedPart, ListedUpload } from './multipart/calls.ts';
+export type { ListedPart } from './multipart/calls.ts';
 export { objectParts } from './multipart/object-parts.ts';
 export { MULTIPART_LIMITS, type UploadSettings } from './multipart/records.ts';
 export { snapshotTag } from './object-codec.ts';

@@ -47,6 +47,8 @@ export async function copySourceOf(request: S3Request): Promise<CopySource> {
 
 async function copyObject(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
   if (request.body.length) throw new S3Error('InvalidRequest', 'A copy request must not have a body.');
+  if (request.headers['x-amz-copy-source-range'] !== undefined)
+    throw new S3Error('InvalidRequest', 'Only a part of a multipart upload can be copied from a range.');
   const { from, version, fromConditions } = await copySourceOf(request);
   const to = context.resource;
   const isFresh = replaces(request, 'x-amz-metadata-directive');

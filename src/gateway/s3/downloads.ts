@@ -7,6 +7,7 @@ import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
 import { expirationHeaders } from './expiration.ts';
 import { checkValue, metadataHeaders, STANDARD_HEADERS } from './metadata.ts';
+import { partResponse } from './multipart/object-parts.ts';
 import { checksumHeaders } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
 import { httpTime, markerHeaders, selectVersion, versionHeaders } from './versions.ts';
@@ -15,7 +16,7 @@ import { httpTime, markerHeaders, selectVersion, versionHeaders } from './versio
 const REPLACEABLE = [...STANDARD_HEADERS, 'content-type'];
 
 const DOWNLOAD = {
-  parameters: ['versionId', ...REPLACEABLE.map((name) => `response-${name}`)],
+  parameters: ['partNumber', 'versionId', ...REPLACEABLE.map((name) => `response-${name}`)],
   action: 'read',
   permission: 's3:GetObject',
   versionPermission: 's3:GetObjectVersion',
@@ -27,9 +28,14 @@ export const DOWNLOAD_ROUTES = objectRoutes([
   { ...DOWNLOAD, operation: 'HeadObject', method: 'HEAD' },
 ]);
 
-async function download(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
+/** Returns the version that the request names, and its context. */
+export async function openObject(request: S3Request, opened: core.ObjectContext) {
   const context = await selectVersion(request, opened);
-  const object = await core.getObject(context).catch((error: unknown) => explainAbsence(context, error));
+  return { context, object: await core.getObject(context).catch((error: unknown) => explainAbsence(context, error)) };
+}
+
+async function download(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
+  const { context, object } = await openObject(request, opened);
   const { bytes } = object;
   const etag = etagOf(object);
   // The version that a request names may be noncurrent, and then has another expiry.
@@ -43,6 +49,7 @@ async function download(request: S3Request, opened: core.ObjectContext): Promise
   const verdict = core.evaluateConditions(parseConditions(request.headers), object);
   if (verdict === 'unmet') throw new S3Error('PreconditionFailed');
   if (verdict === 'known') return { status: 304, headers };
+  if (request.query.has('partNumber')) return partResponse(request, object, headers);
   const ranges = requestedRanges(object, request.headers, etag);
   // S3 sends the whole object in place of several ranges.
   if (ranges === null || ranges.length > 1) {

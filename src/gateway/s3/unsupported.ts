@@ -21,12 +21,15 @@ const KNOWN_HEADERS = new Set(
     'algorithm',
     'api-version',
     'bypass-governance-retention',
+    'checksum-algorithm',
     'checksum-mode',
+    'checksum-type',
     'copy-source',
     'copy-source-if-match',
     'copy-source-if-modified-since',
     'copy-source-if-none-match',
     'copy-source-if-unmodified-since',
+    'copy-source-range',
     'credential',
     'date',
     'expires',
@@ -36,8 +39,12 @@ const KNOWN_HEADERS = new Set(
     'grant-read-acp',
     'grant-write',
     'grant-write-acp',
+    'max-parts',
     'metadata-directive',
+    'mp-object-size',
+    'object-attributes',
     'optional-object-attributes',
+    'part-number-marker',
     'request-payer',
     'signature',
     'signedheaders',
@@ -74,7 +81,7 @@ function isKnownParameter({ level, method, subresource, parameters }: Route, nam
   if (COMMON_PARAMETERS.has(name) || /^x-amz-/i.test(name)) return true;
   // Web pages add parameters such as `?v=2` to the URL of an object. A subresource has no value.
   const isDownload = level === 'object' && subresource === undefined && (method === 'GET' || method === 'HEAD');
-  return isDownload && value !== '' && name !== 'partNumber' && name !== 'uploadId';
+  return isDownload && value !== '' && name !== 'uploadId';
 }
 
 export const notImplemented = (what: string): S3Error =>

@@ -9,7 +9,7 @@ export interface XmlTree {
   readonly [name: string]: XmlValue | readonly XmlValue[];
 }
 
-const DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
+export const DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 const NAMESPACE = ' xmlns="http://s3.amazonaws.com/doc/2006-03-01/"';
 
 /** A name may be followed by constant attributes. */

@@ -1,6 +1,8 @@
 /** Pithos' hashmaps, which describe an object by the hashes of its blocks, and the uploads of those blocks. */
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+
+import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
+import { withBlanks } from '../object-http/blanks.ts';
 import { conditionsOf, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
 import { FORMS, formOf } from './listing.ts';
@@ -14,8 +16,6 @@ const MAX_HASHMAP_BYTES = 20 << 20;
 const SHORT_HASHMAP_BYTES = 256 << 10;
 const MAX_LONG_HASHMAPS = 4;
 const MAX_LONG_HASHMAPS_PER_ACCOUNT = 2;
-/** Well below the idle timeouts of this server, of proxies and of clients. */
-const BLANK_EVERY_MS = 5_000;
 const VERIFIED_BYTES_PER_BLANK = 64 << 20;
 const CHUNK_BYTES = 64 << 10;
 /** These headers describe the object's content, and would be wrong for its hashmap. */
@@ -73,22 +73,6 @@ async function* verificationText(object: core.StoredObject): AsyncGenerator<Uint
     intact = false;
   }
   yield Buffer.from(JSON.stringify({ intact }));
-}
-
-/** Keeps the connection busy while the next chunk is computed. JSON allows blanks between any two tokens. */
-async function* withBlanks(chunks: AsyncGenerator<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
-  try {
-    for (let pending = chunks.next(); ; ) {
-      const { promise: due, resolve } = Promise.withResolvers<null>();
-      const timer = clock.setTimer(BLANK_EVERY_MS, () => resolve(null));
-      const result = await Promise.race([pending, due]).finally(() => timer.cancel());
-      if (result?.done) return;
-      yield result?.value ?? Buffer.from(' ');
-      if (result !== null) pending = chunks.next();
-    }
-  } finally {
-    await chunks.return(undefined);
-  }
 }
 
 export async function putHashmap(

@@ -78,7 +78,7 @@ export async function putObject(
 }
 
 /** Authorizes the upload again if the policy has changed, or was not looked up. The data is not written again. */
-async function commitUnderPolicy(opened: ObjectContext, upload: UploadCommit): Promise<Refused | Committed> {
+export async function commitUnderPolicy(opened: ObjectContext, upload: UploadCommit): Promise<Refused | Committed> {
   for (let [context, attempt] = [opened, 1]; ; attempt++) {
     const result = await context.core.index.commit({ ...upload, ...writerOf(context) });
     if (!('refused' in result) || result.refused !== 'policy-changed' || attempt === MAX_COMMITS) return result;

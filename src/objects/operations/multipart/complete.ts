@@ -7,7 +7,14 @@ import type { ListedPart } from '../../multipart/calls.ts';
 import { multipartTag, piecesOfParts, readParts } from '../../multipart/completion.ts';
 import { type CompletedUpload, MULTIPART_LIMITS, type UploadSettings } from '../../multipart/records.ts';
 import { confirmAuthorized } from '../context.ts';
-import { checkTarget, MAX_OBJECT_BYTES, type ObjectContext, prepareWrite, targetOf, writerOf } from '../objects.ts';
+import {
+  checkTarget,
+  commitUnderPolicy,
+  MAX_OBJECT_BYTES,
+  type ObjectContext,
+  prepareWrite,
+  targetOf,
+} from '../objects.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
 import { type OpenUpload, uploadKeyOf } from './uploads.ts';
 
@@ -73,14 +80,7 @@ async function complete(upload: OpenUpload, completion: Completion): Promise<Ref
     piecesOfParts(index, data.reader, key, parts),
     async (content) => {
       await confirmAuthorized(context);
-      return index.commit({
-        ...context.resource,
-        ...content,
-        ...fields,
-        ...digests,
-        ...multipart,
-        ...writerOf(context),
-      });
+      return commitUnderPolicy(context, { ...context.resource, ...content, ...fields, ...digests, ...multipart });
     },
     targetOf(context),
   );

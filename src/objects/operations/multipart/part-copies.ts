@@ -25,6 +25,8 @@ export interface PartCopy {
   readonly conditions: Conditions;
   /** The default is the whole source. */
   readonly range: ByteRange | undefined;
+  /** Called for each chunk that is read. It may throw to end the copy. */
+  readonly progress?: () => void;
   /** Absent if the upload has no checksums. */
   readonly createChecksum?: () => { update(bytes: Uint8Array): void; digest(): ObjectRecord['checksum'] };
 }
@@ -62,6 +64,7 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
   const checksum = copy.createChecksum?.();
   async function* body() {
     for await (const chunk of source.read(range.start, range.end)) {
+      copy.progress?.();
       checksum?.update(chunk);
       yield chunk;
     }
@@ -102,13 +105,14 @@ async function wholePieces(index: Pick<PieceCalls, 'pieces'>, ranges: AsyncItera
 
 async function sharePart(
   { context, key }: OpenUpload,
-  { number, createChecksum }: PartCopy,
+  { number, createChecksum, progress }: PartCopy,
   content: AsyncIterable<Uint8Array>,
   pieces: readonly NewPiece[],
 ): Promise<StoredPart | Refused> {
   const { data, index } = context.core;
   const [md5, hasher] = [createHash('md5'), createChecksum?.()];
   for await (const chunk of content) {
+    progress?.();
     md5.update(chunk);
     hasher?.update(chunk);
   }

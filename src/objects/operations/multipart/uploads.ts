@@ -7,7 +7,7 @@ import type { ListedPart, ListedUpload } from '../../multipart/calls.ts';
 import { readParts } from '../../multipart/completion.ts';
 import { MULTIPART_LIMITS, type UploadKey, type UploadRecord, type UploadSettings } from '../../multipart/records.ts';
 import type { ContainerContext } from '../containers.ts';
-import { enforce, isVirtual, requireUpgrade, whileAuthorized } from '../context.ts';
+import { enforce, enforceListing, isVirtual, requireUpgrade, whileAuthorized } from '../context.ts';
 import { checkTarget, MAX_NAME_BYTES, type ObjectContext, targetOf, writerOf } from '../objects.ts';
 import { checkQuota, freeBytes, withinQuota } from '../quotas.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
@@ -119,7 +119,7 @@ export async function listParts({ context, key }: OpenUpload, after: number, lim
 export async function listUploads(context: ContainerContext, query: ListQuery, idMarker?: string) {
   const { core, resource, found } = context;
   const { account, container } = resource;
-  enforce(context, 'read');
+  enforceListing(context, 'read', query, 's3:ListBucketMultipartUploads');
   await requireUpgrade(core);
   const rows: (ListedUpload | Subdirectory)[] = [];
   if (isVirtual(core, resource)) return rows;
