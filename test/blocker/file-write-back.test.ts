@@ -8,6 +8,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Turns } from '../../src/base/index.ts';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import type { BlockStore, FileStoreOptions, VolumeStore } from '../../src/blocker/index.ts';
+import { systemClock } from '../../src/node/clock.ts';
+import { checkStore } from '../../src/node/doctor/store-checks.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../support/overcommitted-disk.ts';
 import { requireTools } from '../support/tools.ts';
@@ -117,6 +119,18 @@ suite('a write-back failure', () => {
     await expect((await owner(await open(), 1, 2, false)).sync()).rejects.toThrow(/could not be written back/);
     await (await owner(await open(), 1, 3, false)).sync();
     await (await owner(await open(), 1, 4, false)).sync();
+  });
+
+  it('that can go unreported is a finding of `doctor`', async () => {
+    const findings = async () => {
+      await open();
+      await closeAll();
+      const store = { kind: 'file', directory: `${disk.path}/store` };
+      return checkStore({ store, clusterId: 'cluster', identityFile: directory } as never, systemClock);
+    };
+    expect(await findings()).toEqual([]);
+    useXfs();
+    expect(await findings()).toMatchObject([{ severity: 'note', finding: expect.stringContaining('not on ext4') }]);
   });
 
   it('is counted by the first sync if the process could not count it at its start', async () => {

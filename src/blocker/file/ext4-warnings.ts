@@ -7,10 +7,17 @@
  *
  * Any other warning of ext4 passes for a write-back error too. A healthy file system logs none.
  */
+import { existsSync } from 'node:fs';
 import type { FileSystem } from './file-system.ts';
+import { mountOf } from './mount.ts';
 import { cacheName, readOrNull } from './stored-logs.ts';
 
 const WARNINGS = 'warnings.';
+
+const counterOf = (mount: string) => `/sys/fs/ext4/${mount.split(' ')[0]}/warning_count`;
+
+/** Whether the file system of a store has the counter. Without it, a write-back error can go unreported. */
+export const countsWarnings = (directory: string): boolean => existsSync(counterOf(mountOf(directory)));
 
 export class Ext4Warnings {
   private readonly files: FileSystem;
@@ -22,7 +29,7 @@ export class Ext4Warnings {
   constructor(files: FileSystem, markers: string, bootId: string, mount: string) {
     this.files = files;
     this.markers = markers;
-    this.counter = `/sys/fs/ext4/${mount.split(' ')[0]}/warning_count`;
+    this.counter = counterOf(mount);
     this.cache = cacheName(bootId, mount);
   }
 

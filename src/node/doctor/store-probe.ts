@@ -2,16 +2,18 @@
  * The child process of `store-checks.ts`. If root starts it, it switches to the node's user, so that it has the same
  * access to the store as the node.
  */
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { ArchipelagoError } from '../../base/index.ts';
-import { checkFileStore, findKeyring, RadosInspector } from '../../blocker/index.ts';
+import { checkFileStore, countsWarnings, findKeyring, RadosInspector } from '../../blocker/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
 import { systemClock } from '../clock.ts';
 import { radosLocation } from '../open-store.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
-import { error, remedyOf, sentence, unchecked } from './findings.ts';
+import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
 import type { ProbeMessage, ProbeRequest } from './store-checks.ts';
+
+type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
 
 const send = (message: ProbeMessage) => void process.send?.(message);
 const report = (...findings: Finding[]) => send({ findings });
@@ -21,7 +23,7 @@ process.once('message', async ({ config, owner }: ProbeRequest) => {
   const { store, clusterId } = config;
   try {
     if (process.getuid?.() === 0 && owner.uid !== 0) become(owner);
-    if (store.kind === 'file') await probeDirectory(store.directory, clusterId, owner.uid);
+    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid);
     if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, 'checking the store');
@@ -64,7 +66,11 @@ function hasAccess(path: string, mode: number, uid: number): boolean {
   }
 }
 
-async function probeDirectory(directory: string, clusterId: string, uid: number): Promise<void> {
+async function probeDirectory(
+  { directory, sharedDirectory }: FileStore,
+  clusterId: string,
+  uid: number,
+): Promise<void> {
   send({ waitingFor: `the store in ${directory}` });
   const consequence = 'The node cannot use its store.';
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
@@ -75,8 +81,20 @@ async function probeDirectory(directory: string, clusterId: string, uid: number)
       error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy),
     );
   }
-  await checkFileStore(directory, clusterId).catch((cause: ArchipelagoError) =>
-    report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.'))),
+  try {
+    await checkFileStore(directory, clusterId);
+  } catch (thrown) {
+    const cause = thrown as ArchipelagoError;
+    return report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.')));
+  }
+  if (sharedDirectory || !existsSync(directory) || countsWarnings(directory)) return;
+  report(
+    record(
+      'store',
+      `The store in ${directory} is not on ext4 with Linux 5.9 or later.`,
+      'If its disk fails a write and the whole node dies before the next flush, that loss can go unreported.',
+      'Put the store on ext4, or on a file system that no other program syncs.',
+    ),
   );
 }
 
