@@ -46,8 +46,9 @@ const LARGE_BODIES = new Bodies(64 << 20);
 const LISTED = 300;
 const PREPARED = 2000;
 const IDLE_MS = 2500;
-/** Each case first runs unmeasured for this long, so that compilers and caches are warm. */
-const WARM_UP_SECONDS = 1;
+/** Each case first runs unmeasured: until V8 has optimized the code, or briefly on MinIO and Garage. */
+const WARM_UP_SECONDS = 4;
+const NATIVE_WARM_UP_SECONDS = 0.5;
 
 interface Client {
   ask(method: string, path: string, body?: Uint8Array): Promise<unknown>;
@@ -345,7 +346,13 @@ async function compare(
   systems: readonly System[],
   { seconds, turns }: Settings,
 ): Promise<BenchResult[]> {
-  if (!each.before) for (const system of systems) await measure(each, system, WARM_UP_SECONDS);
+  if (!each.before)
+    for (const system of systems)
+      await measure(
+        each,
+        system,
+        system.name === undefined || system === systems[0] ? WARM_UP_SECONDS : NATIVE_WARM_UP_SECONDS,
+      );
   const measured = systems.map((): Awaited<ReturnType<typeof measure>>[] => []);
   for (let turn = 0; turn < turns; turn++) {
     // A system finds the disk busy with the writes of the one before it, so the order rotates.
