@@ -10,12 +10,14 @@ import type { MetadataChange } from './core/copies.ts';
 import type { HashmapSubject } from './core/hashmaps.ts';
 import type { ObjectKey } from './core/keys.ts';
 import type { ListQuery, Subdirectory } from './core/listing.ts';
+import type { LockConfiguration } from './core/locks.ts';
 import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
 import type { QuotaChange } from './core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, VersionFields } from './core/records.ts';
 import type { VersionId } from './core/versions.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 import type { ScanCalls } from './index/content-scan.ts';
+import type { LockCalls } from './index/locks.ts';
 import type { PieceMapCalls } from './index/piece-maps.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
 import type { LifecycleSubject } from './lifecycle/rules.ts';
@@ -39,6 +41,10 @@ export type Refusal =
   | 'too-many-headers'
   /** The account or the container would exceed its quota. */
   | 'over-quota'
+  /** A retention or a legal hold protects the version. */
+  | 'locked'
+  /** A lock needs a container with object lock and an object that is no manifest. Object lock needs versioning. */
+  | ('no-lock' | 'lock-on-manifest' | 'lock-needs-versioning')
   /** The request would exceed `SHARING_LIMITS`. */
   | 'sharing-limit'
   /** A public link needs an object that is not a folder marker. */
@@ -183,6 +189,8 @@ export interface ContainerChange {
   readonly mayCreate: boolean;
   /** Sent from feature level 4. False suspends versioning. */
   readonly isVersioning?: boolean;
+  /** Sent from feature level 4. Enables object lock, or replaces its configuration. */
+  readonly lock?: LockConfiguration;
   /** Sent from feature level 4. Versioning is recorded as suspended even if it has never been enabled. */
   readonly recordsSuspension?: true;
   /** Sent from feature level 4. A new container must get the claim of its name. An existing one only tries to. */
@@ -212,6 +220,11 @@ export interface ObjectRemoval extends ObjectVersion {
   readonly conditions: Conditions;
 }
 
+interface GovernanceBypass {
+  /** Sent from feature level 4. A retention in governance mode does not protect the version. */
+  readonly bypassesGovernance?: true;
+}
+
 /** An object, or a container if `name` is null. */
 export interface DeleteTarget {
   readonly container: string;
@@ -220,7 +233,7 @@ export interface DeleteTarget {
   readonly version?: VersionId;
 }
 
-export interface VersionRemoval extends ObjectKey {
+export interface VersionRemoval extends ObjectKey, GovernanceBypass {
   readonly version: VersionId;
   readonly conditions: Conditions;
 }
@@ -260,7 +273,7 @@ interface VersionCalls {
   removeVersion(request: VersionRemoval): Promise<Refused | Removed>;
   /** The default version is the current one. */
   changeAttributes(
-    request: ObjectKey & { readonly version?: VersionId; readonly change: AttributeChange },
+    request: ObjectKey & GovernanceBypass & { readonly version?: VersionId; readonly change: AttributeChange },
   ): Promise<Refused | Committed>;
 }
 
@@ -319,6 +332,7 @@ export interface ObjectCalls
   extends BucketCalls,
     ShareCalls,
     VersionCalls,
+    LockCalls,
     PostedCalls,
     PieceCalls,
     HashmapCalls,
@@ -494,6 +508,7 @@ const REPEATABLE = [
   'objects',
   'findVersion',
   'versions',
+  'surveyLocks',
   'appendPieces',
   'pieces',
   'findBlock',

@@ -1,6 +1,7 @@
 /** The stored form of accounts, containers, disk layouts, receipts and the index clock. */
 import type { TableEntry } from '../mapper/index.ts';
 import type { DiskLayout, DiskQuery, ListedContainer } from './calls.ts';
+import type { LockConfiguration } from './core/locks.ts';
 import type { AccountRecord, ContainerRecord, Tenure } from './core/records.ts';
 import { recordCodec } from './record-codec.ts';
 
@@ -15,6 +16,12 @@ const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
 const limit = (id: number) => ({ id, type: 'double', options: { features: { field_presence: 'EXPLICIT' } } });
 const QUOTA_FIELDS = { bytes: limit(1), objects: limit(2) };
 const VERSION_COUNTS = { versions: { id: 6, type: 'double' }, versionBytes: { id: 7, type: 'double' } };
+const LOCK_MESSAGES = {
+  Lock: { fields: { defaultRetention: { id: 1, type: 'DefaultRetention' } } },
+  DefaultRetention: {
+    fields: { mode: { id: 1, type: 'string' }, unit: { id: 2, type: 'string' }, count: { id: 3, type: 'uint32' } },
+  },
+};
 
 const accounts = recordCodec<AccountRecord>(
   'account',
@@ -33,20 +40,25 @@ const accounts = recordCodec<AccountRecord>(
   },
   { messages: { Quota: { fields: QUOTA_FIELDS } } },
 );
-const containers = recordCodec<ContainerRecord>('container', {
-  objects: { id: 1, type: 'double' },
-  bytes: { id: 2, type: 'double' },
-  createdAtMs: { id: 3, type: 'double' },
-  modifiedAtMs: { id: 4, type: 'double' },
-  headers: headers(5),
-  ...VERSION_COUNTS,
-  versioning: { id: 8, type: 'string' },
-  hasShares: { id: 30, type: 'bool' },
-  partBytes: { id: 35, type: 'double' },
-  uploads: { id: 36, type: 'double' },
-  hasClaim: { id: 40, type: 'bool' },
-  configurations: headers(41),
-});
+const containers = recordCodec<ContainerRecord>(
+  'container',
+  {
+    objects: { id: 1, type: 'double' },
+    bytes: { id: 2, type: 'double' },
+    createdAtMs: { id: 3, type: 'double' },
+    modifiedAtMs: { id: 4, type: 'double' },
+    headers: headers(5),
+    ...VERSION_COUNTS,
+    versioning: { id: 8, type: 'string' },
+    hasShares: { id: 30, type: 'bool' },
+    lock: { id: 50, type: 'Lock' },
+    partBytes: { id: 35, type: 'double' },
+    uploads: { id: 36, type: 'double' },
+    hasClaim: { id: 40, type: 'bool' },
+    configurations: headers(41),
+  },
+  { messages: LOCK_MESSAGES },
+);
 const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
   size: { id: 1, type: 'double' },
   blockBytes: { id: 2, type: 'uint32' },
@@ -98,11 +110,16 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...versionCountsOf(stored),
     ...(versioning && { versioning }),
     ...(hasShares && { hasShares }),
+    ...(stored.lock && { lock: lockOf(stored.lock) }),
     ...(stored.uploads && { uploads: stored.uploads }),
     ...(stored.partBytes && { partBytes: stored.partBytes }),
     ...(stored.hasClaim && { hasClaim: true }),
     ...(Object.keys(stored.configurations!).length > 0 && { configurations: stored.configurations! }),
   };
+}
+
+function lockOf({ defaultRetention: rule }: LockConfiguration): LockConfiguration {
+  return rule ? { defaultRetention: { mode: rule.mode, unit: rule.unit, count: rule.count } } : {};
 }
 
 function versionCountsOf({ versions, versionBytes = 0 }: AccountRecord | ContainerRecord) {

@@ -20,7 +20,7 @@ export type {
   StatResult,
 } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
-export type { AttributeChange, ObjectAttributes, Tag } from './core/attributes.ts';
+export type { AttributeChange, ObjectAttributes, Retention, Tag } from './core/attributes.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
 export { MerkleHash } from './core/hashes.ts';
@@ -28,6 +28,7 @@ export type { SnapshotMap } from './core/hashmaps.ts';
 export { HEADER_LIMITS, swiftHeadersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
+export { type LockConfiguration, MAX_RETENTION } from './core/locks.ts';
 export {
   type ByteRange,
   isManifest,
@@ -112,6 +113,7 @@ export {
   type SegmentProblem,
 } from './operations/large/static.ts';
 export * from './operations/listing-pages.ts';
+export { getLockConfiguration, putLockConfiguration } from './operations/locks.ts';
 export { completeUpload } from './operations/multipart/complete.ts';
 export { copyPart } from './operations/multipart/part-copies.ts';
 export {

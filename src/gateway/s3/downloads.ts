@@ -6,6 +6,7 @@ import { contentRange, requestedRanges } from '../object-http/ranges.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
 import { expirationHeaders } from './expiration.ts';
+import { lockHeaders } from './lock-formats.ts';
 import { checkValue, metadataHeaders, STANDARD_HEADERS } from './metadata.ts';
 import { partResponse } from './multipart/object-parts.ts';
 import { checksumHeaders } from './objects.ts';
@@ -77,6 +78,7 @@ function objectHeaders(context: core.ObjectContext, object: core.StoredObject): 
     'last-modified': httpTime(modifiedAtMs),
     ...versionHeaders(context, context.found.object ?? undefined),
     ...(tags && core.isAllowed(context, 'read', 's3:GetObjectTagging') && { 'x-amz-tagging-count': tags.length }),
+    ...(metadata?.attributes && lockHeaders(context, metadata.attributes)),
   };
 }
 

@@ -4,6 +4,7 @@ import type * as core from '../../objects/index.ts';
 import { type HttpResponse, headerText } from '../object-http/exchange.ts';
 import { S3Error } from './errors.ts';
 import { aclInHeaders, isPublicObject } from './grants.ts';
+import { parseLockHeaders } from './lock-formats.ts';
 import { headerOf, type S3Request } from './request.ts';
 import { parseTagHeader } from './tags.ts';
 
@@ -24,7 +25,7 @@ export const STANDARD_HEADERS = [
   'expires',
 ];
 
-type WithHeaders = Pick<S3Request, 'headers'>;
+type WithHeaders = Pick<S3Request, 'headers' | 'core'>;
 
 /** Returns the metadata and the attributes that a request gives its new object. */
 export function describeObject(request: WithHeaders): core.Metadata {
@@ -36,6 +37,7 @@ export function attributesOf(request: WithHeaders): core.ObjectAttributes {
   const tagging = headerOf(request, 'x-amz-tagging');
   return {
     ...(tagging && { tags: parseTagHeader(headerText(tagging)) }),
+    ...parseLockHeaders(request),
     ...(isPublicObject(aclInHeaders(request)) && { isPublic: true }),
   };
 }

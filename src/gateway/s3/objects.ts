@@ -6,6 +6,7 @@ import { declaredMd5 } from './documents.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
 import { expirationHeaders } from './expiration.ts';
+import { requestsBypass } from './lock-formats.ts';
 import { describeObject } from './metadata.ts';
 import { empty, headerOf, objectRoutes, type S3Request } from './request.ts';
 import { markerHeaders, newVersionHeaders, versionIdOf } from './versions.ts';
@@ -82,14 +83,14 @@ async function deleteObject(request: S3Request, context: core.ObjectContext): Pr
 
 /** Returns the delete marker that was added or deleted, or null. Deleting what does not exist succeeds. */
 export async function removeObject(
-  _request: S3Request,
+  request: S3Request,
   context: core.ObjectContext,
   version: core.VersionId | undefined,
   conditions: core.Conditions,
 ): Promise<core.VersionId | null> {
   try {
     if (version === undefined) return (await core.deleteObject(context, conditions))?.version ?? null;
-    return (await core.deleteVersion(context, version, conditions)).wasMarker ? version : null;
+    return (await core.deleteVersion(context, version, conditions, requestsBypass(request))).wasMarker ? version : null;
   } catch (error) {
     if (isRefusal(error, 'no-object')) return null;
     throw error;

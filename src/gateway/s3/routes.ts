@@ -11,6 +11,7 @@ import { CORS_ROUTES } from './cors.ts';
 import { DOWNLOAD_ROUTES } from './downloads.ts';
 import { FORM_ROUTES } from './forms/post-object.ts';
 import { LIFECYCLE_ROUTES } from './lifecycle.ts';
+import { LOCK_ROUTES } from './locks.ts';
 import { MULTIPART_ROUTES } from './multipart/routes.ts';
 import { OBJECT_TAG_ROUTES } from './object-tags.ts';
 import { OBJECT_ROUTES } from './objects.ts';
@@ -31,6 +32,7 @@ export const ROUTES: readonly Route[] = [
   LISTING_ROUTES,
   MULTI_DELETE_ROUTES,
   MULTIPART_ROUTES,
+  LOCK_ROUTES,
   OBJECT_ROUTES,
   OBJECT_TAG_ROUTES,
   POLICY_ROUTES,

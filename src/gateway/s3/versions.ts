@@ -2,6 +2,7 @@
 import * as core from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 import { isRefusal, S3Error } from './errors.ts';
+import { requestsBypass } from './lock-formats.ts';
 import type { S3Request } from './request.ts';
 
 export function parseVersionId(text: string | undefined): core.VersionId | undefined {
@@ -29,9 +30,11 @@ export async function selectVersion(request: S3Request, context: core.ObjectCont
 /** Changes the attributes of the version that the request names. Returns the headers of the response. */
 export async function updateAttributes(request: S3Request, context: core.ObjectContext, change: core.AttributeChange) {
   const version = versionIdOf(request);
-  const changed = await core.changeAttributes(context, version, change).catch((error: unknown) => {
-    throw version !== undefined && isRefusal(error, 'no-object') ? new S3Error('NoSuchVersion') : error;
-  });
+  const changed = await core
+    .changeAttributes(context, version, change, requestsBypass(request))
+    .catch((error: unknown) => {
+      throw version !== undefined && isRefusal(error, 'no-object') ? new S3Error('NoSuchVersion') : error;
+    });
   return versionHeaders(context, changed);
 }
 

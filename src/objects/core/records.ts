@@ -3,6 +3,7 @@ import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
 import type { ConfigurationKind } from '../buckets/records.ts';
 import type { ObjectAttributes } from './attributes.ts';
+import type { LockConfiguration } from './locks.ts';
 import type { PieceContent } from './pieces.ts';
 
 /** Metadata that clients have set, by lower-case HTTP header name. Each character of a value is one byte. */
@@ -43,6 +44,8 @@ export interface AccountRecord extends Counts {
 export interface ContainerRecord extends Counts {
   /** Absent if versioning has never been enabled. */
   readonly versioning?: 'enabled' | 'suspended';
+  /** Present once object lock has been enabled. */
+  readonly lock?: LockConfiguration;
   /** Without it, no request looks for shares or links. */
   readonly hasShares?: true;
   /** The number of unfinished multipart uploads. Absent for 0. */

@@ -2,7 +2,9 @@
 import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Attempt, Committed, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
-import { hasId } from '../core/versions.ts';
+import { weakensRetention } from '../core/locks.ts';
+import { hasId, isKept } from '../core/versions.ts';
+import { lockProblem } from './locks.ts';
 import type { ObjectService } from './object-service.ts';
 import { OldVersions, versionKeys } from './old-versions.ts';
 import { setCurrent } from './replace-object.ts';
@@ -10,18 +12,25 @@ import { committed, refusal } from './results.ts';
 
 export function changeAttributes(
   service: ObjectService,
-  { version, change, ...key }: Request<'changeAttributes'>,
+  { version, change, bypassesGovernance, ...key }: Request<'changeAttributes'>,
   attempt: Attempt | null,
 ): Promise<Refused | Committed> {
   const keys = version === undefined ? [] : versionKeys(key, version);
   return service.onObject<Refused | Committed>(key, attempt, keys, (step, state) => {
-    const { container, object } = state;
+    const { container } = state;
+    // An expired object that is about to become an old version must not vanish in between.
+    const object =
+      version !== undefined && state.before && isKept(state.before, container) ? state.before : state.object;
     if (container === null) return refusal('no-container');
     const old = new OldVersions(step, key);
     const target = version === undefined || (object !== null && hasId(object, version)) ? object : old.get(version);
     if (target === null || target.isMarker) return refusal('no-object');
     const { attributes: before, ...record } = target;
     const after = { ...record, ...mergeAttributes(before, change) };
+    const problem = change.retention || change.hasLegalHold ? lockProblem(container, after) : null;
+    if (problem !== null) return refusal(problem);
+    if (weakensRetention(before, after.attributes?.retention, service.clock.wallMs(), bypassesGovernance))
+      return refusal('locked');
     if (JSON.stringify(after.attributes ?? {}).length > JSON.stringify(before ?? {}).length) step.grow();
     if (target === object) setCurrent(service.clock, step, state, after);
     else old.update(after);

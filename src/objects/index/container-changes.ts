@@ -37,7 +37,16 @@ export function changeAccount(
 export function changeContainer(
   step: Step,
   clock: Clock,
-  { account, container, headers, mayCreate, isBucket, recordsSuspension, isVersioning }: Request<'changeContainer'>,
+  {
+    account,
+    container,
+    headers,
+    mayCreate,
+    isBucket,
+    recordsSuspension,
+    isVersioning,
+    lock,
+  }: Request<'changeContainer'>,
 ): Refused | { isNew: boolean } {
   const key = containerKey(account, container);
   const before = containerOf(step.get(key));
@@ -56,7 +65,9 @@ export function changeContainer(
       (isVersioning || recordsSuspension || before?.versioning) && {
         versioning: isVersioning ? 'enabled' : 'suspended',
       }),
+    ...(lock && { lock }),
   };
+  if (after.lock && after.versioning !== 'enabled') return { refused: 'lock-needs-versioning' };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();
   const wantsClaim =

@@ -34,6 +34,7 @@ import {
   TOMBSTONES,
 } from '../core/keys.ts';
 import { Listing, type ListQuery } from '../core/listing.ts';
+import { isLocked } from '../core/locks.ts';
 import { changesSegments } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { idOf, type VersionId } from '../core/versions.ts';
@@ -51,6 +52,7 @@ import { HashClaims } from './hash-claims.ts';
 import { HashIndex } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
+import { surveyLocks } from './locks.ts';
 import { ObjectCommits } from './object-commits.ts';
 import { readVersion, versionKeys } from './old-versions.ts';
 import { PieceLists } from './piece-lists.ts';
@@ -209,6 +211,8 @@ export class ObjectService implements ObjectCalls {
 
   versions = (request: Request<'versions'>): ReturnType<ObjectCalls['versions']> => listVersions(this, request);
 
+  surveyLocks = (request: Request<'surveyLocks'>) => surveyLocks(this.options.table, this.clock.wallMs(), request);
+
   /** A step, because the version may move between two keys. */
   findVersion({ version, ...key }: Request<'findVersion'>): Promise<ObjectRecord | null> {
     return this.steps.run(null, versionKeys(key, version), (step) =>
@@ -261,6 +265,8 @@ export class ObjectService implements ObjectCalls {
       if (mayRepeat(this.options, attempt, state)) return refusal('closed');
       if (object === null) return refusal('no-object');
       if (evaluateConditions(conditions, object) !== 'met') return refusal('unmet');
+      // The metadata is part of the version, and a manifest header would even replace its content.
+      if (isLocked(object.attributes, this.clock.wallMs())) return refusal('locked');
       const changed = mergeMetadata({ headers, contentType, deleteAt, isFresh: !isMerge }, object);
       if (headersProblem(changed.headers) !== null) return refusal('too-many-headers');
       if (hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType }))

@@ -4,11 +4,13 @@ import { assert, type Clock } from '../../base/index.ts';
 import { accountEntry, accountOf, bareEntry, containerEntry, containerOf } from '../codec.ts';
 import { updateCounts } from '../core/changes.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, snapshotKey } from '../core/keys.ts';
+import { isLocked } from '../core/locks.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/records.ts';
 import { isKept, nextNumber } from '../core/versions.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
 import { endSharingOfObject } from '../sharing/share-steps.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
+import { lockNewVersion } from './locks.ts';
 import { OldVersions } from './old-versions.ts';
 import type { PieceLists } from './piece-lists.ts';
 import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
@@ -77,7 +79,7 @@ export function replaceObject(
     setCurrent(clock, step, state, after);
     return after;
   }
-  const stored = after && numbered(clock, step, state, after);
+  const stored = after && numbered(clock, step, state, lockNewVersion(step, container, after));
   setCurrent(clock, step, state, stored);
   if (stored !== null) {
     lists.hold(step, key.account, stored);
@@ -143,7 +145,17 @@ export function setCurrent(
     endSharingOfObject(step, clock, key);
 }
 
-/** The tombstone takes over the content of a record that leaves for good, so the number of holders stays the same. */
-export function bury({ tombstones }: ReplacementParts, step: Step, key: ObjectKey, record: ObjectRecord): void {
+/**
+ * Every record that leaves for good passes here, so this is where object lock is enforced: the step ends with the
+ * refusal `locked`. Otherwise the tombstone takes over the content, so the number of holders stays the same.
+ */
+export function bury(
+  { clock, tombstones }: ReplacementParts,
+  step: Step,
+  key: ObjectKey,
+  record: ObjectRecord,
+  bypassesGovernance = false,
+): void {
+  if (isLocked(record.attributes, clock.wallMs(), bypassesGovernance)) step.refuseAtEnd('locked', () => true);
   if (!record.isMarker) step.put(tombstones.entryFor(key, record));
 }

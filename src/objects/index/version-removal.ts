@@ -68,7 +68,7 @@ function decide(
   service: ObjectService,
   step: Step,
   state: ObjectState,
-  { version, conditions }: VersionRemoval,
+  { version, conditions, bypassesGovernance }: VersionRemoval,
   scanned: Predecessor | null,
 ): Refused | Removed {
   const { key, container, before } = state;
@@ -79,7 +79,7 @@ function decide(
   const isNewest = target === before || old.history.marker === numberOf(target);
   if (target === before) setCurrent(service.clock, step, state, null);
   else old.take(target);
-  bury(service, step, key, target);
+  bury(service, step, key, target, bypassesGovernance);
   const previous = isNewest && old.history.count > 0 ? predecessorOf(target, old, scanned) : null;
   if (previous?.isMarker) old.setNewestMarker(previous);
   else if (previous !== null) {

@@ -4,6 +4,7 @@ import type { Committed } from '../calls.ts';
 import type { AttributeChange } from '../core/attributes.ts';
 import type { VersionId } from '../core/versions.ts';
 import { confirmAuthorized, enforce, requireUpgrade } from './context.ts';
+import { bypassOf } from './locks.ts';
 import type { ObjectContext } from './objects.ts';
 import { unlessRefused } from './types.ts';
 import { enforceOnVersion } from './versions.ts';
@@ -13,12 +14,14 @@ export async function changeAttributes(
   context: ObjectContext,
   version: VersionId | undefined,
   change: AttributeChange,
+  requestsBypass = false,
 ): Promise<Committed> {
   const { core, resource } = context;
   if (version !== undefined) await enforceOnVersion(context, version);
-  else enforce(context, change.isPublic === undefined ? 'write' : 'administer');
+  else enforce(context, Object.keys(change).every((name) => name === 'tags') ? 'write' : 'administer');
   await requireUpgrade(core);
   // The body with the change may have taken long to arrive.
   await confirmAuthorized(context);
-  return unlessRefused(await core.index.changeAttributes({ ...resource, change, ...(version && { version }) }));
+  const request = { ...resource, change, ...(version && { version }), ...bypassOf(context, requestsBypass) };
+  return unlessRefused(await core.index.changeAttributes(request));
 }

@@ -21,6 +21,7 @@ import {
   withoutShares,
 } from './context.ts';
 import { conditionsOnRecord, openLargeObject } from './large/open.ts';
+import { checkLock } from './locks.ts';
 import { existingRecord, getOwnContent } from './own-content.ts';
 import { rememberPolicy } from './policy-lookups.ts';
 import { checkQuota, withinQuota } from './quotas.ts';
@@ -120,6 +121,7 @@ export async function deleteObject(context: ObjectContext, requested: Conditions
 export function checkTarget(context: ObjectContext, fields: Pick<Upload, 'headers' | 'conditions'> & GuardedMetadata) {
   enforce(context, 'write', 's3:PutObject');
   enforceMetadata(context, fields);
+  checkLock(context, fields.attributes);
   const { headers, conditions } = fields;
   const { resource, found } = context;
   if (headersProblem(headers) !== null) throw new ObjectError('too-many-headers');

@@ -19,6 +19,7 @@ import {
   requireUpgrade,
   withConditionValues,
 } from './context.ts';
+import { bypassOf } from './locks.ts';
 import { getObject, type ObjectContext } from './objects.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -61,10 +62,12 @@ export async function deleteVersion(
   context: ObjectContext,
   version: VersionId,
   conditions: Conditions,
+  requestsBypass = false,
 ): Promise<Removed> {
   await enforceOnVersion(context, version, 's3:DeleteObjectVersion');
   await requireUpgrade(context.core);
-  return unlessRefused(await context.core.index.removeVersion({ ...context.resource, version, conditions }));
+  const removal = { ...context.resource, version, conditions, ...bypassOf(context, requestsBypass) };
+  return unlessRefused(await context.core.index.removeVersion(removal));
 }
 
 /** Authorizes the listing, and returns the function that lists. `versionMarker` refers to the name in `marker`. */

@@ -5,6 +5,7 @@
 
 import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { accountEntry, containerEntry } from '../codec.ts';
+import { usesLock } from '../core/locks.ts';
 import { bucketFieldsOf } from './buckets.ts';
 import type { Findings } from './findings.ts';
 import { END_OF_KEYS, type IndexRecord, type Kind, pathOf, type RecordOf } from './records.ts';
@@ -35,6 +36,7 @@ const emptyTotals = (key: ByteString): Totals => ({
   partBytes: 0,
   lastVersion: 0,
   isVersioned: false,
+  hasLocks: false,
   oldestMs: Number.POSITIVE_INFINITY,
 });
 
@@ -72,6 +74,7 @@ export class CountsStep implements RebuildStep {
       oldestMs: value.modifiedAtMs,
       lastVersion: value.version ?? 0,
       isVersioned: value.isVersioned === true,
+      hasLocks: usesLock(value.attributes),
     });
   }
 
@@ -100,7 +103,10 @@ export class CountsStep implements RebuildStep {
 
   private async compareContainer(totals: Totals, stored: RecordOf<'c'>['value'] | null): Promise<void> {
     const { key, objects, bytes, versions, versionBytes, uploads, partBytes, oldestMs } = totals;
-    const versioning = totals.isVersioned && ({ versioning: 'enabled' } as const);
+    const versioning = (totals.isVersioned || totals.hasLocks) && {
+      versioning: 'enabled' as const,
+      ...(totals.hasLocks && { lock: {} }),
+    };
     const bucket = stored === null && (await bucketFieldsOf(this.records, key.slice(1).split('\0')));
     // Without headers a container has no ACLs, so only a surviving policy admits other accounts.
     const record = {
@@ -175,6 +181,7 @@ function add(totals: Totals, more: Omit<Subtotals, 'key'>): void {
   totals.oldestMs = Math.min(totals.oldestMs, more.oldestMs);
   totals.lastVersion = Math.max(totals.lastVersion, more.lastVersion ?? 0);
   totals.isVersioned ||= more.isVersioned === true;
+  totals.hasLocks ||= more.hasLocks === true;
 }
 
 type Counts = Pick<Totals, 'objects' | 'bytes'> & Partial<Totals>;

@@ -1,5 +1,6 @@
 /** Rebuilds what derives from old versions: the history of each name, and their part of the counts. */
 import { type ByteString, toBytes } from '../../mapper/index.ts';
+import { usesLock } from '../core/locks.ts';
 import { numberOf } from '../core/versions.ts';
 import { historyEntry, NO_HISTORY, type VersionHistory } from '../version-codec.ts';
 import { pathOf, type SurvivingRecords } from './records.ts';
@@ -58,6 +59,8 @@ export interface VersionTotals {
   lastVersion: number;
   /** Whether the container must have had versioning. */
   isVersioned: boolean;
+  /** Whether the container must have had object lock. */
+  hasLocks: boolean;
   /** The best estimate of its creation time. */
   oldestMs: number;
 }
@@ -72,7 +75,16 @@ export async function* versionTotals(records: SurvivingRecords): AsyncGenerator<
       yield totals;
       totals = null;
     }
-    totals ??= { key, versions: 0, versionBytes: 0, lastVersion: 0, isVersioned: true, oldestMs: value.modifiedAtMs };
+    totals ??= {
+      key,
+      versions: 0,
+      versionBytes: 0,
+      lastVersion: 0,
+      isVersioned: true,
+      hasLocks: false,
+      oldestMs: value.modifiedAtMs,
+    };
+    totals.hasLocks ||= usesLock(value.attributes);
     totals.versions++;
     totals.versionBytes += value.size;
     totals.lastVersion = Math.max(totals.lastVersion, value.version ?? 0);

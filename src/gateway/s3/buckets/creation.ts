@@ -4,6 +4,7 @@ import type { HttpResponse } from '../../object-http/exchange.ts';
 import { readDocument } from '../documents.ts';
 import { S3Error } from '../errors.ts';
 import { aclInHeaders } from '../grants.ts';
+import { lockSettingsOf } from '../lock-formats.ts';
 import { empty, type S3Request } from '../request.ts';
 import { notImplemented } from '../unsupported.ts';
 import { parseXml } from '../xml-input.ts';
@@ -17,7 +18,7 @@ const MAX_DOCUMENT_BYTES = 128 << 10;
 
 /** Returns the settings in the request's headers. They take effect in the step that creates the bucket. */
 function settingsOf(request: S3Request, account: string): core.BucketSettings {
-  return { headers: core.cannedAclHeaders(aclInHeaders(request, account) ?? 'private') };
+  return { headers: core.cannedAclHeaders(aclInHeaders(request, account) ?? 'private'), ...lockSettingsOf(request) };
 }
 
 /** Tools create their bucket before each run, so that succeeds for an existing one, unless settings would be lost. */

@@ -57,7 +57,7 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   const context = (await openContext(request, { action: 'write', permission: 's3:PutObject' })) as core.ObjectContext;
   const body = openEmbeddedBody(withinRange(form.file, policy ?? ANY_SIZE), headers);
   const committed = await core.putObject(context, {
-    ...withTags(describeObject({ headers }), fields.get('tagging')),
+    ...withTags(describeObject({ ...received, headers }), fields.get('tagging')),
     conditions: {},
     body: body.chunks,
     length: null,

@@ -21,6 +21,7 @@ import {
 } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, type VolumeRecord } from '../../../registry/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
+import { refuseLocked } from './account-locks.ts';
 import { AccountShares } from './account-shares.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
@@ -78,6 +79,7 @@ export class AccountRemoval {
   async purge(account: string, { resume }: { resume: boolean }): Promise<PurgeView> {
     const { cluster } = this;
     await cluster.barrier();
+    if (!resume) await this.refuseLocked(account);
     const users = resume ? [] : this.usersOf(account);
     // Even without users: an interrupted purge must not look like an account whose users were lost in a recovery.
     if (users.length > 0 || (await this.recordOf(account)) !== null)
@@ -87,6 +89,8 @@ export class AccountRemoval {
       // Until then, gateways may still accept requests of users who were removed by this call or just before it.
       await pause(cluster.clock, REVOCATION_MS);
       await cluster.barrier();
+      // A user may have locked a version since the first check.
+      await this.refuseLocked(account);
     }
     if (this.usersOf(account).length > 0)
       throw new ArchipelagoError(
@@ -116,6 +120,12 @@ export class AccountRemoval {
       bytes: deleted('bytes'),
     };
     return { account, ...counts, remainingBytes: countOf(after, 'bytes'), done };
+  }
+
+  private async refuseLocked(account: string): Promise<void> {
+    const { registry } = this.cluster;
+    if (registry.level >= RECEIPTS_LEVEL && registry.table() !== null)
+      await refuseLocked(this.files, account, this.containerNames(account));
   }
 
   /** Otherwise a hashmap of the next user could name the blocks of deleted objects. */
@@ -168,7 +178,8 @@ export class AccountRemoval {
         name: null,
       });
     }
-    await files('removeAll', { account, doomed: targets });
+    const results = await files('removeAll', { account, doomed: targets });
+    if (results.some((result) => result?.refused === 'locked')) await this.refuseLocked(account);
   }
 
   private async targetsIn(account: string, container: string, limit: number): Promise<DeleteTarget[]> {
@@ -185,17 +196,20 @@ export class AccountRemoval {
   private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
     const { files } = this;
     await this.deleteAccountHeaders(account, record.headers, TEMPORARY_URL_KEY);
+    for await (const container of this.containerNames(account)) {
+      const found = await files('look', { account, container, name: null });
+      const headers = removalOf(found.container?.headers ?? {}, TEMPORARY_URL_KEY);
+      if (headers !== null) await files('changeContainer', { account, container, headers, mayCreate: false });
+    }
+  }
+
+  private async *containerNames(account: string): AsyncGenerator<string> {
     for (
       let page = await this.containersOf(account, '');
       page.length > 0;
       page = await this.containersOf(account, page.at(-1)!.name)
-    ) {
-      for (const { name: container } of page) {
-        const found = await files('look', { account, container, name: null });
-        const headers = removalOf(found.container?.headers ?? {}, TEMPORARY_URL_KEY);
-        if (headers !== null) await files('changeContainer', { account, container, headers, mayCreate: false });
-      }
-    }
+    )
+      for (const { name } of page) yield name;
   }
 
   private async deleteAccountHeaders(account: string, present: Headers, names: RegExp): Promise<void> {
