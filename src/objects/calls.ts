@@ -157,8 +157,7 @@ export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'sl
   readonly contentType: string;
 }
 
-/** With `checksum`, the conditions must identify the content of the source. */
-export interface CopyCommit extends Commit, MetadataChange, Pick<ObjectRecord, 'checksum'> {
+export interface CopyCommit extends Commit, MetadataChange {
   readonly from: ObjectKey;
   /** Sent from feature level 4. The default is the current object. */
   readonly fromVersion?: number;

@@ -2,12 +2,13 @@
 
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, split } from '../object-http/exchange.ts';
+import { type Checksum, createChecksum, parseAlgorithm } from './body/checksums.ts';
 import { accountOf, checkOwner } from './contexts.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
 import { expirationHeaders } from './expiration.ts';
 import { attributesOf, parseMetadata } from './metadata.ts';
-import { writeConditions } from './objects.ts';
+import { checksumType, writeConditions } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
 import { decode } from './target.ts';
 import { newVersionHeaders, parseVersionId } from './versions.ts';
@@ -54,7 +55,8 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
   const isFresh = replaces(request, 'x-amz-metadata-directive');
   const replacesTags = replaces(request, 'x-amz-tagging-directive');
   const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
-  if (isInPlace && version === undefined && !isFresh && !replacesTags)
+  const checksummer = checksummerOf(request);
+  if (isInPlace && version === undefined && !isFresh && !replacesTags && checksummer === null)
     throw new S3Error('InvalidRequest', 'A copy onto its own source must replace the metadata or name a version.');
   const { tags = [], ...attributes } = attributesOf(request);
   const options = {
@@ -66,20 +68,53 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
     fromConditions,
   };
   const { source, ...committed } = await core
-    .copyObject(context, { from, to, version }, ({ bytes }) => ({ ...options, range: { start: 0, end: bytes } }))
+    .copyObject(context, { from, to, version, createChecksum: checksummer?.create }, ({ bytes }) => ({
+      ...options,
+      range: { start: 0, end: bytes },
+    }))
     .catch((error: unknown) => {
       throw version !== undefined && isRefusal(error, 'no-object') ? new S3Error('NoSuchVersion') : error;
     });
   const sourceRecord = source.large?.manifest.record ?? source.record;
+  // The index may have copied a newer source than the one that was opened.
+  const checksum = checksummer?.result ?? (committed.etag === source.etag ? source.record?.checksum : undefined);
+  const checksumFields = checksum && {
+    [`Checksum${checksum.algorithm}`]: checksum.value,
+    ChecksumType: checksumType(checksum),
+  };
   return xmlResponse(
     'CopyObjectResult',
-    { LastModified: isoSeconds(committed.modifiedAtMs), ETag: etagOf(committed) },
+    { LastModified: isoSeconds(committed.modifiedAtMs), ETag: etagOf(committed), ...checksumFields },
     {
       ...newVersionHeaders(committed),
       ...(committed.lifecycle && (await expirationHeaders(context, committed.lifecycle))),
       ...(sourceRecord?.isVersioned && { 'x-amz-copy-source-version-id': core.idOf(sourceRecord) }),
     },
   );
+}
+
+/** Returns null unless the request asks for a new checksum. `result` is that of the last attempt. */
+function checksummerOf(request: S3Request) {
+  const name = headerOf(request, 'x-amz-checksum-algorithm');
+  if (name === undefined) return null;
+  const algorithm = parseAlgorithm(name);
+  const checksummer = {
+    result: undefined as Checksum | undefined,
+    create() {
+      const running = createChecksum(algorithm);
+      return {
+        update(bytes: Uint8Array) {
+          request.keepAlive?.(request.core.clock.nowMs());
+          running.update(bytes);
+        },
+        digest() {
+          checksummer.result = { algorithm, value: running.digest() };
+          return checksummer.result;
+        },
+      };
+    },
+  };
+  return checksummer;
 }
 
 function replaces(request: S3Request, directive: string): boolean {

@@ -92,7 +92,7 @@ export class ObjectCommits {
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       step.grow();
       const { writer: _writer, firstUpload: _firstUpload, attributes: _attributes, ...content } = source;
-      return { ...content, ...metadata, ...(request.checksum && { checksum: request.checksum }) };
+      return { ...content, ...metadata };
     });
   }
 

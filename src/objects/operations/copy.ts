@@ -10,6 +10,7 @@ import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.t
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
+import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
 import { enforce, isAllowed, isVirtual, openOther, requireUpgrade } from './context.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
@@ -46,6 +47,8 @@ interface CopyEnds {
   readonly version?: VersionId | undefined;
   readonly asManifest?: boolean;
   readonly isMove?: boolean;
+  /** Gives the copy a new checksum. It is called for each attempt. Such a copy is whole, and is no move. */
+  readonly createChecksum?: (() => Checksummer) | undefined;
 }
 
 type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion'>;
@@ -57,7 +60,7 @@ type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion'>;
  */
 export async function copyObject(
   context: ObjectContext,
-  { from, to, version, asManifest, isMove }: CopyEnds,
+  { from, to, version, asManifest, isMove, createChecksum }: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -73,7 +76,10 @@ export async function copyObject(
     const options = { ...withReadableTags(selected, describe(source, target.wallMs)), ...pinned };
     const { record } = source;
     const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
-    const copied = await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
+    const isInPlace = isCurrent && isSameKey(from, to);
+    const copied = createChecksum
+      ? await copyWithChecksum(target, source, options, { checksummer: createChecksum(), isInPlace })
+      : await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
     if (copied !== null) return { ...unlessRefused(copied), source };
   }
   throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', {
@@ -163,7 +169,7 @@ async function copy(
     const pieces = data.reader.pieces(foreign, holderOf(objectKey(from)));
     const parts = foreign.partCount && { partCount: foreign.partCount };
     copied = await data.assemble(to.account, pieces, (content) =>
-      index.commit({ ...commit, ...content, ...parts, etag }),
+      index.commit({ ...commit, ...content, ...parts, ...(foreign.checksum && { checksum: foreign.checksum }), etag }),
     );
   } else {
     const body = source.read(start, end);

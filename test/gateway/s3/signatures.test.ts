@@ -6,7 +6,7 @@ import type { HttpRequest } from '../../../src/gateway/object-http/exchange.ts';
 import { authenticateForm } from '../../../src/gateway/s3/auth/forms.ts';
 import { SIGNED_PARAMETERS } from '../../../src/gateway/s3/auth/signature-v2.ts';
 import { ROUTES } from '../../../src/gateway/s3/routes.ts';
-import { REVOCATION_MS } from '../../../src/objects/index.ts';
+import { REVOCATION_MS, s3KeysOf } from '../../../src/objects/index.ts';
 import { codeOf, encodePart, HOST, Signing, withHeaders } from './signing.ts';
 
 const MINUTE_MS = 60_000;
@@ -205,6 +205,11 @@ describe('version 2', () => {
     const forms = [form('e30='), { ...form('e30='), policy: 'W10=' }, form('PUT\n\n\n1\nx-amz-meta-a:e30=\n/b/k'), {}];
     expect(await Promise.all(forms.map(verdict))).toEqual(['anna', MISMATCH, 'InvalidArgument', undefined]);
   });
+});
+
+it('derives the secret key that docs/reference/formats.md specifies, which clients have stored', () => {
+  const user = { account: 'demo', name: 'anna', role: 'owner', keyHash: 'sha256:hash', changedAtMs: 0 } as const;
+  expect(s3KeysOf('ef'.repeat(32), user).secretKey).toBe('a48d2990fc3ccc45f86f7036bb9905ccdfd22e8c');
 });
 
 it.each([

@@ -33,12 +33,14 @@ export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 const DECODED_LENGTH = 'x-amz-decoded-content-length';
 const TRAILER = 'x-amz-trailer';
 const SDK_ALGORITHM = 'x-amz-sdk-checksum-algorithm';
+const ALGORITHM = 'x-amz-checksum-algorithm';
 /** The headers that this module implements. */
 export const BODY_HEADERS: readonly string[] = [
   CONTENT_SHA256,
   DECODED_LENGTH,
   TRAILER,
   SDK_ALGORITHM,
+  ALGORITHM,
   ...CHECKSUM_ALGORITHMS.map(checksumHeader),
 ];
 
@@ -121,7 +123,7 @@ function checksumOf(headers: Headers, sent: Headers, trailer: string | null): Pi
     return { algorithm: parseAlgorithm(trailer.slice(CHECKSUM_PREFIX.length)), value: null };
   }
   if (declared === undefined) {
-    const wanted = firstHeader(headers, SDK_ALGORITHM);
+    const wanted = firstHeader(headers, SDK_ALGORITHM) ?? firstHeader(headers, ALGORITHM);
     return { algorithm: wanted === undefined ? null : parseAlgorithm(wanted), value: null };
   }
   // The JavaScript SDK presigns a PUT before its body exists, and puts the checksum of no bytes into the URL.

@@ -1,0 +1,49 @@
+/** Copies that compute a new checksum. They upload the source again, so the checksum is that of the stored bytes. */
+import type { Committed, Refused } from '../calls.ts';
+import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
+import { metadataOfCopy } from '../core/copies.ts';
+import { MANIFEST_HEADER } from '../core/manifests.ts';
+import type { Checksum } from '../core/records.ts';
+import type { CopyOptions } from './copy.ts';
+import { type ObjectContext, putObject } from './objects.ts';
+import { ObjectError, type StoredObject } from './types.ts';
+
+export interface Checksummer {
+  update(bytes: Uint8Array): void;
+  digest(): Checksum;
+}
+
+/** Copies the whole source. Returns null, without changing anything, if a source that is also the target has changed. */
+export async function copyWithChecksum(
+  target: ObjectContext,
+  source: StoredObject,
+  options: CopyOptions,
+  { checksummer, isInPlace }: { checksummer: Checksummer; isInPlace: boolean },
+): Promise<Refused | Committed | null> {
+  const isMet = (conditions: Conditions) => evaluateConditions(conditions, source) === 'met';
+  if (!isMet(options.fromConditions) || (isInPlace && !isMet(options.conditions))) return { refused: 'unmet' };
+  const own = source.large?.manifest ?? source;
+  const inherited = own.metadata ?? { headers: {}, contentType: source.contentType, deleteAt: null };
+  async function* read() {
+    for await (const chunk of source.read(0, source.bytes)) {
+      checksummer.update(chunk);
+      yield chunk;
+    }
+  }
+  try {
+    return await putObject(target, {
+      ...metadataOfCopy({ ...options, headers: { [MANIFEST_HEADER]: '', ...options.headers } }, inherited),
+      // A copy onto its own source must not undo a concurrent change.
+      conditions: isInPlace
+        ? { match: [own.etag], unmodifiedSinceMs: exactTime(own.modifiedAtMs) }
+        : options.conditions,
+      body: read(),
+      length: source.bytes,
+      md5: undefined,
+      checksum: () => checksummer.digest(),
+    });
+  } catch (error) {
+    if (isInPlace && error instanceof ObjectError && error.reason === 'unmet') return null;
+    throw error;
+  }
+}
