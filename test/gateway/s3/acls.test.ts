@@ -36,6 +36,13 @@ describe('the ACL of a bucket', () => {
     expect(await statusOf(world, 'anonymous', 'PUT /bucket/c', acl('public-read'))).toBe(403);
   });
 
+  it('takes effect with the creation of the bucket', async () => {
+    const world = await s3World();
+    await raw(world, 'anna', 'PUT /listed', acl('public-read'));
+    expect(await statusOf(world, 'anonymous', 'GET /listed')).toBe(200);
+    expect((await raw(world, 'anna', 'GET /listed?policyStatus')).text).toContain('<IsPublic>true');
+  });
+
   it('shows a public container ACL, and private removes it but keeps named users', async () => {
     const world = await s3World();
     const headers = { 'x-container-read': '.r:*,other:bob,.rlistings', 'x-container-write': '*:*' };
@@ -89,6 +96,16 @@ describe('a public object', () => {
       statusOf(world, 'anonymous', `GET /bucket/${path}`),
     );
     expect(await Promise.all(statuses)).toEqual([200, 403, 403]);
+  });
+
+  it('can be uploaded in parts', async () => {
+    const world = await s3World();
+    const created = await raw(world, 'anna', 'POST /bucket/a?uploads', acl('public-read'));
+    const path = `/bucket/a?uploadId=${/<UploadId>(\w+)/.exec(created.text)?.[1]}`;
+    const { headers } = await raw(world, 'anna', `PUT ${path}&partNumber=1`, { body: 'a' });
+    const part = `<Part><PartNumber>1</PartNumber><ETag>${headers['etag']}</ETag></Part>`;
+    await raw(world, 'anna', `POST ${path}`, { body: `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>` });
+    expect((await raw(world, 'anonymous', 'GET /bucket/a')).text).toBe('a');
   });
 
   it('cannot be made by a user who may only write', async () => {

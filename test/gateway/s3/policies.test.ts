@@ -196,6 +196,33 @@ describe('an Allow', () => {
     expect((await raw(world, 'anna', 'GET /bucket/copy?tagging')).text).not.toContain('Open');
   });
 
+  it('that requires an ACL lets a multipart upload continue, and only that', async () => {
+    const world = await s3World();
+    const headers = { 'x-amz-acl': 'bucket-owner-full-control' };
+    await setPolicy(
+      world,
+      allow('other', 'PutObject', 'bucket/*', { StringEquals: { 's3:x-amz-acl': headers['x-amz-acl'] } }),
+    );
+    expect(await statusOf(world, 'bob', 'POST /bucket/a?uploads')).toBe(403);
+    const [, id] = /<UploadId>(\w+)/.exec((await raw(world, 'bob', 'POST /bucket/a?uploads', { headers })).text) ?? [];
+    expect(await swiftStatus(world, 'bob', `PUT bucket/a?uploadId=${id}`, { body: 'a' })).toBe(403);
+    const part = await raw(world, 'bob', `PUT /bucket/a?uploadId=${id}&partNumber=1`, { body: 'a' });
+    const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${part.headers['etag']}</ETag></Part></CompleteMultipartUpload>`;
+    expect(await statusOf(world, 'bob', `POST /bucket/a?uploadId=${id}`, { body })).toBe(200);
+    expect((await raw(world, 'anna', 'GET /bucket/a')).text).toBe('a');
+  });
+
+  it('decides each key and version of a multi-delete', async () => {
+    const world = await worldWith('in/a', 'in/b', 'in/kept', 'out');
+    await setPolicy(world, allow('*', 'DeleteObject', 'bucket/in/*'), deny('*', '*', 'bucket/in/kept'));
+    const objects = ['in/a', 'in/kept', 'out'].map((key) => `<Object><Key>${key}</Key></Object>`).join('');
+    const body = `<Delete>${objects}<Object><Key>in/b</Key><VersionId>null</VersionId></Object></Delete>`;
+    expect((await raw(world, 'anonymous', 'POST /bucket?delete', { body })).text.match(/AccessDenied/g)).toHaveLength(
+      3,
+    );
+    expect((await swift(world, 'anna', 'GET bucket')).body.toString()).toBe('in/b\nin/kept\nout\n');
+  });
+
   it('depends on the connection, and not on forwarding headers', async () => {
     const world = await worldWith('near', 'far', 'secure');
     await setPolicy(
