@@ -33,7 +33,7 @@ const LONG_ONLY = [
     'e2e/faults-{commands,data-process,index-process,killed-cluster,migration,node}',
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,platforms,reconnecting,restored-nodes,shared-directory}',
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
-    'e2e/{deduplication,image-clones,pithos-cluster,scrub-faults,upgraded-objects,versions-and-quotas}',
+    'e2e/{deduplication,image-clones,pithos-cluster,s3-sync,scrub-faults,upgraded-objects,versions-and-quotas}',
     'blocker/file-{read-helper,variants}',
     'raft/catch-up',
     'volume/random-operations',
@@ -73,7 +73,10 @@ const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) =>
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];
 
 /** Files of the system tier that run a second time, on Ceph. */
-export const LONG_ON_CEPH = files('e2e/lost-*', 'e2e/{pithos-cluster,sharing,sync-delta,versions-and-quotas}');
+export const LONG_ON_CEPH = files(
+  'e2e/lost-*',
+  'e2e/{pithos-cluster,s3-clients,sharing,sync-delta,versions-and-quotas}',
+);
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(
