@@ -5,10 +5,16 @@
 export const CONTROL_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=2'];
 /** V8 also lets the old generation grow to four times its live size. */
 export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4', '--heap-growing-percent=60'];
+/**
+ * A request runs hundreds of small functions once each. By default V8 optimizes them only after tens of thousands of
+ * requests, which take an eighth more CPU time until then.
+ */
+const OPTIMIZE_EARLY = '--invocation-count-for-turbofan=700';
 /** The index process retains the changes since the last checkpoint, and allocates much for each request. */
 export const INDEX_NODE_FLAGS: readonly string[] = [
   '--max-semi-space-size=16',
   '--no-parallel-scavenge',
+  OPTIMIZE_EARLY,
   '--heap-growing-percent=60',
 ];
 /**
@@ -19,6 +25,7 @@ export const OBJECT_NODE_FLAGS: readonly string[] = [
   '--max-semi-space-size=16',
   '--no-incremental-marking',
   '--no-parallel-scavenge',
+  OPTIMIZE_EARLY,
   // For `gateway/object-http/garbage.ts`.
   '--expose-gc',
 ];

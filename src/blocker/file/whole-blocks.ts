@@ -98,6 +98,7 @@ export class WholeBlocks {
     const { files, syncParallelism } = this.parts;
     const { directories } = this;
     this.directories = new Set();
-    await forEachBounded(directories, syncParallelism, (path) => syncDirectory(files, path));
+    const parallel = Math.min(directories.size, syncParallelism);
+    await forEachBounded(directories, parallel, (path) => syncDirectory(files, path));
   }
 }

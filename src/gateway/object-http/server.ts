@@ -209,17 +209,18 @@ async function send(
   else record.status = status;
   const lines: (string | number)[] = [];
   for (const name in headers) lines.push(capitalize(name), headers[name]!);
+  // With a string, Node would encode the headers as UTF-8 too, although each of their characters is already one byte.
+  const bytes = typeof body === 'string' && body !== '' ? Buffer.from(body) : undefined;
   const hasLength = typeof body !== 'string' || status === 204 || status === 304;
-  if (!hasLength) lines.push('Content-Length', Buffer.byteLength(body));
+  if (!hasLength) lines.push('Content-Length', bytes?.byteLength ?? 0);
   // Without `100 Continue` the client may or may not send its body, which could then be mistaken for the next request.
   if (request.headers.expect !== undefined && !request.complete) response.shouldKeepAlive = false;
   if (request.headers.connection === undefined && response.shouldKeepAlive) response.removeHeader('connection');
   response.writeHead(status, lines);
   if (request.method === 'HEAD') response.end();
-  // With a string, Node would encode the headers as UTF-8 too, although each of their characters is already one byte.
   else if (typeof body === 'string') {
-    if (!record.aborted) record.sentBytes = Buffer.byteLength(body);
-    response.end(body === '' ? undefined : Buffer.from(body));
+    if (!record.aborted) record.sentBytes = bytes?.byteLength ?? 0;
+    response.end(bytes);
   } else await stream(body, Number(headers['content-length']), response, record);
   if (!request.complete) discardRest(request);
 }

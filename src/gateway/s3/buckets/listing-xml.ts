@@ -9,6 +9,8 @@ import { isoSeconds, renderXml } from '../xml-output.ts';
 export type KeyEncoder = (key: string) => string;
 
 const PLAIN = /^[\w./-]*$/;
+/** Printable ASCII without `&`, `<` and `>`. */
+const PLAIN_IN_XML = /^[ -%'-;=?-~]*$/;
 const SPECIAL = new RegExp(`[&<>\\t\\n\\r]|${NOT_IN_XML.source}`, 'gu');
 const AMBIGUOUS = new RegExp(`[%+]|${NOT_IN_XML.source}`, 'gu');
 const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;' };
@@ -18,7 +20,7 @@ const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', 
  * `encoding-type=url`. A replacement character would name another object, and make the next page skip keys.
  */
 const escapeKey: KeyEncoder = (key) =>
-  PLAIN.test(key) ? key : key.replace(SPECIAL, (found) => ENTITIES[found] ?? `&#${found.codePointAt(0)};`);
+  PLAIN_IN_XML.test(key) ? key : key.replace(SPECIAL, (found) => ENTITIES[found] ?? `&#${found.codePointAt(0)};`);
 
 const urlEncodeKey: KeyEncoder = (key) => (PLAIN.test(key) ? key : encodeURIComponent(key).replaceAll('%2F', '/'));
 
