@@ -3,6 +3,7 @@ import * as core from '../../../objects/index.ts';
 import { type HttpResponse, split } from '../../object-http/exchange.ts';
 import { S3Error } from '../errors.ts';
 import { etagOf } from '../etags.ts';
+import { expirationHeaders } from '../expiration.ts';
 import { writeConditions } from '../objects.ts';
 import { headerOf, type S3Request } from '../request.ts';
 import { respondEventually } from '../slow-responses.ts';
@@ -34,6 +35,7 @@ export async function completeUpload(request: S3Request, context: core.ObjectCon
       ETag: etagOf(completed),
       ...checksumWithType(completed.checksum),
     };
-    return xmlResponse('CompleteMultipartUploadResult', result, newVersionHeaders(completed));
+    const expiration = completed.lifecycle && (await expirationHeaders(context, completed.lifecycle));
+    return xmlResponse('CompleteMultipartUploadResult', result, { ...newVersionHeaders(completed), ...expiration });
   });
 }

@@ -16,15 +16,17 @@ export async function listParts(request: S3Request, context: core.ObjectContext)
   const upload = await core.openUpload(context, uploadIdOf(request));
   const found = await core.listParts(upload, after, limit + 1);
   const parts = found.slice(0, limit);
+  const isTruncated = limit > 0 && found.length > limit;
   return xmlResponse('ListPartsResult', {
     Bucket: upload.key.container,
     Key: upload.key.name,
     UploadId: upload.key.id,
     ...settingElements(upload.key.account, upload.settings),
     PartNumberMarker: after,
-    NextPartNumberMarker: parts.at(-1)?.number ?? after,
+    // The JavaScript SDK asks for more pages for as long as it gets a marker.
+    NextPartNumberMarker: isTruncated ? parts.at(-1)!.number : undefined,
     MaxParts: limit,
-    IsTruncated: limit > 0 && found.length > limit,
+    IsTruncated: isTruncated,
     Part: parts.map((part) => ({
       PartNumber: part.number,
       LastModified: isoSeconds(part.modifiedAtMs),

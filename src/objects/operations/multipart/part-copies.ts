@@ -37,7 +37,6 @@ interface SourceRange extends ByteRange {
   readonly key: Uint8Array | null;
 }
 
-/** The range is read even if it is shared, because clients expect its MD5 as the ETag of the part. */
 export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<StoredPart & { source: StoredObject }> {
   const { number, from, version, conditions } = copy;
   const opened = await openOther(
@@ -57,7 +56,7 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
   const isOld = record !== null && record.upload !== opened.found.object?.upload;
   const ranges = rangesOf(source, isOld ? versionKey(from, numberOf(record)) : objectKey(from), range);
   const pieces = await wholePieces(upload.context.core.index, ranges, length);
-  const shared = pieces && (await sharePart(upload, copy, source.read(range.start, range.end), pieces));
+  const shared = pieces && (await sharePart(upload, number, await digestsOf(upload, copy, source, range), pieces));
   // If the source has been replaced meanwhile, its tombstone still has the data.
   if (shared !== null && !('refused' in shared && shared.refused === 'stale-source'))
     return { ...unlessRefused<StoredPart>(shared), source };
@@ -103,22 +102,33 @@ async function wholePieces(index: Pick<PieceCalls, 'pieces'>, ranges: AsyncItera
   return found;
 }
 
-async function sharePart(
-  { context, key }: OpenUpload,
-  { number, createChecksum, progress }: PartCopy,
-  content: AsyncIterable<Uint8Array>,
-  pieces: readonly NewPiece[],
-): Promise<StoredPart | Refused> {
-  const { data, index } = context.core;
-  const [md5, hasher] = [createHash('md5'), createChecksum?.()];
-  for await (const chunk of content) {
-    progress?.();
+type Digests = Pick<StoredPart, 'etag' | 'checksum'>;
+
+/** Clients expect the MD5 of the range as the ETag of the part, so a range is read unless its digests are stored. */
+async function digestsOf(upload: OpenUpload, copy: PartCopy, source: StoredObject, range: ByteRange): Promise<Digests> {
+  const [algorithm, stored] = [upload.settings.checksum?.algorithm, source.record?.checksum];
+  if (source.hasMd5 && range.end - range.start === source.bytes) {
+    if (algorithm === undefined) return { etag: source.etag };
+    if (algorithm === stored?.algorithm) return { etag: source.etag, checksum: stored };
+  }
+  const [md5, hasher] = [createHash('md5'), copy.createChecksum?.()];
+  for await (const chunk of source.read(range.start, range.end)) {
+    copy.progress?.();
     md5.update(chunk);
     hasher?.update(chunk);
   }
-  await confirmAuthorized(context);
   const checksum = hasher?.digest();
-  const digests = { etag: md5.digest('hex'), ...(checksum && { checksum }) };
+  return { etag: md5.digest('hex'), ...(checksum && { checksum }) };
+}
+
+async function sharePart(
+  { context, key }: OpenUpload,
+  number: number,
+  digests: Digests,
+  pieces: readonly NewPiece[],
+): Promise<StoredPart | Refused> {
+  const { data, index } = context.core;
+  await confirmAuthorized(context);
   const result = await data.assemble<{ readonly modifiedAtMs: number }>(
     key.account,
     pieces,
