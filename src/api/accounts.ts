@@ -37,7 +37,7 @@ export type QuotaView = Infer<typeof quotaView>;
 const quotaView = (z: Zod) =>
   z.object({
     account: z.string(),
-    usedBytes: z.number().describe('the sizes of objects, old versions and posted blocks, before deduplication'),
+    usedBytes: z.number().describe('the sizes of objects, old versions, parts and posted blocks, before deduplication'),
     usedObjects: z.number().describe('objects, old versions and delete markers'),
     quotaBytes: quotaLimit(z).describe('null for no limit'),
     quotaObjects: quotaLimit(z).describe('null for no limit'),
@@ -55,6 +55,7 @@ const accountView = (z: Zod) =>
     unpackedBytes: indexCount(z).describe('images that were unpacked for clones; also null below feature level 4'),
     versions: indexCount(z).describe('old versions and delete markers'),
     versionBytes: indexCount(z),
+    partBytes: indexCount(z).describe('the parts of unfinished multipart uploads'),
     usedBytes: indexCount(z).describe('what counts towards `quotaBytes`'),
     usedObjects: indexCount(z).describe('what counts towards `quotaObjects`'),
     quotaBytes: indexCount(z).describe('also null for no limit'),

@@ -22,6 +22,8 @@ export interface AccountUsage extends Readonly<ReturnType<typeof quotaStatus>> {
   readonly bytes: number;
   readonly versions: number;
   readonly versionBytes: number;
+  /** The parts of unfinished multipart uploads. */
+  readonly partBytes: number;
   /** The blocks of the images that were unpacked for clones, and are stored with their objects. */
   readonly unpackedBytes: number;
 }
@@ -44,8 +46,8 @@ export async function accountUsage(
   const unpacked = first === undefined || last === undefined ? null : await unpackedBytesByAccount(table, first, last);
   const accounts = page.entries.map((entry): AccountUsage => {
     const record = accountOf(entry)!;
-    const { containers, objects, bytes, versions = 0, versionBytes = 0 } = record;
-    const counts = { containers, objects, bytes, versions, versionBytes, ...quotaStatus(record) };
+    const { containers, objects, bytes, versions = 0, versionBytes = 0, partBytes = 0 } = record;
+    const counts = { containers, objects, bytes, versions, versionBytes, partBytes, ...quotaStatus(record) };
     return { account: nameOf(entry), ...counts, unpackedBytes: unpacked?.get(nameOf(entry)) ?? 0 };
   });
   return { accounts, next: page.next === null ? null : (last ?? after) };

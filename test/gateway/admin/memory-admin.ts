@@ -315,6 +315,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
         unpackedBytes: 0,
         versions: 1,
         versionBytes: 1024,
+        partBytes: 0,
         ...QUOTA,
       },
     ],

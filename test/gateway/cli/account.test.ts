@@ -24,6 +24,7 @@ it('lists usage, accounts without users, and unknown counts', async () => {
     unpackedBytes: null,
     versions: null,
     versionBytes: null,
+    partBytes: null,
     usedBytes: null,
     usedObjects: null,
     quotaBytes: null,

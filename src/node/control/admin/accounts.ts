@@ -25,6 +25,7 @@ const NO_USAGE = {
   unpackedBytes: 0,
   versions: 0,
   versionBytes: 0,
+  partBytes: 0,
   ...quotaStatus(null),
 };
 const UNKNOWN_USAGE = Object.fromEntries(Object.keys(NO_USAGE).map((count) => [count, null])) as Usage;

@@ -160,6 +160,7 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
     unpackedBytes: null,
     versions: 0,
     versionBytes: 0,
+    partBytes: 0,
     usedBytes: 0,
     usedObjects: 0,
     quotaBytes: null,
