@@ -78,6 +78,6 @@ it('repairs the counts after the loss of a part, an upload and a container, and 
     container: { uploads: 1, partBytes: 200_000 },
   });
   expect(await calls.removeContainer(CONTAINER)).toBeNull();
-  await index.checkpoint();
+  await index.cluster.run(11 * 60_000);
   expect((await entriesOf(index)).flatMap(({ blocks }) => blocks)).toEqual([]);
 });

@@ -154,6 +154,14 @@ describe('a part copy', () => {
     expect(await read('copy')).toBe(md5(SOURCE.subarray(BLOCK_BYTES)));
   });
 
+  it('does not read a whole source whose MD5 is known', async () => {
+    await store.put('source', SMALL);
+    const upload = await Upload.create(store, 'copy');
+    store.reads = 0;
+    await upload.copy(1, 'source');
+    expect([store.reads, upload.parts.get(1)]).toEqual([0, md5(SMALL)]);
+  });
+
   it('writes the data if the source is deleted before the part commits, or is of version 0.3.0', async () => {
     await store.put('source', SMALL);
     const blocks = await store.blocks('source');

@@ -1,0 +1,6 @@
+/** The multipart scenario from a random base seed, and a search for each of its planted bugs. */
+import { MULTIPART } from '../../../chaos/sim/multipart/scenario.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(MULTIPART, 100);
+itFindsBugsBySearch(MULTIPART, 150);
