@@ -16,7 +16,7 @@ interface Entry extends Configuration {
   readonly parsed: WeakMap<Parser, unknown>;
 }
 
-export class ConfigurationCache {
+class ConfigurationCache {
   private readonly index: Pick<BucketCalls, 'configuration'>;
   /** Oldest first. */
   private readonly entries = new Map<string, Entry>();
