@@ -28,7 +28,9 @@ async function newBucket(headers = {}) {
   };
   Object.assign(objects, { clock: ownerClock });
   const log = { ...silentLog, warn: vi.fn() };
-  const newWalk = () => new LifecycleWalk(new ObjectService({ ...objects.options, clock: ownerClock }), log);
+  // Expiry must work on a full store.
+  const admit = () => expect.fail('a step of the walk needs free space');
+  const newWalk = () => new LifecycleWalk(new ObjectService({ ...objects.options, clock: ownerClock, admit }), log);
   let walk = newWalk();
   async function run() {
     await walk.run(() => false);
@@ -146,6 +148,17 @@ describe('the expiry of versions', () => {
     expect(keyLetters()).toBe('ag');
   });
 
+  it('replaces only the null version by a marker while versioning is suspended', async () => {
+    const { put, setRules, at, read, versionIds, owner } = await newBucket(VERSIONED);
+    const versioned = await put('a', '1');
+    await owner('POST', '/box', { 'x-versions-enabled': 'false' });
+    await put('a', '2');
+    await setRules([AFTER_A_DAY]);
+    await at(2);
+    await at(9);
+    expect([await read('a'), await versionIds()]).toEqual([404, ['null', versioned]]);
+  });
+
   it('never removes a marker that hides a version, nor one that no rule names', async () => {
     const { put, setRules, at, versionIds, owner } = await newBucket(VERSIONED);
     await put('hidden', 'text');
@@ -173,6 +186,22 @@ describe('the expiry of versions', () => {
     expect(await versionIds()).toEqual([newest, old]);
     await at(211);
     expect(await versionIds()).toEqual([newest]);
+  });
+
+  it('passes over a locked version until its lock has ended', async () => {
+    const { put, setRules, at, versionIds, objects, clock } = await newBucket(VERSIONED);
+    const box = { account: 'demo', container: 'box' };
+    await objects.changeContainer({ ...box, headers: {}, mayCreate: false, lock: {} });
+    await put('a', 'unlocked');
+    const locked = await put('a', 'locked');
+    const retention = { mode: 'GOVERNANCE', untilMs: clock.wallMs() + 20 * DAY_MS } as const;
+    await objects.changeAttributes({ ...box, name: 'a', change: { retention } });
+    await setRules([{ ...AFTER_A_DAY, noncurrent: { days: 1 } }]);
+    await at(2);
+    await at(19);
+    expect(await versionIds()).toEqual([expect.any(String), locked]);
+    await at(20);
+    expect(await versionIds()).not.toContain(locked);
   });
 
   it('keeps the newest noncurrent versions across slices, without counting markers', async () => {
