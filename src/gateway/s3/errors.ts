@@ -59,6 +59,7 @@ const CODES = {
   ObjectLockConfigurationNotFoundError: [404, 'The bucket does not have object lock.'],
   PreconditionFailed: [412, 'A precondition of the request failed.'],
   QuotaExceeded: [403, 'The upload would exceed the quota of the account or the bucket.'],
+  RequestTimeout: [400, 'The body of the request arrived too slowly.'],
   RequestTimeTooSkewed: [403, "The time of the request is more than 15 minutes from the server's."],
   ServiceUnavailable: [503, 'The cluster is unavailable. Send the request again.'],
   SignatureDoesNotMatch: [403, 'The signature does not match. Check the secret key, and what a proxy changes.'],

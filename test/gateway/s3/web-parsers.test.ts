@@ -19,12 +19,14 @@ const textOf = (...pieces: string[]) => fc.array(fc.constantFrom(...pieces)).map
 const document = (content: XmlTree | string) =>
   parseXml(Buffer.from(`<Root>${typeof content === 'string' ? content : renderXml(content)}</Root>`), 'Root');
 
+const read = (body: AsyncIterable<Uint8Array>, nowMs = () => 0) => readForm(TYPE, body, { nowMs });
+
 async function readAll(body: Buffer, sizes: readonly number[]) {
   async function* chunks() {
     for (let [at, turn] = [0, 0]; at < body.length; at += sizes[turn++ % sizes.length]!)
       yield body.subarray(at, at + sizes[turn % sizes.length]!);
   }
-  const { fields, filename, file } = await readForm(TYPE, chunks());
+  const { fields, filename, file } = await read(chunks());
   return { fields: Object.fromEntries(fields), filename, file: String(await buffer(file)) };
 }
 
@@ -95,7 +97,7 @@ describe('the parser of forms', () => {
       yield Buffer.from(start);
       for (reads = 0; ; reads++) yield Buffer.from(repeated());
     }
-    const form = await readForm(TYPE, endless(part('name=file', '')));
+    const form = await read(endless(part('name=file', '')));
     let bytes = 0;
     for await (const chunk of form.file) {
       bytes += chunk.byteLength;
@@ -104,15 +106,16 @@ describe('the parser of forms', () => {
     expect(reads).toBeLessThan(66);
     const tooLong = { code: 'MaxPostPreDataLengthExceededError' };
     for (const start of ['', part('name=key', ''), '--bound\r\nContent-Type: '])
-      await expect(readForm(TYPE, endless(start))).rejects.toMatchObject(tooLong);
-    await expect(
-      readForm(
-        TYPE,
-        endless('', () => part(`name=f${reads}`, '')),
-      ),
-    ).rejects.toMatchObject(tooLong);
+      await expect(read(endless(start))).rejects.toMatchObject(tooLong);
+    await expect(read(endless('', () => part(`name=f${reads}`, '')))).rejects.toMatchObject(tooLong);
     expect(reads).toBeLessThan(132);
-    const trailing = await readForm(TYPE, endless(`${part('name=file', '')}--bound--`));
+    reads = 0;
+    const slow = read(
+      endless('', () => 'x'),
+      () => reads * 1000,
+    );
+    await expect(slow).rejects.toMatchObject({ code: 'RequestTimeout' });
+    const trailing = await read(endless(`${part('name=file', '')}--bound--`));
     await expect(buffer(trailing.file)).rejects.toMatchObject(tooLong);
   });
 });

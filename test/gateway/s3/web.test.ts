@@ -191,6 +191,7 @@ describe('a POST form', () => {
       expect((await Promise.all(responses)).map((each) => each.outcome)).toEqual(responses.map(() => outcome));
     expect(await namesIn(world)).toBe('');
     expect((await post(form, {}, 'abcde')).outcome).toBe('204');
+    expect((await post(await sign(anna, { Fields: { 'If-None-Match': '*' } }))).outcome).toBe('412 PreconditionFailed');
   });
 
   it('needs no signature where the bucket allows anonymous uploads, and obeys ACLs and the bucket policy', async () => {

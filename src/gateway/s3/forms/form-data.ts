@@ -1,6 +1,6 @@
 /** Reads a `multipart/form-data` body: its fields into memory, and its file as a stream. */
 import { Busboy, type BusboyInstance } from '@fastify/busboy';
-import { abbreviate, nextTurn } from '../../../base/index.ts';
+import { abbreviate, type Clock, nextTurn } from '../../../base/index.ts';
 import { S3Error } from '../errors.ts';
 
 const FORM_LIMITS = {
@@ -8,6 +8,8 @@ const FORM_LIMITS = {
   /** All of the body that is not the content of the file. */
   overheadBytes: 64 << 10,
   filenameBytes: 1024,
+  /** The fields precede authentication, so a client must not hold a connection by sending them slowly. */
+  fieldsMs: 30_000,
 };
 /** The parser gets at most this much at a time, which bounds its work before the limits are checked. */
 const SLICE_BYTES = 64 << 10;
@@ -24,11 +26,20 @@ export interface Form {
 }
 
 /** Resolves when the file begins. */
-export async function readForm(contentType: string, body: AsyncIterable<Uint8Array>): Promise<Form> {
+export async function readForm(
+  contentType: string,
+  body: AsyncIterable<Uint8Array>,
+  clock: Pick<Clock, 'nowMs'>,
+): Promise<Form> {
   const parser = new FormParser(contentType);
   const steps = parse(parser, body);
-  while (parser.filename === null)
+  for (const deadlineMs = clock.nowMs() + FORM_LIMITS.fieldsMs; parser.filename === null; ) {
+    if (clock.nowMs() > deadlineMs) {
+      await steps.return();
+      throw new S3Error('RequestTimeout', `The fields of a form must arrive within ${FORM_LIMITS.fieldsMs / 1000} s.`);
+    }
     if ((await steps.next()).done) throw new S3Error('InvalidArgument', 'The form must have a field named file.');
+  }
   async function* file() {
     do yield* parser.chunks.splice(0);
     while (!(await steps.next()).done);

@@ -8,7 +8,7 @@ import { declaredMd5 } from '../documents.ts';
 import { S3Error } from '../errors.ts';
 import { expirationHeaders } from '../expiration.ts';
 import { describeObject } from '../metadata.ts';
-import { uploadHeaders } from '../objects.ts';
+import { uploadHeaders, writeConditions } from '../objects.ts';
 import { empty, headerOf, type Route, type S3Request } from '../request.ts';
 import { MAX_OBJECT_TAGS, parseTagging } from '../tags.ts';
 import { refuseUnsupportedHeaders } from '../unsupported.ts';
@@ -33,7 +33,7 @@ async function postObject(request: S3Request): Promise<HttpResponse> {
   const contentType = headerOf(request, 'content-type') ?? '';
   if (!/^multipart\/form-data\b/i.test(contentType))
     throw new S3Error('PreconditionFailed', 'A POST to a bucket must have the type multipart/form-data.');
-  const form = await readForm(contentType, request.body.chunks);
+  const form = await readForm(contentType, request.body.chunks, request.core.clock);
   try {
     return await upload(request, form);
   } finally {
@@ -58,7 +58,7 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   const body = openEmbeddedBody(withinRange(form.file, policy ?? ANY_SIZE), headers);
   const committed = await core.putObject(context, {
     ...withTags(describeObject({ ...received, headers }), fields.get('tagging')),
-    conditions: {},
+    conditions: writeConditions({ ...request, headers: { ...received.headers, ...headers } }, context),
     body: body.chunks,
     length: null,
     md5: declaredMd5({ headers }),
