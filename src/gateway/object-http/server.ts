@@ -247,7 +247,8 @@ async function stream(
       else response.write(piece, resolve);
     });
     wake = null;
-    if (error) throw error;
+    // A write fails only if the connection has ended.
+    if (error) throw disconnected();
     record.sentBytes += piece.byteLength;
   }
   if (!response.writableEnded) response.end();

@@ -90,7 +90,6 @@ type Failure = readonly [code: S3ErrorCode, message?: string];
 
 /** The other reasons need requests that only Swift has. */
 const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
-  'bad-condition': ['NotImplemented', 'If-None-Match must be * on a write.'],
   'bad-part': ['InvalidPart'],
   'bad-range': ['InvalidRange'],
   closed: ['ServiceUnavailable', 'The upload expired before it was committed. Send it again.'],

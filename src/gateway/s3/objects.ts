@@ -21,7 +21,9 @@ export const OBJECT_ROUTES = objectRoutes([
     action: 'write',
     permission: 's3:PutObject',
     mayDefer: ({ body, headers }) =>
-      body.length !== null && body.length <= SMALL_UPLOAD_BYTES && headers['if-match'] === undefined,
+      (body.length ?? Number.NaN) <= SMALL_UPLOAD_BYTES &&
+      headers['if-match'] === undefined &&
+      (headers['if-none-match'] ?? '*') === '*',
     handle: putObject,
   },
   {

@@ -65,6 +65,7 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
   if (encoding !== undefined && encoding !== 'chunked')
     return text(501, 'Only chunked transfer encoding is supported.');
   if ((encoding ?? length) === undefined) return text(411, 'Content-Length or chunked transfer encoding is required.');
+  if (conditionsOf(headers).noneMatch?.includes('*') === false) return text(400, 'If-None-Match must be * on a write.');
   const contentType = declaredType ?? guessType(context.resource.name);
   if (query.has('hashmap')) {
     const result = await putHashmap(request, context, { ...change, contentType });

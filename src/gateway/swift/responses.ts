@@ -15,7 +15,6 @@ type Failure = readonly [status: number, message: string];
 const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'container-name': [400, `A container name must not exceed ${MAX_CONTAINER_BYTES} bytes.`],
   'object-name': [400, `An object name must not exceed ${MAX_NAME_BYTES} bytes.`],
-  'bad-condition': [400, 'If-None-Match must be * on a write.'],
   'sharing-limit': [400, 'The shares or groups would exceed the limits listed at /info.'],
   'public-folder': [400, 'A folder cannot have a public link. Publish its objects, or share it with users.'],
   'nothing-to-publish': [404, 'A public link needs an existing object. A folder cannot have one.'],

@@ -126,7 +126,6 @@ export function checkTarget(context: ObjectContext, fields: Pick<Upload, 'header
   const { resource, found } = context;
   if (headersProblem(headers) !== null) throw new ObjectError('too-many-headers');
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
-  if (conditions.noneMatch?.includes('*') === false) throw new ObjectError('bad-condition');
   if (found === NOT_LOOKED_UP) return;
   if (found.container === null) throw new ObjectError('no-container');
   if (evaluateConditions(conditions, found.object) !== 'met') throw new ObjectError('unmet');

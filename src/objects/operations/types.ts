@@ -14,7 +14,7 @@ export type ObjectErrorReason =
   | ('part-number' | 'part-order' | 'bad-part' | 'small-part')
   | ('manifest-by-url' | 'bad-manifest' | 'too-many-segments')
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade' | 'rate-limited')
-  | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range')
+  | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-range')
   | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy' | 'manifest-account');
 
 /** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */

@@ -79,6 +79,8 @@ describe('an object', () => {
     const { ETag: second } = await put(world, 'a', '4', { IfMatch: first });
     expect(await failure(put(world, 'a', '5', { IfMatch: first }))).toBe('412 PreconditionFailed');
     expect(await failure(remove(world, 'a', { IfMatch: first }))).toBe('412 PreconditionFailed');
+    expect(await failure(put(world, 'a', '6', { IfNoneMatch: second }))).toBe('412 PreconditionFailed');
+    await put(world, 'a', '4', { IfNoneMatch: first });
     await remove(world, 'a', { IfMatch: second });
     expect((await remove(world, 'a')).$metadata.httpStatusCode).toBe(204);
     expect(await failure(get(world, 'a'))).toBe('404 NoSuchKey');
@@ -108,6 +110,7 @@ describe('an object', () => {
     await world.viaSwift({ method: 'PUT', path: 'demo/bucket/large', headers, body: '' });
     const { ETag } = await get(world, 'large');
     expect(ETag).toMatch(/^"[0-9a-f]{32}-1"$/);
+    expect(await failure(put(world, 'large', 'x', { IfNoneMatch: ETag }))).toBe('412 PreconditionFailed');
     expect(await read(world, 'large', { IfMatch: ETag })).toBe('large');
     expect(await get(world, 'monday', { Bucket: 'snapshots' })).toMatchObject({ ETag: '"snapshot-1"' });
     expect(await failure(put(world, 'monday', 'x', { Bucket: 'snapshots' }))).toBe('405 MethodNotAllowed');
@@ -190,7 +193,6 @@ describe('a request that is not implemented', () => {
       put(world, 'a', 'new', { StorageClass: 'GLACIER' }),
       put(world, 'a', 'new', { WriteOffsetBytes: 4 }),
       put(world, 'a', 'new', { WebsiteRedirectLocation: '/b' }),
-      put(world, 'a', 'new', { IfNoneMatch: '"x"' }),
       remove(world, 'a', { IfMatchSize: 1 }),
       anna.send(new sdk.RenameObjectCommand({ Bucket, Key: 'a', RenameSource: 'bucket/b' })),
       anna.send(new sdk.GetObjectTorrentCommand({ Bucket, Key: 'a' })),

@@ -74,10 +74,12 @@ export async function openLargeObjectAsWriter(
  * manifest: if `match` has the ETag of the segments, the manifest must still be the one that the request has found.
  */
 export async function conditionsOnRecord(context: RequestContext<ObjectKey>, conditions: Conditions) {
-  const { match, unmodifiedSinceMs = Number.POSITIVE_INFINITY } = conditions;
+  const { match, noneMatch, unmodifiedSinceMs = Number.POSITIVE_INFINITY } = conditions;
   const record = context.found.object;
-  if (match === undefined || record === null || !isManifest(record) || record.slo !== undefined) return conditions;
-  if (match.includes('*') || match.includes(record.etag)) return conditions;
+  if (record === null || !isManifest(record) || record.slo !== undefined) return conditions;
+  if (noneMatch?.includes('*') === false && noneMatch.includes((await openLargeObject(context, record)).etag))
+    throw new ObjectError('unmet');
+  if (match === undefined || match.includes('*') || match.includes(record.etag)) return conditions;
   const { etag } = await openLargeObject(context, record);
   if (!match.includes(etag)) return conditions;
   const since = Math.min(unmodifiedSinceMs, exactTime(record.modifiedAtMs));
