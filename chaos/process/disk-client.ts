@@ -8,8 +8,9 @@ import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { Violation } from '../checkers/checker.ts';
 import type { Cluster } from './cluster.ts';
 import { CONTAINER } from './file-client.ts';
-import { ACCOUNT, type FileRequest, type FileService, type ObjectResponse, requestObject } from './file-service.ts';
-import { deleteUpload, hashesOf, newContent, type Request, UPLOADS, type Upload } from './uploads.ts';
+import { ACCOUNT, type FileService, type ObjectResponse, requestObject, type Sent } from './file-service.ts';
+import type { Request } from './s3-requests.ts';
+import { deleteUpload, hashesOf, newContent, UPLOADS, type Upload } from './uploads.ts';
 import { eventually } from './wait.ts';
 
 const TIMEOUT_MS = 45_000;
@@ -41,7 +42,7 @@ interface Thing {
 }
 
 export class DiskClient {
-  readonly counts = { disks: 0, writes: 0, snapshots: 0, files: 0, removals: 0, reads: 0, doubts: 0 };
+  readonly counts = { disks: 0, writes: 0, snapshots: 0, files: 0, removals: 0, reads: 0, doubts: 0, s3Images: 0 };
   private readonly options: DiskClientOptions;
   private things: readonly Thing[] = [];
   private names = 0;
@@ -77,12 +78,16 @@ export class DiskClient {
     const name = this.newName();
     const content = newContent(prng, name);
     const methods = Object.values(UPLOADS);
-    this.add('file', name, content, await methods[prng.below(methods.length)]!(this.request, name, content));
+    const upload = await methods[prng.below(methods.length)]!(this.request, name, content);
+    this.add('file', name, content, upload);
+    if (upload.isS3) this.counts.s3Images++;
   }
 
   private async copy(from: Thing): Promise<void> {
     const name = this.newName();
-    await this.ask('COPY', pathOf(from), { headers: { destination: `${CONTAINER}/${name}` } }, [201]);
+    const path = `${CONTAINER}/${name}`;
+    if (this.options.prng.chance(0.5)) await this.ask('COPY', pathOf(from), { headers: { destination: path } }, [201]);
+    else await this.ask('PUT', path, { headers: { 'x-amz-copy-source': pathOf(from) }, isS3: true }, [200]);
     this.add('file', name, from.content);
   }
 
@@ -167,16 +172,14 @@ export class DiskClient {
   }
 
   private async read(thing: Thing, node: number): Promise<void> {
-    const found =
-      thing.kind === 'file'
-        ? (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body
-        : await this.contentOf(thing, node);
+    const download = async () =>
+      (await this.ask('GET', pathOf(thing), { isS3: this.options.prng.chance(0.5) }, [200], () => node)).body;
+    const found = await (thing.kind === 'file' ? download() : this.contentOf(thing, node));
     // Data may be missing only if a flush reports it.
     const isOther = thing.kind === 'disk' && !thing.content.equals(found);
     this.expectSame(isOther ? await this.flush(thing) : thing, found, node);
     // A snapshot is also readable as an object.
-    if (thing.kind === 'snapshot')
-      this.expectSame(thing, (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body, node);
+    if (thing.kind === 'snapshot') this.expectSame(thing, await download(), node);
     if (thing.kind !== 'disk' && this.options.prng.chance(0.3)) await this.readHashmap(thing, node);
     this.counts.reads++;
   }
@@ -230,7 +233,7 @@ export class DiskClient {
   private ask(
     method: string,
     path: string,
-    more: Pick<FileRequest, 'body' | 'headers'>,
+    more: Sent,
     expected: readonly number[],
     node = this.anyNode,
   ): Promise<ObjectResponse> {

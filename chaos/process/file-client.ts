@@ -1,12 +1,12 @@
 /**
- * A client of the Object Storage API. It has its own object names and one request in flight, so its responses determine
+ * A client of the Swift and S3 APIs. It has its own object names and one request in flight, so its responses determine
  * the allowed states of each object. It sends requests to any node, and tolerates missing responses.
  */
-import { createHash } from 'node:crypto';
 import type { Prng } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
-import { type FileRequest, type ObjectResponse, requestObject } from './file-service.ts';
+import { type ObjectResponse, requestObject, type Sent } from './file-service.ts';
 import { Register } from './register.ts';
+import { completion, elementsOf, MIN_PART_BYTES, md5, multiDelete, multipartEtag, type S3Keys } from './s3-requests.ts';
 import { eventually } from './wait.ts';
 
 /** Totals over all clients. */
@@ -28,6 +28,8 @@ export interface FileClientOptions {
   /** The URL of the account at each node. */
   readonly storageUrls: readonly string[];
   readonly token: string;
+  /** With these keys, half of the requests use S3. */
+  readonly s3?: S3Keys | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -39,7 +41,18 @@ interface Row {
 }
 
 export class FileClient {
-  readonly counts = { uploads: 0, copies: 0, deletions: 0, reads: 0, lists: 0, unknown: 0 };
+  readonly counts = {
+    uploads: 0,
+    copies: 0,
+    deletions: 0,
+    reads: 0,
+    lists: 0,
+    unknown: 0,
+    s3Requests: 0,
+    completions: 0,
+    aborts: 0,
+    multiDeletes: 0,
+  };
   longestMs = 0;
   private readonly options: FileClientOptions;
   /**
@@ -51,6 +64,8 @@ export class FileClient {
    * indistinguishable.
    */
   private readonly written = new Set<string>();
+  /** The MD5 of the content for each ETag of a multipart upload. */
+  private readonly multipartMd5s = new Map<string, string>();
   private uploads = 0;
 
   constructor(options: FileClientOptions) {
@@ -72,6 +87,7 @@ export class FileClient {
       () => this.remove(this.anyName()),
       ...[1, 2].map(() => () => this.read(this.anyName())),
       () => this.list(this.anyNode()),
+      ...(this.options.s3 ? [() => this.uploadInParts(this.anyName()), () => this.removeSeveral()] : []),
     ];
     while (!signal.aborted) await deeds[prng.below(deeds.length)]!();
   }
@@ -88,15 +104,48 @@ export class FileClient {
     return this.objects.get(name) as Register<string | null>;
   }
 
-  private async upload(name: string): Promise<void> {
+  private choosesS3(): boolean {
+    return this.options.s3 !== undefined && this.options.prng.chance(0.5);
+  }
+
+  private newContent(largeShare: number): Buffer {
     const { prng } = this.options;
-    const bytes = 1 + prng.below(prng.chance(LARGE_SHARE) ? LARGE_BYTES : SMALL_BYTES);
-    const body = Buffer.alloc(bytes + 30, `${this.options.name} ${++this.uploads} of ${bytes} bytes `);
+    const bytes = 1 + prng.below(prng.chance(largeShare) ? LARGE_BYTES : SMALL_BYTES);
+    return Buffer.alloc(bytes + 30, `${this.options.name} ${++this.uploads} of ${bytes} bytes `);
+  }
+
+  private async upload(name: string): Promise<void> {
+    const [body, isS3] = [this.newContent(LARGE_SHARE), this.choosesS3()];
     const etag = md5(body);
     this.written.add(`${etag} ${name}`);
-    const outcome = await this.change('PUT', name, etag, { body });
-    if (outcome !== null) expectStatus('PUT', name, outcome, [201]);
+    const outcome = await this.change('PUT', name, etag, { body, isS3 });
+    if (outcome !== null) expectStatus('PUT', name, outcome, [isS3 ? 200 : 201]);
     if (outcome !== null) this.counts.uploads++;
+  }
+
+  /** After a request without a response, the upload stays unfinished until the account is purged. */
+  private async uploadInParts(name: string): Promise<void> {
+    const content = this.newContent(5 * LARGE_SHARE);
+    const parts = [content.subarray(0, MIN_PART_BYTES), content.subarray(MIN_PART_BYTES)].filter((part) => part.length);
+    const send = (method: string, query: string, more: Sent = {}) =>
+      this.expect(this.anyNode(), method, `${CONTAINER}/${name}?${query}`, { ...more, isS3: true }, [200, 204]);
+    const begun = await send('POST', 'uploads');
+    if (begun === null) return;
+    const upload = `uploadId=${encodeURIComponent(elementsOf(begun.body, 'UploadId')[0]!)}`;
+    for (const [place, body] of parts.entries())
+      if ((await send('PUT', `${upload}&partNumber=${place + 1}`, { body })) === null) return;
+    if (this.options.prng.chance(0.25)) {
+      if ((await send('DELETE', upload)) !== null) this.counts.aborts++;
+      return;
+    }
+    const etag = multipartEtag(parts);
+    this.multipartMd5s.set(etag, md5(content));
+    this.written.add(`${etag} ${name}`);
+    const request = { body: completion(parts.map(md5)), isS3: true, targets: [name] };
+    const outcome = await this.change('POST', `${name}?${upload}`, etag, request);
+    if (outcome === null) return;
+    expectStatus('POST', name, outcome, [200]);
+    this.counts.completions++;
   }
 
   private async copy(from: string, to: string): Promise<void> {
@@ -105,20 +154,32 @@ export class FileClient {
     if (etag === null || !source.isSettled || this.written.has(`${etag} ${to}`)) return;
     this.written.add(`${etag} ${to}`);
     // Otherwise a copy that is applied late would read a newer version of the source.
-    const headers = { destination: `${CONTAINER}/${to}`, 'if-match': `"${etag}"` };
-    const outcome = await this.change('COPY', from, etag, { headers, target: to });
+    const isS3 = this.choosesS3();
+    const headers: Record<string, string> = isS3
+      ? { 'x-amz-copy-source': `${CONTAINER}/${from}`, 'x-amz-copy-source-if-match': `"${etag}"` }
+      : { destination: `${CONTAINER}/${to}`, 'if-match': `"${etag}"` };
+    const outcome = await this.change(isS3 ? 'PUT' : 'COPY', isS3 ? to : from, etag, { headers, isS3, targets: [to] });
     if (outcome === null) return;
-    expectStatus('COPY', from, outcome, [201]);
+    expectStatus('COPY', from, outcome, [isS3 ? 200 : 201]);
     this.counts.copies++;
   }
 
   private async remove(name: string): Promise<void> {
     const object = this.of(name);
-    const outcome = await this.change('DELETE', name, null, {});
+    const outcome = await this.change('DELETE', name, null, { isS3: this.choosesS3() });
     if (outcome === null) return;
     expectStatus('DELETE', name, outcome, [204, 404]);
     if (outcome.status === 404 && !object.observe(null)) throw lost(name, object, 'missing at its removal');
     this.counts.deletions++;
+  }
+
+  private async removeSeveral(): Promise<void> {
+    const targets = [...new Set([this.anyName(), this.anyName(), this.anyName()])];
+    const request = { ...multiDelete(targets.map((name) => ({ name }))), targets };
+    const outcome = await this.change('POST', '?delete', null, request);
+    if (outcome === null) return;
+    expectStatus('POST', '?delete', outcome, [200]);
+    this.counts.multiDeletes++;
   }
 
   /** Null if the outcome is unknown. */
@@ -126,26 +187,37 @@ export class FileClient {
     method: string,
     name: string,
     value: string | null,
-    { target = name, ...request }: { body?: Buffer; headers?: Record<string, string>; target?: string },
+    { targets = [name], ...request }: Sent & { targets?: readonly string[] },
   ): Promise<ObjectResponse | null> {
-    const object = this.of(target);
     const response = await this.ask(this.anyNode(), method, `${CONTAINER}/${name}`, request);
     if (response === 'refused') return null;
-    if (response === 'unknown' || response.status >= 500) {
-      object.unknown(value);
+    // A multi-delete reports the failures of single objects in its body.
+    if (
+      response === 'unknown' ||
+      response.status >= 500 ||
+      (response.status === 200 && response.body.includes('<Error>'))
+    ) {
+      for (const target of targets) this.of(target).unknown(value);
       this.counts.unknown++;
       return null;
     }
-    if (response.status < 300) object.acknowledged(value);
+    if (response.status < 300) for (const target of targets) this.of(target).acknowledged(value);
+    return response;
+  }
+
+  /** Sends a request that changes no object. Null if it has failed. */
+  private async expect(node: number, method: string, path: string, more: Sent, statuses: readonly number[]) {
+    const response = await this.ask(node, method, path, more);
+    if (typeof response === 'string' || response.status >= 500) return null;
+    expectStatus(method, path, response, statuses);
     return response;
   }
 
   private async read(name: string, node = this.anyNode()): Promise<boolean> {
-    const response = await this.ask(node, 'GET', `${CONTAINER}/${name}`, {});
-    if (typeof response === 'string' || response.status >= 500) return false;
-    expectStatus('GET', name, response, [200, 404]);
-    const etag = response.status === 404 ? null : (response.headers.get('etag') ?? '');
-    if (etag !== null && md5(response.body) !== etag)
+    const response = await this.expect(node, 'GET', `${CONTAINER}/${name}`, { isS3: this.choosesS3() }, [200, 404]);
+    if (response === null) return false;
+    const etag = response.status === 404 ? null : (response.headers.get('etag') ?? '').replaceAll('"', '');
+    if (etag !== null && md5(response.body) !== (this.multipartMd5s.get(etag) ?? etag))
       throw new Violation('files-are-whole', `the content of ${name} does not match its ETag`);
     const object = this.of(name);
     const allowed = object.describe();
@@ -159,7 +231,7 @@ export class FileClient {
   }
 
   private async list(node: number): Promise<boolean> {
-    const rows = await this.listed(node, `${this.options.name}/`);
+    const rows = await (this.choosesS3() ? this.listedOverS3(node) : this.listed(node, `${this.options.name}/`));
     if (rows === null) return false;
     const found = new Map(rows.map(({ name, hash }) => [name, hash]));
     for (const [name, object] of this.objects) {
@@ -174,12 +246,19 @@ export class FileClient {
     return true;
   }
 
+  private async listedOverS3(node: number): Promise<Omit<Row, 'bytes'>[] | null> {
+    const path = `${CONTAINER}?list-type=2&prefix=${this.options.name}%2F`;
+    const response = await this.expect(node, 'GET', path, { isS3: true }, [200]);
+    if (response === null) return null;
+    const etags = elementsOf(response.body, 'ETag');
+    return elementsOf(response.body, 'Key').map((name, place) => ({ name, hash: etags[place]! }));
+  }
+
   /** Null if there is no response. */
   async listed(node: number, prefix: string): Promise<Row[] | null> {
-    const response = await this.ask(node, 'GET', `${CONTAINER}?format=json&prefix=${encodeURIComponent(prefix)}`, {});
-    if (typeof response === 'string' || response.status >= 500) return null;
-    expectStatus('GET', CONTAINER, response, [200]);
-    return JSON.parse(response.body.toString()) as Row[];
+    const path = `${CONTAINER}?format=json&prefix=${encodeURIComponent(prefix)}`;
+    const response = await this.expect(node, 'GET', path, {}, [200]);
+    return response && (JSON.parse(response.body.toString()) as Row[]);
   }
 
   /**
@@ -198,13 +277,9 @@ export class FileClient {
     for (const object of this.objects.values()) object.settle();
   }
 
-  async ask(
-    node: number,
-    method: string,
-    path: string,
-    more: Pick<FileRequest, 'body' | 'headers'>,
-  ): Promise<ObjectResponse | 'refused' | 'unknown'> {
+  async ask(node: number, method: string, path: string, more: Sent): Promise<ObjectResponse | 'refused' | 'unknown'> {
     const { prng } = this.options;
+    if (more.isS3) this.counts.s3Requests++;
     const beganMs = performance.now();
     const response = await requestObject(this.options, node, path, {
       ...more,
@@ -214,10 +289,6 @@ export class FileClient {
     if (typeof response !== 'string') this.longestMs = Math.max(this.longestMs, performance.now() - beganMs);
     return response;
   }
-}
-
-function md5(bytes: Uint8Array): string {
-  return createHash('md5').update(bytes).digest('hex');
 }
 
 function lost(name: string, object: Register<string | null>, found: string): Violation {

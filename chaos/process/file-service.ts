@@ -3,11 +3,14 @@ import { readFileSync } from 'node:fs';
 import { loadConfig } from '../../src/node/config.ts';
 import { nodePaths } from '../../src/node/local/layout.ts';
 import type { Cluster } from './cluster.ts';
+import { type S3Keys, signedHeaders } from './s3-requests.ts';
 import { eventually } from './wait.ts';
 
 export const ACCOUNT = 'demo';
 const NAME = 'admin';
 export const USER = `${ACCOUNT}:${NAME}`;
+
+const S3_ERROR = /^\s*(?:<\?xml[^>]*>\s*)?<Error[^>]*><Code>(\w+)/;
 
 export interface FileService {
   readonly key: string;
@@ -15,6 +18,8 @@ export interface FileService {
   readonly authUrls: readonly string[];
   readonly storageUrls: readonly string[];
   readonly token: string;
+  /** Absent below feature level 4. */
+  readonly s3?: S3Keys | undefined;
 }
 
 /** `addressOf` returns the address of a node that listens on a wildcard address. */
@@ -23,7 +28,7 @@ export async function serveObjects(
   container: string,
   addressOf = (_node: string): string | undefined => undefined,
 ): Promise<FileService> {
-  const { key } = await cluster.json<{ key: string }>('account', 'create', ACCOUNT, '--user', NAME);
+  const { key, s3 } = await cluster.json<Pick<FileService, 'key' | 's3'>>('account', 'create', ACCOUNT, '--user', NAME);
   const origins = cluster.names.map((node) => {
     const { host, port } = loadConfig(nodePaths(cluster.directory, node).config).objects!;
     return `http://${addressOf(node) ?? host}:${port}`;
@@ -38,7 +43,7 @@ export async function serveObjects(
     headers: { 'x-auth-token': token },
   });
   if (status !== 201) throw new Error(`the container could not be created: ${status}`);
-  return { key, authUrls, storageUrls, token };
+  return { key, authUrls, storageUrls, token, s3 };
 }
 
 function isGatewayUp(origin: string): Promise<boolean> {
@@ -59,25 +64,34 @@ export interface FileRequest {
   readonly body?: Buffer;
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
+  /** The default protocol is Swift. A path begins with the container in both. */
+  readonly isS3?: boolean;
 }
+
+export type Sent = Pick<FileRequest, 'body' | 'headers' | 'isS3'>;
 
 /** `refused`: the request was not accepted. `unknown`: it may have been applied, or may be applied later. */
 export async function requestObject(
-  { storageUrls, token }: Pick<FileService, 'storageUrls' | 'token'>,
+  { storageUrls, token, s3 }: Pick<FileService, 'storageUrls' | 'token' | 's3'>,
   node: number,
   path: string,
-  { method, body: sent, headers = {}, timeoutMs }: FileRequest,
+  request: FileRequest,
 ): Promise<ObjectResponse | 'refused' | 'unknown'> {
+  const { method, body: sent, headers = {}, timeoutMs, isS3 } = request;
+  const url = isS3 ? new URL(`/${path}`, storageUrls[node]) : new URL(`${storageUrls[node]}/${path}`);
   try {
-    const response = await fetch(`${storageUrls[node]}/${path}`, {
+    const response = await fetch(url, {
       method,
-      headers: { 'x-auth-token': token, ...headers },
+      headers: isS3 ? signedHeaders(s3!, url, request) : { 'x-auth-token': token, ...headers },
       body: sent ?? null,
       signal: AbortSignal.timeout(timeoutMs),
     });
     const body = Buffer.from(await response.arrayBuffer());
+    const s3Error = isS3 && (method !== 'GET' || !response.ok) && S3_ERROR.exec(body.toString())?.[1];
     // A gateway that was paused mistakes its clients for slow ones.
-    return response.status === 408 ? 'unknown' : { status: response.status, headers: response.headers, body };
+    if (response.status === 408 || s3Error === 'RequestTimeout') return 'unknown';
+    // A slow copy or completion sends its status before its outcome.
+    return s3Error && response.ok ? 'unknown' : { status: response.status, headers: response.headers, body };
   } catch (error) {
     const { cause, name } = error as { cause?: { code?: string }; name: string };
     // Any other error is a bug in this client.

@@ -1,11 +1,20 @@
-/** Conditions, quotas and versions on three nodes: under concurrency, with a dying index owner, and with `swift`. */
+/** Conditions, quotas and versions over Swift and S3, on three nodes: under concurrency and with a dying index owner. */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import { type FileService, indexOwner, requestObject, serveObjects, USER } from '../../chaos/process/file-service.ts';
+import {
+  type FileService,
+  indexOwner,
+  type ObjectResponse,
+  requestObject,
+  type Sent,
+  serveObjects,
+  USER,
+} from '../../chaos/process/file-service.ts';
+import { beginUpload, completion, elementsOf, md5 } from '../../chaos/process/s3-requests.ts';
 import { requireTools } from '../support/tools.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
@@ -16,68 +25,111 @@ const UPLOADS = 40;
 const KILLS = 4;
 const ENABLED = { 'x-versions-enabled': 'true' };
 
-async function send(service: FileService, node: number, method: string, path: string, headers = {}, body?: Buffer) {
-  const request = { method, headers, timeoutMs: 120_000, ...(body && { body }) };
+async function send(service: FileService, node: number, method: string, path: string, more: Sent = {}) {
+  const request = { method, timeoutMs: 120_000, ...more };
   const response = await requestObject(service, node % service.storageUrls.length, path, request);
   if (typeof response === 'string') throw new Error(`${method} ${path}: ${response}`);
   return response;
 }
 
+/** A way to store an object, and the statuses of its protocol. */
+interface Writer {
+  readonly created: number;
+  readonly overQuota: number;
+  readonly versionHeader: string;
+  put(node: number, path: string, body: Buffer, headers?: Record<string, string>): Promise<ObjectResponse>;
+}
+
+function writersOf(service: FileService): Record<'swift' | 's3' | 'multipart', Writer> {
+  const s3 = { created: 200, overQuota: 403, versionHeader: 'x-amz-version-id' };
+  return {
+    swift: {
+      created: 201,
+      overQuota: 413,
+      versionHeader: 'x-object-version-id',
+      put: (node, path, body, headers = {}) => send(service, node, 'PUT', path, { body, headers }),
+    },
+    s3: {
+      ...s3,
+      put: (node, path, body, headers = {}) => send(service, node, 'PUT', path, { body, headers, isS3: true }),
+    },
+    multipart: {
+      ...s3,
+      async put(node, path, body, headers = {}) {
+        const upload = await beginUpload((method, to, more) => send(service, node, method, to, more), path);
+        const part = await send(service, node + 1, 'PUT', `${upload}&partNumber=1`, { body, isS3: true });
+        if (part.status !== 200) return part;
+        return send(service, node + 2, 'POST', upload, { body: completion([md5(body)]), headers, isS3: true });
+      },
+    },
+  };
+}
+
 const atOnce = <Result>(work: (number: number) => Promise<Result>) =>
   Promise.all(Array.from({ length: UPLOADS }, (_, number) => work(number)));
 
-async function createOnce(service: FileService, container: string): Promise<void> {
-  const responses = await atOnce((number) =>
-    send(service, number, 'PUT', `${container}/lock`, { 'if-none-match': '*' }, Buffer.from(`${number}`)),
-  );
-  const statuses = responses.map(({ status }) => status);
-  expect(statuses.toSorted()).toEqual([201, ...Array(UPLOADS - 1).fill(412)]);
-  expect(String((await send(service, 1, 'GET', `${container}/lock`)).body)).toBe(`${statuses.indexOf(201)}`);
-  expect(JSON.parse(String((await send(service, 2, 'GET', `${container}?versions`)).body))).toHaveLength(1);
+async function versionsOf(service: FileService, container: string, prefix: string): Promise<string[]> {
+  const { body } = await send(service, 0, 'GET', `${container}?versions&prefix=${prefix}`);
+  return JSON.parse(String(body)).map((row: { version_id: string }) => row.version_id);
 }
 
-async function fillQuota(service: FileService, container: string): Promise<void> {
-  const responses = await atOnce((number) =>
-    send(service, number, 'PUT', `${container}/${number}`, {}, randomBytes(MIB)),
-  );
-  expect(responses.map(({ status }) => status).toSorted()).toEqual([...Array(10).fill(201), ...Array(30).fill(413)]);
+async function createOnce(service: FileService, { put, created }: Writer, container: string, name: string) {
+  const path = `${container}/${name}`;
+  const responses = await atOnce((number) => put(number, path, Buffer.from(`${number}`), { 'if-none-match': '*' }));
+  const statuses = responses.map(({ status }) => status);
+  expect(statuses.toSorted(), path).toEqual([created, ...Array(UPLOADS - 1).fill(412)]);
+  expect(String((await send(service, 1, 'GET', path)).body)).toBe(`${statuses.indexOf(created)}`);
+  expect(await versionsOf(service, container, name)).toHaveLength(1);
+}
+
+async function fillQuota(service: FileService, { put, created, overQuota }: Writer, container: string): Promise<void> {
+  const responses = await atOnce((number) => put(number, `${container}/${number}`, randomBytes(MIB)));
+  const statuses = responses.map(({ status }) => status);
+  expect(statuses.toSorted(), container).toEqual([...Array(10).fill(created), ...Array(30).fill(overQuota)]);
   expect((await send(service, 0, 'HEAD', container)).headers.get('x-container-bytes-used')).toBe(`${10 * MIB}`);
 }
 
 /** The gateways retry for their clients, so every upload must succeed. */
 async function uploadThroughKills(cluster: Cluster, service: FileService): Promise<void> {
+  const writers = Object.entries(writersOf(service));
   const acknowledged = new Map<string, string>();
+  const counts = writers.map(() => 0);
   let [sent, isRunning] = [0, true];
   const uploads = Promise.all(
-    Array.from({ length: 6 }, async (_, node) => {
+    Array.from({ length: 3 * writers.length }, async (_, client) => {
+      const place = Math.floor(client / 3);
+      const [name, { put, created, versionHeader }] = writers[place]!;
       while (isRunning) {
-        const body = `upload ${sent++}`;
-        const { status, headers } = await send(service, node, 'PUT', 'history/a', {}, Buffer.from(body));
-        expect(status, body).toBe(201);
-        acknowledged.set(headers.get('x-object-version-id')!, body);
+        const body = `${name} upload ${sent++}`;
+        const { status, headers } = await put(client, 'history/a', Buffer.from(body));
+        expect(status, body).toBe(created);
+        acknowledged.set(headers.get(versionHeader)!, body);
+        counts[place]!++;
       }
     }),
   );
   for (let kills = 0; kills <= KILLS; kills++) {
-    const target = acknowledged.size + 20;
-    await Promise.race([uploads, eventually('uploads continue', () => acknowledged.size >= target)]);
+    const targets = counts.map((count) => count + 10);
+    const hasProgress = () => counts.every((count, place) => count >= targets[place]!);
+    await Promise.race([uploads, eventually('uploads continue', hasProgress)]);
     if (kills === KILLS) break;
     const owner = indexOwner(cluster)!;
     process.kill((kills % 2 === 0 ? cluster.indexPid(owner) : cluster.dataPid(owner))!, 'SIGKILL');
   }
   isRunning = false;
   await uploads;
-  const listed: { version_id: string }[] = JSON.parse(
-    String((await send(service, 0, 'GET', 'history?versions&prefix=a')).body),
-  );
+  const listed = await versionsOf(service, 'history', 'a');
   expect(acknowledged.size).toBe(sent);
-  expect(listed.map(({ version_id }) => version_id)).toEqual(
-    [...acknowledged.keys()].sort((a, b) => Number(b) - Number(a)),
-  );
+  expect(listed).toEqual([...acknowledged.keys()].sort((a, b) => Number(b) - Number(a)));
+  const unfinished = await send(service, 0, 'GET', 'history?uploads&prefix=a', { isS3: true });
+  expect([unfinished.status, elementsOf(unfinished.body, 'UploadId')]).toEqual([200, []]);
   await cluster.json('gc', 'run');
-  for (const [id, body] of acknowledged)
+  for (const [id, body] of acknowledged) {
     expect(String((await send(service, 1, 'GET', `history/a?version-id=${id}`)).body)).toBe(body);
-  console.log(`${sent} uploads through ${KILLS} kills of the index owner, and ${listed.length} versions`);
+    expect(String((await send(service, 2, 'GET', `history/a?versionId=${id}`, { isS3: true })).body)).toBe(body);
+  }
+  const each = writers.map(([name], place) => `${counts[place]} ${name}`).join(', ');
+  console.log(`${sent} uploads (${each}) through ${KILLS} kills of the index owner, and ${listed.length} versions`);
 }
 
 async function useSwift(cluster: Cluster, { authUrls, key }: FileService): Promise<void> {
@@ -105,16 +157,19 @@ requireTools(['swift'])('three nodes', () => {
   daemonTest('create an object once, fill a quota exactly, and keep one version for each upload', async () => {
     const cluster = await startCluster();
     const service = await serveObjects(cluster, 'box');
-    await send(service, 0, 'PUT', 'history', ENABLED);
-    for (const container of ['box', 'history']) await createOnce(service, container);
+    await send(service, 0, 'PUT', 'history', { headers: ENABLED });
+    for (const [name, writer] of Object.entries(writersOf(service))) {
+      for (const container of ['box', 'history']) await createOnce(service, writer, container, `once-${name}`);
 
-    await send(service, 0, 'PUT', 'limited', { 'x-container-meta-quota-bytes': `${10 * MIB}` });
-    await fillQuota(service, 'limited');
-    await send(service, 0, 'PUT', 'unlimited');
-    const { usedBytes } = await cluster.json<{ usedBytes: number }>('account', 'quota', 'demo');
-    await cluster.json('account', 'quota', 'demo', '--bytes', `${usedBytes + 10 * MIB}`);
-    await fillQuota(service, 'unlimited');
-    await cluster.json('account', 'quota', 'demo', '--bytes', 'none');
+      const headers = { 'x-container-meta-quota-bytes': `${10 * MIB}` };
+      await send(service, 0, 'PUT', `limited-${name}`, { headers });
+      await fillQuota(service, writer, `limited-${name}`);
+      await send(service, 0, 'PUT', `unlimited-${name}`);
+      const { usedBytes } = await cluster.json<{ usedBytes: number }>('account', 'quota', 'demo');
+      await cluster.json('account', 'quota', 'demo', '--bytes', `${usedBytes + 10 * MIB}`);
+      await fillQuota(service, writer, `unlimited-${name}`);
+      await cluster.json('account', 'quota', 'demo', '--bytes', 'none');
+    }
 
     await uploadThroughKills(cluster, service);
     expect(await cluster.json('objects', 'check')).toMatchObject({ ok: true });
