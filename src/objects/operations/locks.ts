@@ -2,12 +2,13 @@
 import type { ObjectAttributes } from '../core/attributes.ts';
 import { type LockConfiguration, usesLock } from '../core/locks.ts';
 import type { ContainerContext } from './containers.ts';
-import { confirmAuthorized, enforce, isAllowed, type RequestContext, requireUpgrade } from './context.ts';
+import { confirmAuthorized, enforce, isAllowed, isVirtual, type RequestContext, requireUpgrade } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** Returns null if the container does not have object lock. */
 export function getLockConfiguration(context: ContainerContext): LockConfiguration | null {
   enforce(context, 'administer');
+  if (isVirtual(context.core, context.resource)) return null;
   if (context.found.container === null) throw new ObjectError('no-container');
   return context.found.container.lock ?? null;
 }

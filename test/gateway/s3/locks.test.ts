@@ -49,7 +49,8 @@ describe('the configuration of a bucket', () => {
     const { anna, viaSwift } = await s3World();
     const get = (name: string) => anna.send(new s3.GetObjectLockConfigurationCommand({ Bucket: name }));
     const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled' } as const;
-    expect(await failure(get(Bucket))).toBe('404 ObjectLockConfigurationNotFoundError');
+    for (const name of [Bucket, 'snapshots'])
+      expect(await failure(get(name))).toBe('404 ObjectLockConfigurationNotFoundError');
     const enabling = anna.send(new s3.PutObjectLockConfigurationCommand({ Bucket, ObjectLockConfiguration }));
     expect(await failure(enabling)).toBe('409 InvalidBucketState');
     const held = anna.send(new s3.PutObjectCommand({ Bucket, Key, Body: 'x', ObjectLockLegalHoldStatus: 'ON' }));

@@ -3,9 +3,13 @@
  * keeps its content and its metadata, and an unlocked one can be deleted.
  */
 import { expect, it } from 'vitest';
-import { Prng } from '../../../src/base/index.ts';
+import { Prng, silentLog } from '../../../src/base/index.ts';
 import type { AttributeChange, Retention } from '../../../src/objects/core/attributes.ts';
+import { ObjectService } from '../../../src/objects/index.ts';
+import { encodeLifecycle } from '../../../src/objects/lifecycle/rules.ts';
+import { LifecycleWalk } from '../../../src/objects/lifecycle/walk.ts';
 import { newSession, type Session } from '../../gateway/swift/session.ts';
+import { TestClock } from '../support.ts';
 
 const BOX = { account: 'demo', container: 'box' };
 const NAMES = ['a', 'b', 'folder/c'];
@@ -118,7 +122,7 @@ class Model {
     const { clock, objects } = this.session;
     clock.advance(this.prng.below(3) * HOUR_MS);
     await objects.sweep(100, clock.nowMs());
-    expect(await objects.sweep(1, clock.nowMs()).then(() => this.dueExpiries())).toBe(0);
+    expect(this.dueExpiries()).toBe(0);
   }
 
   private dueExpiries(): number {
@@ -205,4 +209,26 @@ it('no request removes or changes a locked version', async () => {
     for (const refusal of model.refusals) refusals.add(refusal);
   }
   expect([...refusals].sort().join()).toBe('delete bulk,delete bypass,delete swift,post,retain false,retain true');
+});
+
+it('a lifecycle walk passes over a locked version, and removes it once the lock has ended', async () => {
+  const { objects, put, versions, clock } = await newSession({ 'x-versions-enabled': 'true' });
+  await objects.changeContainer({ ...BOX, headers: {}, mayCreate: false, lock: {} });
+  const locked = await put('a', 'locked');
+  const retention = { mode: 'GOVERNANCE', untilMs: clock.wallMs() + 10 * 24 * HOUR_MS } as const;
+  await objects.changeAttributes({ ...BOX, name: 'a', change: { retention } });
+  await put('a', 'unlocked');
+  const current = await put('a', 'current');
+  const text = encodeLifecycle([{ id: 'r', isEnabled: true, filter: {}, noncurrent: { days: 1 } }]);
+  await objects.changeConfiguration({ ...BOX, kind: 'lifecycle', text });
+  const ownerClock = Object.assign(new TestClock(), { wallOffsetMs: clock.wallMs() });
+  const walk = new LifecycleWalk(new ObjectService({ ...objects.options, clock: ownerClock }), silentLog);
+  const idsAfter = async (days: number) => {
+    ownerClock.advance(days * 24 * HOUR_MS);
+    await walk.run(() => false);
+    return (await versions()).map(({ version_id }) => version_id);
+  };
+  await idsAfter(0);
+  expect(await idsAfter(5)).toEqual([current, locked]);
+  expect(await idsAfter(6)).toEqual([current]);
 });
