@@ -48,8 +48,9 @@ function openIn(account: string, request: S3Request, access: Access): Promise<co
 
 export async function accountOf(request: S3Request, bucket: string): Promise<string> {
   const account = await core.resolveBucket(request.core, request.identity, bucket);
-  if (account === null) throw new S3Error('NoSuchBucket');
-  return account;
+  if (account !== null) return account;
+  if (request.identity !== null) await core.countRequest(request.core, request.identity.account);
+  throw new S3Error('NoSuchBucket');
 }
 
 /** A bucket name can pass to another account. With `header`, a client states which account it means. */

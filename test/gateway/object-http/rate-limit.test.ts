@@ -1,10 +1,12 @@
 /** The request rate limit: its arithmetic over several processes, and whose budget a request uses. */
 import { createHmac } from 'node:crypto';
+import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { Prng } from '../../../src/base/index.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { RateLimiter, RequestBudgets } from '../../../src/objects/index.ts';
+import { failure, s3World } from '../s3/world.ts';
 import { type RequestHeaders, send } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld } from '../swift/world.ts';
@@ -125,4 +127,23 @@ describe('a Swift request', () => {
     expect(await statuses(temporaryUrl('secret'))).toBe('200 200 200 429');
     expect((await request(PRIVATE, anna)).status).toBe(429);
   });
+});
+
+it('gives an S3 client SlowDown, and counts no request whose signature is wrong', async () => {
+  const { core, users, client, anna, viaSwift } = await s3World();
+  const { clock, limiters } = newNode(3, 1);
+  Object.assign(core, { rateLimiter: limiters[0] });
+  const stranger = client('demo:anna', { credentials: { ...users.s3Keys('demo:anna'), secretAccessKey: 'wrong' } });
+  const get = (as: typeof anna, Bucket = 'bucket') => failure(as.send(new GetObjectCommand({ Bucket, Key: 'a' })));
+  const put = () => failure(anna.send(new PutObjectCommand({ Bucket: 'bucket', Key: 'b', Body: 'text' })));
+  for (let count = 0; count < 4; count++) expect(await get(stranger)).toBe('403 SignatureDoesNotMatch');
+  expect([await get(anna), await get(anna, 'absent'), await put()]).toEqual([
+    '404 NoSuchKey',
+    '404 NoSuchBucket',
+    'no failure',
+  ]);
+  expect([await get(anna), await put()]).toEqual(['503 SlowDown', '503 SlowDown']);
+  expect((await viaSwift({ method: 'HEAD', path: 'demo/bucket' })).status).toBe(429);
+  clock.advance(1000);
+  expect(await put()).toBe('no failure');
 });
