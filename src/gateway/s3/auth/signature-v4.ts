@@ -18,7 +18,7 @@ import {
 } from './signed-request.ts';
 
 export const ALGORITHM = 'AWS4-HMAC-SHA256';
-export const V4_PARAMETERS = ['Algorithm', 'Credential', 'Date', 'Expires', 'SignedHeaders', 'Signature'].map(
+const V4_PARAMETERS = ['Algorithm', 'Credential', 'Date', 'Expires', 'SignedHeaders', 'Signature'].map(
   (name) => `X-Amz-${name}`,
 );
 
