@@ -95,7 +95,7 @@ function losses({ repaired, lost, lostRecords, journalLost, ownerOnly, ownerOnly
   if (ownerOnlyCount > 0) {
     parts.push(
       `These lost their metadata and access rules, and ${repaired ? 'are now' : 'would become'} owner-only:\n` +
-        `${listed(ownerOnly, ownerOnlyCount)}`,
+        `${listed(ownerOnly, ownerOnlyCount)}\nA bucket policy that has survived still applies.`,
     );
   }
   return parts.length > 0 ? parts : [`${repaired ? 'Nothing was' : 'Nothing would be'} lost.`];

@@ -183,6 +183,8 @@ describe.each([3, 4])('at feature level %d', (level) => {
     await cluster.snapshot('vm', 'monday');
   });
 
+  const claimant = () => cluster.objects.findBucket({ bucket: 'box', account: null });
+
   async function expectPurged(): Promise<void> {
     expect([...cluster.registry.volumes()].map(({ name, labels }) => [name, labels[ACCOUNT_LABEL]])).toEqual([
       ['monday', undefined],
@@ -190,10 +192,13 @@ describe.each([3, 4])('at feature level %d', (level) => {
     ]);
     const { account } = await cluster.objects.look({ account: 'demo', container: null, name: null });
     expect([account?.containers, account?.objects, account?.headers]).toEqual([0, 0, {}]);
+    expect(await claimant()).toBeNull();
     expect(cluster.registry.users().filter(({ account }) => account === 'demo')).toEqual([]);
   }
 
   it('a purge deletes users, objects and metadata in bounded steps, and keeps volumes and other accounts', async () => {
+    await cluster.store(anna, { method: 'POST', path: 'demo/box', headers: SHARED });
+    expect(await claimant()).toBe(level === 4 ? 'demo' : null);
     const bob = await cluster.addUser('demo2:bob');
     await cluster.store(
       bob,
