@@ -1,5 +1,7 @@
 /** The store contract of `src/blocker/store.ts`. Every driver runs this suite. */
+
 import { describe, expect, it } from 'vitest';
+import { pageAlignedBytes } from '../../src/base/index.ts';
 import { blockStoreBackupContract } from './block-store-backup.ts';
 import { blockStoreFencingContract } from './block-store-fencing.ts';
 import { blockStoreGcContract } from './block-store-gc.ts';
@@ -192,7 +194,10 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
 
   it('creates an immutable block once, for all nodes to read', async () => {
     const whole = pattern(1, 4 * MIB);
-    await at.store.writeBlock(generation, 1, whole.slice());
+    // The buffers of an object gateway are in shared memory.
+    const shared = pageAlignedBytes(whole.byteLength, SharedArrayBuffer);
+    shared.set(whole);
+    await at.store.writeBlock(generation, 1, shared);
     await at.store.writeBlock(generation, 2, pattern(2, 100));
     await expectCode(at.other.writeBlock(generation, 1, pattern(3, 100)), 'exists');
     await expectCode(at.store.writeBlock(generation, 1, pattern(3, 100)), 'exists');
