@@ -13,7 +13,7 @@ export function etagOf({ etag, sloEtag, large }: Pick<core.StoredObject, 'etag' 
 }
 
 /** Returns the ETags of the object core that a client's ETags may stand for. */
-export const storedEtags = (etags: readonly string[]): string[] =>
+const storedEtags = (etags: readonly string[]): string[] =>
   etags.flatMap((etag) => (etag.endsWith(LARGE_SUFFIX) ? [etag, etag.slice(0, -LARGE_SUFFIX.length)] : etag));
 
 /** `prefix` selects other headers than `If-Match` and its relatives, such as `x-amz-copy-source-`. */

@@ -41,7 +41,7 @@ export function bucketInHost(headers: HttpRequest['headers'], domain: string | n
 }
 
 /** A repeated parameter is refused: the signature sorts the values, so it does not cover which one counts. */
-export function parseQuery(rawQuery: string): Target['query'] {
+function parseQuery(rawQuery: string): Target['query'] {
   if (rawQuery === '') return NO_PARAMETERS;
   const query = new Map<string, string>();
   for (const pair of rawQuery.replaceAll('+', ' ').split('&')) {

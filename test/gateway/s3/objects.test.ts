@@ -1,10 +1,13 @@
 /** Objects, copies and tags, with the AWS SDK as the client. */
 import { hash } from 'node:crypto';
+import { Agent } from 'node:http';
+import { Readable } from 'node:stream';
 import * as sdk from '@aws-sdk/client-s3';
+import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
-import { failure, type S3World, s3World } from './world.ts';
+import { DOMAIN, failure, type S3World, s3World } from './world.ts';
 
 const Bucket = 'bucket';
 const put = ({ anna }: S3World, Key: string, Body: string, more: Partial<sdk.PutObjectCommandInput> = {}) =>
@@ -35,6 +38,32 @@ describe('an object', () => {
       expect(JSON.parse(String(listing.body))).toMatchObject([{ name: key }, { name: `${key}2` }]);
     },
   );
+
+  it('is reached through the virtual host of its bucket, even with a key that is a path of Swift', async () => {
+    const world = await s3World();
+    const hosts = new Set<string>();
+    const httpAgent = new Agent({
+      lookup(host, _options, done) {
+        hosts.add(host);
+        done(null, [{ address: '127.0.0.1', family: 4 }]);
+      },
+    });
+    const anna = world.client('demo:anna', {
+      endpoint: world.endpoint.replace('127.0.0.1', DOMAIN),
+      requestHandler: { httpAgent },
+    });
+    await put({ ...world, anna }, 'v1/a', 'content');
+    expect((await anna.send(new sdk.ListObjectsV2Command({ Bucket }))).Contents).toMatchObject([{ Key: 'v1/a' }]);
+    expect([await read(world, 'v1/a'), ...hosts]).toEqual(['content', `bucket.${DOMAIN}`]);
+  });
+
+  it('is uploaded from a stream of unknown length, with the defaults of the SDK', async () => {
+    const world = await s3World();
+    const chunks = ['a'.repeat(5 << 20), 'end'];
+    const params = { Bucket, Key: 'a', Body: Readable.from(chunks.map((chunk) => Buffer.from(chunk))) };
+    expect((await new Upload({ client: world.anna, params }).done()).ETag).toMatch(/-2"$/);
+    expect(hash('md5', await read(world, 'a'))).toBe(hash('md5', chunks.join('')));
+  });
 
   it('has the same content and metadata in both protocols', async () => {
     const world = await s3World();
