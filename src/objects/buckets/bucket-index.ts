@@ -3,7 +3,7 @@ import type { Table } from '../../mapper/index.ts';
 import type { Attempt, Request } from '../calls.ts';
 import { bucketKey, configurationKey, containerKey } from '../core/keys.ts';
 import type { Steps } from '../index/step.ts';
-import { changeConfiguration, claimBucket, readConfiguration } from './bucket-steps.ts';
+import { changeConfiguration, readConfiguration } from './bucket-steps.ts';
 import type { ConfigurationName } from './calls.ts';
 import { claimantOf } from './records.ts';
 
@@ -19,11 +19,6 @@ export class BucketIndex {
   async find({ bucket, account }: Request<'findBucket'>): Promise<string | null> {
     if (account !== null && (await this.table.get(containerKey(account, bucket))) !== null) return account;
     return claimantOf(await this.table.get(bucketKey(bucket)));
-  }
-
-  claim(place: Request<'claimBucket'>) {
-    const keys = [containerKey(place.account, place.container), bucketKey(place.container)];
-    return this.steps.run(null, keys, (step) => claimBucket(step, place));
   }
 
   /** A step, because the container's record and the configuration must be read at one moment. */

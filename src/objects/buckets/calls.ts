@@ -10,8 +10,6 @@ export interface ConfigurationName extends ContainerName {
 export interface BucketCalls {
   /** Returns `account` if it has a container with this name, else the account that has claimed the name, or null. */
   findBucket(request: { readonly bucket: string; readonly account: string | null }): Promise<string | null>;
-  /** Claims the name of an existing container, unless it is taken. */
-  claimBucket(request: ContainerName): Promise<Refused | null>;
   /** Returns null if the container has no such configuration. Fails with `corrupt` if it has lost it. */
   configuration(request: ConfigurationName): Promise<Configuration | null>;
   /** Null removes the configuration. */
@@ -19,8 +17,4 @@ export interface BucketCalls {
 }
 
 /** `changeConfiguration` needs a receipt, and is not among them. */
-export const REPEATABLE_BUCKET_CALLS = [
-  'findBucket',
-  'claimBucket',
-  'configuration',
-] as const satisfies (keyof BucketCalls)[];
+export const REPEATABLE_BUCKET_CALLS = ['findBucket', 'configuration'] as const satisfies (keyof BucketCalls)[];

@@ -193,7 +193,6 @@ export class ObjectService implements ObjectCalls {
   }
 
   findBucket = (request: Request<'findBucket'>) => this.buckets.find(request);
-  claimBucket = (request: Request<'claimBucket'>) => this.buckets.claim(request);
   configuration = (request: Request<'configuration'>) => this.buckets.configuration(request);
   changeConfiguration = (request: Request<'changeConfiguration'>, attempt: Attempt | null = null) =>
     this.buckets.changeConfiguration(request, attempt);

@@ -39,10 +39,3 @@ export async function setVersioning(context: ContainerContext, isVersioning: boo
   const change = { account, container, headers: {}, mayCreate: false, isVersioning, recordsSuspension: true } as const;
   unlessRefused(await context.core.index.changeContainer(change));
 }
-
-/** Claims the container's name if it is free. The caller must have authorized a change that admits other clients. */
-export async function claimBucket({ core, resource: { account, container }, found }: ContainerContext): Promise<void> {
-  if (found.container?.hasClaim) return;
-  await requireUpgrade(core);
-  unlessRefused(await core.index.claimBucket({ account, container }));
-}

@@ -16,7 +16,7 @@ import { openVersion, versionLister } from './versions.ts';
 
 const MANIFESTS_AT_ONCE = 8;
 
-export type PageQuery = Pick<ListQuery, 'prefix' | 'delimiter' | 'marker' | 'limit'>;
+type PageQuery = Pick<ListQuery, 'prefix' | 'delimiter' | 'marker' | 'limit'>;
 
 export interface ListingPage<Row> {
   readonly rows: readonly (Row | Subdirectory)[];
