@@ -125,3 +125,11 @@ it('starts a new file after the old one was renamed', async () => {
   accessLog.write({ ...RECORD, url: '/later' }, 0);
   expect(await entries(1)).toMatchObject([{ path: '/later' }]);
 });
+
+it('does not split the lines of two processes that write large batches to one file', async () => {
+  const { file, clock, accessLog, entries } = openLog();
+  const logs = [accessLog, new AccessLog(file, clock, silentLog)];
+  for (const log of logs)
+    for (let count = 0; count < 400; count++) log.write({ ...RECORD, url: `/${'a'.repeat(4000)}` }, 1);
+  await entries(800);
+});
