@@ -49,6 +49,7 @@ export async function scanContents(
   const page = await table.scan({ from: start.compare(kind) < 0 ? kind : start, to: prefixEnd(kind), limit });
   const nextKey = page.next ?? following;
   const nextPosition = nextKey === undefined ? null : positionOf(nextKey);
+  if (kind === PARTS && page.entries.length === 0) return scanContents(table, wallMs, { from: nextPosition!, limit });
   if (kind === PARTS) return { contents: await unfinishedParts(table, page.entries), next: nextPosition };
   const contents = page.entries.flatMap((entry): ScannedContent[] => {
     const names = Buffer.from(entry.key.subarray(1)).toString().split('\0');
