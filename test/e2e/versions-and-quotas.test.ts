@@ -1,4 +1,4 @@
-/** Conditions, quotas and versions over Swift and S3, on three nodes: under concurrency and with a dying index owner. */
+/** Conditions, quotas and versions over Swift and S3, on three nodes, with races and a dying index owner. */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

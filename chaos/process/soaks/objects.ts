@@ -1,8 +1,9 @@
 /**
  * Clients at three nodes upload, copy, replace, delete, read and list objects, clone volumes from them, copy snapshots
  * to objects, and write to volumes. They mix Swift and S3, and use hashmaps, segments, multipart uploads, multi-deletes
- * and versions. Meanwhile GC runs continuously, and owners, object gateways and whole nodes are killed and paused. Every
- * object and volume must match its client's model at all nodes, and all space must be freed after everything is removed.
+ * and versions. Meanwhile GC runs continuously, and owners, object gateways and whole nodes are killed and paused.
+ * Every object and volume must match its client's model at all nodes, and all space must be freed after everything is
+ * removed.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';

@@ -1,7 +1,8 @@
 /** Object lock at the owner of the object index, whose wall clock decides when a retention ends. */
 import type { Table } from '../../mapper/index.ts';
 import type { Refusal } from '../calls.ts';
-import { objectsOf, prefixEnd } from '../core/keys.ts';
+import { containerOf } from '../codec.ts';
+import { containerKey, objectsOf, prefixEnd } from '../core/keys.ts';
 import { activeRetention, defaultRetentionAt, isLocked, usesLock } from '../core/locks.ts';
 import { isManifest } from '../core/manifests.ts';
 import type { ContainerRecord, ObjectRecord } from '../core/records.ts';
@@ -11,7 +12,7 @@ import type { Step } from './step.ts';
 
 const SURVEYED_AT_ONCE = 500;
 
-export interface LockTotals {
+interface LockTotals {
   readonly versions: number;
   /** Those of `versions` that have a legal hold. */
   readonly legalHolds: number;
@@ -47,10 +48,12 @@ export function lockNewVersion(step: Step, container: ContainerRecord, record: O
 
 /** Scans the current objects, and then the old versions. */
 export async function surveyLocks(
-  table: Pick<Table, 'scan'>,
+  table: Pick<Table, 'get' | 'scan'>,
   wallMs: number,
   { account, container, from }: Parameters<LockCalls['surveyLocks']>[0],
 ): ReturnType<LockCalls['surveyLocks']> {
+  if (containerOf(await table.get(containerKey(account, container)))?.lock === undefined)
+    return { versions: 0, legalHolds: 0, untilMs: 0, next: null };
   const current = objectsOf(account, container);
   const old = Buffer.concat([VERSIONS, current.subarray(1)]);
   const start = from === undefined ? current : Buffer.from(from, 'base64');

@@ -7,7 +7,6 @@ export async function refuseLocked(files: IndexCaller, account: string, containe
   const locked: string[] = [];
   let [versions, legalHolds, untilMs] = [0, 0, 0];
   for await (const container of containers) {
-    if ((await files('look', { account, container, name: null })).container?.lock === undefined) continue;
     const before = versions;
     for (let from: string | null | undefined; from !== null; ) {
       const page = await files('surveyLocks', { account, container, ...(from !== undefined && { from }) });
