@@ -7,9 +7,10 @@ import { DamagedIndex, entriesOf, tamper } from './damaged-index.ts';
 const BUCKET = { account: 'demo', container: 'böx' };
 const POLICY = { ...BUCKET, kind: 'policy' } as const;
 
-async function withPolicy(): Promise<DamagedIndex> {
+async function withPolicy(...objects: string[]): Promise<DamagedIndex> {
   const index = await DamagedIndex.create(0);
   await index.node.owner.handle('changeContainer', { ...BUCKET, headers: {}, mayCreate: true });
+  for (const name of objects) await index.node.put(name, BUCKET);
   await index.node.owner.handle('changeConfiguration', { ...POLICY, text: 'deny' });
   expect(await index.check()).toMatchObject({ ok: true });
   return index;
@@ -52,8 +53,7 @@ it.each([
 });
 
 it('keeps the claim and the policy of a rebuilt container, until that is removed', async () => {
-  const index = await withPolicy();
-  await index.node.put('object', BUCKET);
+  const index = await withPolicy('object');
   await tamper(index, [], [containerKey('demo', 'böx')]);
   await repair(index);
   expect(await index.node.owner.handle('configuration', POLICY)).toMatchObject({ text: 'deny' });
