@@ -131,6 +131,8 @@ describe('a completion', () => {
 describe('a part copy', () => {
   const SOURCE = content(9 * MIB, 'source');
   const blocksOfCopy = async (...args: Parameters<Upload['copy']>) => {
+    // A part may refer to blocks of its own generation without a holder.
+    await store.world.core.data.retireSharedGeneration();
     const upload = await Upload.create(store, 'copy');
     await upload.copy(...args);
     await upload.complete();
@@ -165,7 +167,6 @@ describe('a part copy', () => {
   it('writes the data if the source is deleted before the part commits, or is of version 0.3.0', async () => {
     await store.put('source', SMALL);
     const blocks = await store.blocks('source');
-    await store.world.core.data.retireSharedGeneration();
     beforeCall(store, 'commitPart', () => store.request('DELETE', 'source'));
     expect(await blocksOfCopy(1, 'source')).not.toEqual(blocks);
     expect(await read('copy')).toBe(md5(SMALL));
