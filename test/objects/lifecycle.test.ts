@@ -113,6 +113,18 @@ describe('the expiry of current objects', () => {
     expect([(await names()).includes('é/1'), await names('box2')]).toEqual([false, ['é/1']]);
   });
 
+  it('does not take a dynamic large object for as small as its manifest', async () => {
+    const { put, setRules, at, names, owner } = await newBucket();
+    await put('segments/1', 'x'.repeat(10));
+    await owner('PUT', '/box/large', { 'x-object-manifest': 'box/segments/' }, '');
+    await setRules([{ filter: { smallerThanBytes: 5 }, ...AFTER_A_DAY }]);
+    await at(2);
+    expect(await names()).toEqual(['large', 'segments/1']);
+    await setRules([{ filter: { prefix: 'large' }, ...AFTER_A_DAY }]);
+    await at(3);
+    expect(await names()).toEqual(['segments/1']);
+  });
+
   it.each(['unchanged', 'replaced', 'retagged', 'without its rule'])(
     'judges again an object that is %s',
     async (how) => {

@@ -1,6 +1,7 @@
 /** Lifecycle rules, with the semantics of S3: which versions a rule selects, and when they are due. */
 import { decodeRules, encodeRules, isCount, isFlag, isText, listOf, shape } from '../buckets/stored-rules.ts';
 import type { Tag } from '../core/attributes.ts';
+import { MANIFEST_HEADER } from '../core/manifests.ts';
 import type { ContainerRecord, ObjectRecord } from '../core/records.ts';
 
 export const DAY_MS = 86_400_000;
@@ -29,14 +30,15 @@ export interface LifecycleRule {
 /** The properties of a version that filters test. */
 export interface Candidate {
   readonly name: string;
-  readonly size: number;
+  /** Null for a dynamic large object, whose size only its segments have. No filter by size selects it. */
+  readonly size: number | null;
   readonly tags: readonly Tag[];
 }
 
 export const candidateOf = (
   name: string,
-  { size, slo, attributes }: Pick<ObjectRecord, 'size' | 'slo' | 'attributes'>,
-): Candidate => ({ name, size: slo?.size ?? size, tags: attributes?.tags ?? [] });
+  { size, slo, headers, attributes }: Pick<ObjectRecord, 'size' | 'slo' | 'headers' | 'attributes'>,
+): Candidate => ({ name, size: headers[MANIFEST_HEADER] ? null : (slo?.size ?? size), tags: attributes?.tags ?? [] });
 
 /** All that a gateway needs to compute an object's expiry, even if it has not looked up the container. */
 export interface LifecycleSubject extends Candidate {
@@ -64,8 +66,8 @@ function selects({ isEnabled, filter }: LifecycleRule, { name, size, tags }: Can
   return (
     isEnabled &&
     name.startsWith(filter.prefix ?? '') &&
-    size > (filter.largerThanBytes ?? -1) &&
-    size < (filter.smallerThanBytes ?? Number.POSITIVE_INFINITY) &&
+    (filter.largerThanBytes === undefined || (size !== null && size > filter.largerThanBytes)) &&
+    (filter.smallerThanBytes === undefined || (size !== null && size < filter.smallerThanBytes)) &&
     (filter.tags ?? []).every(({ key, value }) => tags.some((tag) => tag.key === key && tag.value === value))
   );
 }
