@@ -63,6 +63,8 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
     ...(isFresh ? parseMetadata(request) : { headers: {}, contentType: null }),
     deleteAt: null,
     isFresh,
+    // An S3 client can neither see nor remove Swift's expiry time, so only the object itself keeps it.
+    ...(!(isInPlace && version === undefined) && { dropsExpiry: true as const }),
     attributes: { ...attributes, ...(replacesTags && { tags }) },
     conditions: writeConditions(request, context),
     fromConditions,

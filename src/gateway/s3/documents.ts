@@ -20,6 +20,12 @@ export async function readDocument(request: S3Request, maxBytes: number): Promis
   return document;
 }
 
+/** Whether the request changes something and has a body, although its operation reads none. */
+export function hasIgnoredBody({ method, headers, query, body }: S3Request): boolean {
+  if (method !== 'DELETE' && !(method === 'POST' && query.has('uploads'))) return false;
+  return Boolean(body.length) || headers['transfer-encoding'] !== undefined;
+}
+
 /** Returns `Content-MD5` in hex. */
 export function declaredMd5(request: Pick<S3Request, 'headers'>): string | undefined {
   const value = headerOf(request, 'content-md5');

@@ -9,6 +9,7 @@ import { authenticate } from './auth/authenticate.ts';
 import { OwnBuckets } from './buckets/own-buckets.ts';
 import { openContext } from './contexts.ts';
 import { handlePreflight, withBucketCors } from './cors.ts';
+import { hasIgnoredBody, readDocument } from './documents.ts';
 import { errorResponse, S3Error } from './errors.ts';
 import type { Route, S3Request } from './request.ts';
 import { findRoute, ROUTES } from './routes.ts';
@@ -22,6 +23,8 @@ const SWIFT_PATH = /^\/(v1|auth|info|healthcheck)?([/?]|$)/;
 const SIGNED_QUERY = /[?&](X-Amz-Credential|X-Amz-Signature|AWSAccessKeyId)=/;
 /** Matches the account in the access key of either signature version, in a header or a query. */
 const CLAIMED_ACCOUNT = /(?:Credential=|AWSAccessKeyId=|^AWS )([\w.-]+)(?:~|%7E)/i;
+
+const MAX_IGNORED_BYTES = 64 << 10;
 
 /** The metric label of each route, such as `s3_put_object`. */
 const LABELS = new Map(ROUTES.map((route) => [route, `s3${route.operation.replace(/[A-Z]/g, '_$&').toLowerCase()}`]));
@@ -101,6 +104,8 @@ async function dispatch(request: S3Request): Promise<HttpResponse> {
   const route = findRoute(request.method, request, request.headers);
   if (route === undefined) throw unknownRequest(request);
   refuseUnsupported(request, route);
+  // A request that differs from the signed one must change nothing.
+  if (hasIgnoredBody(request)) await readDocument(request, MAX_IGNORED_BYTES);
   if (route.action === null) return route.handle(request);
   // The level of the route says which names the resource has.
   const handle = route.handle as Extract<Route, { level: 'service' }>['handle'];

@@ -69,6 +69,9 @@ const DEFAULT_VALUES = new Map([['x-amz-storage-class', 'STANDARD']]);
 export function refuseUnsupported(request: S3Request, route: Route): void {
   for (const [name, value] of request.query)
     if (!isKnownParameter(route, name, value)) throw notImplemented(`the parameter ${name} for ${route.operation}`);
+  // The fragment would replace the whole object or part.
+  if (request.method === 'PUT' && request.headers['content-range'] !== undefined)
+    throw notImplemented('Content-Range in an upload');
   refuseUnsupportedHeaders(request);
 }
 

@@ -15,15 +15,18 @@ export interface MetadataChange {
   readonly deleteAt: number | null;
   /** The copy takes neither the headers nor the expiry of the source. */
   readonly isFresh: boolean;
+  /** Sent from feature level 4. The copy does not take the expiry time of the source. */
+  readonly dropsExpiry?: true;
   /** The attributes of a copy. It has the source's tags, unless these include a list. */
   readonly attributes?: ObjectAttributes;
 }
 
-export function mergeMetadata({ headers, contentType, deleteAt, isFresh }: MetadataChange, source: Metadata): Metadata {
+export function mergeMetadata(change: MetadataChange, source: Metadata): Metadata {
+  const { headers, contentType, deleteAt, isFresh, dropsExpiry } = change;
   return {
     headers: mergeHeaders(isFresh ? {} : source.headers, headers),
     contentType: contentType ?? source.contentType,
-    deleteAt: isFresh ? deleteAt : (deleteAt ?? source.deleteAt),
+    deleteAt: isFresh || dropsExpiry ? deleteAt : (deleteAt ?? source.deleteAt),
   };
 }
 

@@ -73,10 +73,11 @@ export async function copyObject(
     const pinned = !isCurrent && selected.found.object !== null && { fromVersion: numberOf(selected.found.object) };
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
-    const options = { ...withReadableTags(selected, describe(source, target.wallMs)), ...pinned };
+    const isInPlace = isCurrent && isSameKey(from, to);
+    const described = withReadableTags(selected, describe(source, target.wallMs));
+    const options = { ...(isInPlace ? described : withAllowedExpiry(target, described)), ...pinned };
     const { record } = source;
     const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
-    const isInPlace = isCurrent && isSameKey(from, to);
     const copied = createChecksum
       ? await copyWithChecksum(target, source, options, { checksummer: createChecksum(), isInPlace })
       : await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
@@ -91,6 +92,11 @@ export async function copyObject(
 function withReadableTags(source: ObjectContext, options: CopyOptions): CopyOptions {
   if (isAllowed(source, 'read', 's3:GetObjectTagging')) return options;
   return { ...options, attributes: { tags: [], ...options.attributes } };
+}
+
+/** The expiry time of the source would delete the target for a client that may only write it. */
+function withAllowedExpiry(target: ObjectContext, options: CopyOptions): CopyOptions {
+  return isAllowed(target, 'write', 's3:DeleteObject') ? options : { ...options, dropsExpiry: true };
 }
 
 async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {

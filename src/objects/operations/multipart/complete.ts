@@ -20,6 +20,7 @@ import { type OpenUpload, uploadKeyOf } from './uploads.ts';
 
 /** For an upload whose parts another client keeps replacing. */
 const MAX_ATTEMPTS = 5;
+const MD5 = /^[0-9a-f]{32}$/;
 
 export interface Completion {
   /** The parts that form the object, with their MD5 in lower-case hex. The upload's other parts are dropped. */
@@ -37,7 +38,8 @@ export async function completeUpload(context: ObjectContext, id: string, complet
     const record = await context.core.index.findUpload(key);
     if (record === null) throw new ObjectError('no-upload');
     if ('completed' in record) {
-      if (record.completed.etag !== multipartTag(parts)) throw new ObjectError('no-upload');
+      const isRepeated = parts.every(({ etag }) => MD5.test(etag)) && record.completed.etag === multipartTag(parts);
+      if (!isRepeated) throw new ObjectError('no-upload');
       return record.completed;
     }
     if (parts.length === 0) throw new ObjectError('bad-part');
