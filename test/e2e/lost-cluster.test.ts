@@ -1,81 +1,20 @@
 /** Disaster recovery: every node is lost with all its local state, and only the store is intact. */
-import { appendFileSync, copyFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parse, stringify } from 'smol-toml';
 import { expect, it } from 'vitest';
-import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import type { AdoptionView } from '../../src/api/admin.ts';
 import { silentLog } from '../../src/base/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
 import { loadConfig } from '../../src/node/config.ts';
 import { readCopies } from '../../src/node/data/registry-backups.ts';
 import { openStore } from '../../src/node/open-store.ts';
 import { requireTools } from '../support/tools.ts';
 import { checksum, qemuIo } from './support/clients.ts';
-import { type Cluster, startCluster } from './support/cluster.ts';
+import { startCluster } from './support/cluster.ts';
+import { NewNode } from './support/new-node.ts';
 import { authenticate, isGatewayUp } from './support/object-clients.ts';
 import { eventually } from './support/wait.ts';
 
 const MIB = 1024 ** 2;
-
-/** A node in the cluster's directory that `up` does not manage. */
-class NewNode {
-  private readonly cluster: Cluster;
-  readonly name: string;
-  readonly home: string;
-
-  constructor(cluster: Cluster, name: string) {
-    this.cluster = cluster;
-    this.name = name;
-    this.home = join(cluster.directory, name);
-  }
-
-  /** Writes the configuration that an administrator would: the name, the listen addresses and the store. */
-  prepare(lost: string): void {
-    const { clusterId, listen, dataListen, objects, store } = parse(
-      readFileSync(join(this.cluster.directory, lost, 'node.toml'), 'utf8'),
-    );
-    mkdirSync(this.home);
-    // A leftover of an interrupted restore.
-    mkdirSync(join(this.home, 'raft.restoring', 'log'), { recursive: true });
-    writeFileSync(this.config, stringify({ name: this.name, clusterId, listen, dataListen, objects, store }));
-  }
-
-  get config(): string {
-    return join(this.home, 'node.toml');
-  }
-
-  cli(...args: string[]) {
-    return this.cluster.cli([...args, '--socket', join(this.home, 'admin.sock')]);
-  }
-
-  async json<Value>(...args: string[]): Promise<Value> {
-    const { status, value, stderr } = await this.cli(...args);
-    expect([status, stderr]).toEqual([0, '']);
-    return value as Value;
-  }
-
-  get admin(): RawAdminClient {
-    return new RawAdminClient(join(this.home, 'admin.sock'), systemClock);
-  }
-
-  uri(volume: string): string {
-    return `nbd+unix:///${encodeURIComponent(volume)}?socket=${join(this.home, 'nbd.sock')}`;
-  }
-
-  async start(): Promise<void> {
-    await this.cluster.start(this.name);
-    await eventually(
-      `${this.name} serves`,
-      () =>
-        this.admin.call('GET', '/readyz').then(
-          () => true,
-          () => false,
-        ),
-      60_000,
-    );
-  }
-}
 
 async function withoutCopies<Value>(node: NewNode, work: () => Promise<Value>): Promise<Value> {
   const store = await openStore(loadConfig(node.config), true, silentLog);

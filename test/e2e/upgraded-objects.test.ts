@@ -5,12 +5,15 @@ import { expect } from 'vitest';
 import type { Cluster } from '../../chaos/process/cluster.ts';
 import { type FileService, indexOwner, requestObject, serveObjects } from '../../chaos/process/file-service.ts';
 import { LAUNCHER } from '../../chaos/process/programs.ts';
+import { md5 } from '../../chaos/process/s3-requests.ts';
+import { failure } from '../gateway/s3/world.ts';
 import { hashmapOf } from '../gateway/swift/pithos.ts';
 import { earlierVersion } from '../support/released.ts';
 import { requireTools } from '../support/tools.ts';
 import { checksum, qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
+import { type CreatedUser, s3Clients } from './support/s3.ts';
 import { damageFiles, flipBit, scrub } from './support/scrub.ts';
 import { eventually } from './support/wait.ts';
 
@@ -84,6 +87,48 @@ async function useAfterUpgrade(stop: (cluster: Cluster) => Promise<void>): Promi
   ]);
 }
 
+async function useOverS3(): Promise<void> {
+  const { cluster, service } = await startPrevious(1);
+  const request = requester(service, 0);
+  const contents = { empty: Buffer.alloc(0), image: IMAGE, small: SMALL };
+  const metadata = { 'x-object-meta-colour': 'blue' };
+  for (const [name, content] of Object.entries(contents)) await request('PUT', `box/${name}`, content, metadata);
+  await cluster.killAll();
+  cluster.launcher = LAUNCHER;
+  // `up` would finish the upgrade.
+  await cluster.start('n1');
+  await cluster.ready('n1');
+  const Bucket = 'box';
+  const oldUser = { account: 'demo', user: 'admin', key: service.key, authUrl: service.authUrls[0]! };
+  const early = await s3Clients(cluster, { ...oldUser, s3: { accessKey: 'demo~admin', secretKey: 'none yet' } });
+  await request('HEAD', 'box');
+  expect(await failure(early.sdk.listObjectsV2({ Bucket }))).toBe('501 NotImplemented');
+  expect((await cluster.cli(['account', 's3', 'demo'])).error?.hint).toContain('cluster upgrade --finish');
+  expect(await cluster.json('account', 'create', 'early')).not.toHaveProperty('s3.secretKey');
+
+  await cluster.json('cluster', 'upgrade', '--finish');
+  const { s3 } = await cluster.json<CreatedUser>('account', 's3', 'demo');
+  const { sdk } = await s3Clients(cluster, { ...oldUser, s3 });
+  const read = async (object: { Bucket: string; Key: string }) =>
+    Buffer.from(await (await sdk.getObject(object)).Body!.transformToByteArray());
+  expect((await sdk.listBuckets()).Buckets).toContainEqual(expect.objectContaining({ Name: Bucket }));
+  expect((await sdk.listObjectsV2({ Bucket })).Contents).toMatchObject(
+    Object.entries(contents).map(([Key, content]) => ({ Key, Size: content.length, ETag: `"${md5(content)}"` })),
+  );
+  await sdk.createBucket({ Bucket: 'copies' });
+  for (const [Key, content] of Object.entries(contents)) {
+    const TagSet = [{ Key: 'name', Value: Key }];
+    await sdk.putObjectTagging({ Bucket, Key, Tagging: { TagSet } });
+    expect((await read({ Bucket, Key })).equals(content), Key).toBe(true);
+    const copy = { Bucket: 'copies', Key };
+    await sdk.copyObject({ ...copy, CopySource: `${Bucket}/${Key}` });
+    expect((await read(copy)).equals(content), Key).toBe(true);
+    expect((await sdk.getObjectTagging(copy)).TagSet).toEqual(TagSet);
+    expect((await sdk.headObject(copy)).Metadata).toEqual({ colour: 'blue' });
+  }
+  expect(await cluster.json('objects', 'check')).toMatchObject({ ok: true });
+}
+
 requireTools(['qemu-io', 'nbdcopy'])('data of version 0.3.0', () => {
   daemonTest('is read, hashed, scrubbed, versioned and cloned after a clean stop', () =>
     useAfterUpgrade((cluster) => cluster.down()),
@@ -92,6 +137,8 @@ requireTools(['qemu-io', 'nbdcopy'])('data of version 0.3.0', () => {
   daemonTest('is read, hashed, scrubbed, versioned and cloned after a kill', () =>
     useAfterUpgrade((cluster) => cluster.killAll()),
   );
+
+  daemonTest('is listed, read, tagged and copied over S3, which gets 501 before the upgrade is finished', useOverS3);
 
   daemonTest('stays readable for it while the index moves between the versions', async () => {
     const { cluster, service, previous } = await startPrevious(3);

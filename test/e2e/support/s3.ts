@@ -8,7 +8,7 @@
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { S3Client } from '@aws-sdk/client-s3';
+import { S3 } from '@aws-sdk/client-s3';
 import { loadConfig } from '../../../src/node/config.ts';
 import { nodePaths } from '../../../src/node/local/layout.ts';
 import type { Cluster } from './cluster.ts';
@@ -30,7 +30,7 @@ export interface CreatedUser {
 export interface S3Clients {
   readonly user: CreatedUser;
   readonly endpoint: string;
-  readonly sdk: S3Client;
+  readonly sdk: S3;
   /**
    * Runs `aws`, `s3cmd`, `swift`, `restic`, `rclone` with the remotes `s3:` and `swift:`, or a script that reads
    * `AWS_ENDPOINT_URL`. It must succeed. Returns its output.
@@ -65,7 +65,7 @@ export async function s3Clients(cluster: Cluster, user: CreatedUser): Promise<S3
   return {
     user,
     endpoint,
-    sdk: new S3Client({
+    sdk: new S3({
       endpoint,
       region: REGION,
       credentials: { accessKeyId: accessKey, secretAccessKey: secretKey },
