@@ -89,8 +89,8 @@ export class Client {
     return this.cluster.until(this.cluster.node.gateway.request(method, path, headers, body));
   }
 
-  async createContainer(): Promise<void> {
-    expectSuccess(await this.request('PUT', `/${CONTAINER}`));
+  async createContainer(name = CONTAINER, headers: Record<string, string> = {}): Promise<void> {
+    expectSuccess(await this.request('PUT', `/${name}`, headers));
   }
 
   /** The object is two sectors of `value`. */
@@ -160,6 +160,12 @@ export class Client {
     const user = { account: ACCOUNT, name, role: 'owner', keyHash: name, changedAtMs: 0 } as const;
     await this.cluster.until(this.cluster.node.propose({ type: 'addUser', user, tokenSecret: 'f'.repeat(64) }));
     this.contents.users.push(name);
+  }
+
+  async setS3Secret(digit: string): Promise<void> {
+    const secret = digit.repeat(64);
+    await this.cluster.until(this.cluster.node.propose({ type: 'setS3Secret', secret, replace: true }));
+    this.contents.s3Secret = secret;
   }
 
   /**

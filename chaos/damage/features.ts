@@ -4,6 +4,7 @@
  */
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
 import { type StatusRecord, statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
+import * as bucket from './bucket.ts';
 import type { Client } from './client.ts';
 
 /** In this order. */
@@ -17,7 +18,9 @@ export type Phase =
   /** The last requests before the damage. */
   | 'last'
   /** While an object is damaged. These requests may fail. */
-  | 'damaged';
+  | 'damaged'
+  /** After the last reads, for state that only a change can verify. */
+  | 'repaired';
 
 export type Feature = Partial<Record<Phase, (client: Client) => Promise<void>>>;
 
@@ -38,6 +41,13 @@ const BULKY = Object.fromEntries(
   Array.from({ length: 15 }, (_, number) => [`x-object-meta-${number}`, 'm'.repeat(250)]),
 );
 const BULKY_OBJECTS = 10;
+
+/** Keeps the records that sort after the container `name` out of its page. */
+async function addBulkyContainers(client: Client, name: string): Promise<void> {
+  const headers = Object.entries(BULKY).map(([header, value]) => [header.replace('object', 'container'), value]);
+  for (let number = 0; number < BULKY_OBJECTS; number++)
+    await client.createContainer(`${name}-${number}`, Object.fromEntries(headers));
+}
 
 /**
  * The blocks of the objects `object-2` and `journaled`, by the value that fills them. The sweep damages no other block,
@@ -111,9 +121,46 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       await client.removeDisk('small-snapshot');
     },
   },
-  'users, in the first part of the registry backup and in a later one': {
-    checkpointed: (client) => client.addUser('anna'),
-    journaled: (client) => client.addUser('bob'),
+  'an S3 bucket with a claim, configurations, tags and locks, in pages and in the journal': {
+    async checkpointed(client) {
+      await bucket.create(client);
+      await addBulkyContainers(client, bucket.BUCKET);
+      for (const name of ['public', 'denied']) await bucket.upload(client, name, 81);
+      await bucket.configure(client);
+      await bucket.deny(client, 'denied');
+      await bucket.lock(client, 'retained', 'retention');
+    },
+    inherited: (client) => bucket.lock(client, 'held', 'legal-hold'),
+    journaled: (client) => bucket.tag(client, 'public'),
+  },
+  'a Deny that only the journal has': {
+    async checkpointed(client) {
+      await bucket.create(client, 'late');
+      await bucket.upload(client, 'denied', 82, 'late');
+    },
+    journaled: (client) => bucket.deny(client, 'denied', 'late'),
+  },
+  'multipart uploads: a completed one, and unfinished ones with parts in a page and in the journal': {
+    async checkpointed(client) {
+      await bucket.addPart(client, 'completed', 1, 91);
+      await bucket.complete(client, 'completed', 1, 91);
+      for (const name of ['paged', 'journaled']) await bucket.addPart(client, name, 1, 92);
+    },
+    journaled: (client) => bucket.addPart(client, 'journaled', 2, 93),
+    async repaired(client) {
+      await bucket.complete(client, 'paged', 1, 92);
+      await bucket.complete(client, 'journaled', 2, 93);
+    },
+  },
+  'users and the S3 secret, in the first part of the registry backup and in a later one': {
+    async checkpointed(client) {
+      await client.addUser('anna');
+      await client.setS3Secret('1');
+    },
+    async journaled(client) {
+      await client.addUser('bob');
+      await client.setS3Secret('2');
+    },
   },
   'a node status record': {
     async checkpointed({ cluster }) {

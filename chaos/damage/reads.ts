@@ -7,6 +7,7 @@ import { findBackups } from '../../src/node/recovery/registry-backup/reader.ts';
 import { statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { read } from '../sim/ownership/io.ts';
+import { outcomeOf } from './bucket.ts';
 import { type Client, CONTAINER, fingerprint } from './client.ts';
 import { CLUSTER_ID } from './cluster.ts';
 import { ABSENT, type Contents } from './contents.ts';
@@ -22,7 +23,7 @@ export interface Reading {
   readonly expected: (contents: Contents) => readonly (string | number | boolean)[];
 }
 
-export const BACKUP_ITEM = 'the users in the registry backup';
+export const BACKUP_ITEM = 'the users and the S3 secret in the registry backup';
 export const NOTE_ITEM = 'the node status record';
 
 async function reading(
@@ -45,6 +46,7 @@ export async function readAsClient(client: Client): Promise<Reading[]> {
       ...(await Promise.all([...objects.keys()].map((name) => readObject(client, name)))),
       ...(await Promise.all([...client.contents.versions.keys()].map((path) => readVersion(client, path)))),
       ...(await readContainer(client)),
+      ...(await readProbes(client)),
     ];
   };
   return client.cluster.until(readAll());
@@ -93,20 +95,25 @@ async function readContainer({ cluster }: Client): Promise<Reading[]> {
   ]);
 }
 
+function readProbes({ cluster, contents }: Client): Promise<Reading[]> {
+  return Promise.all(
+    [...contents.probes].map(([item, { call, outcome }]) =>
+      reading(item, cluster.node.gateway.requestS3(call).then(outcomeOf), () => [outcome]),
+    ),
+  );
+}
+
 /** The data that `cluster restore` and a starting node read. */
 export async function readAsRecovery(store: NodeStore): Promise<Reading[]> {
   const users = async () => {
     const { backups, problems } = findBackups(await readCopies(store.backups), CLUSTER_ID);
     if (backups.length === 0 || problems.length > 0) return REFUSED;
-    return String(
-      stateOfBackup(backups[0]!)
-        .registry.users()
-        .map(({ name }) => name),
-    );
+    const { registry } = stateOfBackup(backups[0]!);
+    return `${registry.users().map(({ name }) => name)} ${registry.s3Secret}`;
   };
   const note = statusRecordStore(store, NOTE.node);
   return [
-    await reading(BACKUP_ITEM, users(), (contents) => [String(contents.users)]),
+    await reading(BACKUP_ITEM, users(), (contents) => [`${contents.users} ${contents.s3Secret}`]),
     await reading(
       NOTE_ITEM,
       note.read().then((found) => found?.writes ?? ABSENT),

@@ -163,4 +163,5 @@ async function runCase(
   // A running owner may serve from memory what the store has lost.
   await cluster.killAll();
   await trial.inspect('read');
+  await trial.run('repaired');
 }

@@ -22,8 +22,13 @@ export type Request = (
 export const MIN_PART_BYTES = 5 << 20;
 
 /** Returns the headers of the request with a signature of version 4. */
-export function signedHeaders(keys: S3Keys, url: URL, { method, body, headers }: FileRequest): Record<string, string> {
-  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+export function signedHeaders(
+  keys: S3Keys,
+  url: URL,
+  { method, body, headers }: Omit<FileRequest, 'timeoutMs'>,
+  wallMs = Date.now(),
+): Record<string, string> {
+  const time = new Date(wallMs).toISOString().replace(/[-:]|\.\d+/g, '');
   const scope = [time.slice(0, 8), 'us-east-1', 's3', 'aws4_request'];
   const payload = hash('sha256', body ?? '');
   const sent = { ...headers, 'x-amz-content-sha256': payload, 'x-amz-date': time };
@@ -54,9 +59,11 @@ export const md5 = (bytes: Uint8Array): string => hash('md5', bytes);
 export const multipartEtag = (parts: readonly Buffer[]): string =>
   `${hash('md5', Buffer.concat(parts.map((part) => hash('md5', part, 'buffer'))))}-${parts.length}`;
 
-/** The body of a CompleteMultipartUpload for the parts 1 and up. */
-export function completion(etags: readonly string[]): Buffer {
-  const listed = etags.map((etag, place) => `<Part><PartNumber>${place + 1}</PartNumber><ETag>"${etag}"</ETag></Part>`);
+/** The body of a CompleteMultipartUpload for the parts `first` and up. */
+export function completion(etags: readonly string[], first = 1): Buffer {
+  const listed = etags.map(
+    (etag, place) => `<Part><PartNumber>${first + place}</PartNumber><ETag>"${etag}"</ETag></Part>`,
+  );
   return Buffer.from(`<CompleteMultipartUpload>${listed.join('')}</CompleteMultipartUpload>`);
 }
 

@@ -1,8 +1,11 @@
 /**
- * The object gateway of a simulated node: the production Swift handler, without HTTP. All requests are an operator's.
+ * The object gateway of a simulated node: the production Swift and S3 handlers, without HTTP. All authenticated requests
+ * are an operator's.
  */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
+import type { HttpResponse } from '../../../../src/gateway/object-http/exchange.ts';
+import { S3 } from '../../../../src/gateway/s3/s3.ts';
 import { Swift } from '../../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
@@ -12,6 +15,7 @@ import { retrying } from '../../../../src/node/objects/index-client.ts';
 import type { GatewayControlMethods } from '../../../../src/node/objects/methods.ts';
 import { SnapshotObjects } from '../../../../src/node/objects/snapshot-objects.ts';
 import type { IndexCall } from '../../../../src/node/protocol.ts';
+import { s3KeysOf } from '../../../../src/objects/auth/access-keys.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
@@ -24,6 +28,7 @@ import {
 } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
+import { signedHeaders } from '../../../process/s3-requests.ts';
 import { VERSION } from './config.ts';
 
 export const ACCOUNT = 'admin';
@@ -31,10 +36,12 @@ export const ACCOUNT = 'admin';
 const OPERATOR = { account: ACCOUNT, name: 'operator', role: 'operator', keyHash: 'none', changedAtMs: 0 } as const;
 const SECRET = 'ab'.repeat(32);
 const USERS = {
-  user: async () => ({ user: OPERATOR, tokenSecret: SECRET }),
+  user: async () => ({ user: OPERATOR, tokenSecret: SECRET, s3Secret: SECRET }),
   hasUsers: async () => true,
   tokenSecret: async () => SECRET,
 };
+const S3_KEYS = s3KeysOf(SECRET, OPERATOR);
+const ORIGIN = 'http://gateway';
 const TOKEN = signToken(SECRET, {
   account: ACCOUNT,
   user: OPERATOR.name,
@@ -60,6 +67,15 @@ export interface SwiftResponse {
   readonly body: Buffer;
 }
 
+export interface S3Call {
+  readonly method: string;
+  /** Begins with a slash and the bucket. */
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Buffer;
+  readonly isAnonymous?: boolean;
+}
+
 /** A fault between the gateway and the owner of the object index. */
 export interface Interruption {
   /**
@@ -78,6 +94,7 @@ export class Gateway {
   interruption: Interruption | null = null;
   private readonly options: GatewayOptions;
   private readonly swift: Swift;
+  private readonly s3: S3;
 
   constructor(options: GatewayOptions) {
     const { config, store: blockStore, registry, clock } = options;
@@ -103,6 +120,7 @@ export class Gateway {
     this.data = data;
     this.disks = new DiskLayouts({ blockStore, core, files: this.ask });
     this.swift = new Swift(core, VERSION);
+    this.s3 = new S3(core, { domain: null });
   }
 
   /** `path` is below the account. A status from 500 on is thrown as the error that caused it. */
@@ -115,15 +133,20 @@ export class Gateway {
     const answer = await this.swift.handle({
       method,
       url: `/v1/AUTH_${ACCOUNT}${path}`,
-      origin: 'http://gateway',
+      origin: ORIGIN,
       headers: { 'x-auth-token': TOKEN, 'content-length': String(content.byteLength), ...headers },
       body: piecesOf(content),
     });
-    const { status, body = '' } = answer;
-    if (status >= 500) throw answer.error ?? new ArchipelagoError('unavailable', `${status} ${body}`);
-    const pieces: Buffer[] = [];
-    for await (const piece of typeof body === 'string' ? [Buffer.from(body)] : body) pieces.push(Buffer.from(piece));
-    return { status, headers: answer.headers, body: Buffer.concat(pieces) };
+    return receive(answer);
+  }
+
+  /** Throws like `request`. */
+  async requestS3(call: S3Call): Promise<SwiftResponse> {
+    const { method, path, body = Buffer.alloc(0) } = call;
+    const url = new URL(path, ORIGIN);
+    const sent = call.isAnonymous ? call.headers : signedHeaders(S3_KEYS, url, call, this.options.clock.wallMs());
+    const headers = { host: url.host, 'content-length': String(body.byteLength), ...sent };
+    return receive(await this.s3.handle({ method, url: path, origin: ORIGIN, headers, body: piecesOf(body) }));
   }
 
   private async send(request: IndexCall): Promise<unknown> {
@@ -136,6 +159,13 @@ export class Gateway {
     await interruption.meanwhile();
     throw new ArchipelagoError('timeout', 'the response of the owner was lost');
   }
+}
+
+async function receive({ status, headers, body = '', error }: HttpResponse): Promise<SwiftResponse> {
+  if (status >= 500) throw error ?? new ArchipelagoError('unavailable', `${status} ${body}`);
+  const pieces: Buffer[] = [];
+  for await (const piece of typeof body === 'string' ? [Buffer.from(body)] : body) pieces.push(Buffer.from(piece));
+  return { status, headers, body: Buffer.concat(pieces) };
 }
 
 async function* piecesOf(content: Uint8Array): AsyncGenerator<Uint8Array> {
