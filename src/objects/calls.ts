@@ -161,6 +161,8 @@ export interface CopyCommit extends Commit, MetadataChange {
   readonly from: ObjectKey;
   /** Sent from feature level 4. The default is the current object. */
   readonly fromVersion?: number;
+  /** Sent from feature level 4. A source with another upload id gets the refusal `stale-source`. */
+  readonly fromUpload?: string;
   readonly fromConditions: Conditions;
 }
 

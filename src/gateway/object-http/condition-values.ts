@@ -1,6 +1,6 @@
 /** The values of a request that the conditions of a bucket policy can test, in every protocol. */
 import type { ConditionValues } from '../../objects/index.ts';
-import { decodeName, firstHeader, type HttpRequest, headerText, split } from './exchange.ts';
+import { firstHeader, type HttpRequest, headerText } from './exchange.ts';
 
 export type ClientRequest = Pick<HttpRequest, 'headers' | 'address' | 'isSecure'>;
 
@@ -13,11 +13,11 @@ export function conditionValuesOf({ headers, address, isSecure }: ClientRequest,
   return (key) => {
     if (key === 'aws:SourceIp') return address;
     if (key === 'aws:SecureTransport') return String(isSecure === true);
+    // Only an S3 copy has a source. Any other request would meet the condition with a header that it ignores.
+    if (key === 's3:x-amz-copy-source') return undefined;
     const name = key.slice(key.indexOf(':') + 1);
     if (key === 's3:prefix' || key === 's3:delimiter') return query?.get(name) ?? undefined;
     const value = firstHeader(headers, key === 'aws:UserAgent' ? 'user-agent' : name.toLowerCase());
-    if (value === undefined || key !== 's3:x-amz-copy-source') return value && headerText(value);
-    // One source has many spellings, and a Deny must match all of them.
-    return decodeName(split(value, '?')[0])?.replace(/^\//, '');
+    return value && headerText(value);
   };
 }

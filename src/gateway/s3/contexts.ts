@@ -2,9 +2,11 @@
 
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
+import { decodeName, split } from '../object-http/exchange.ts';
 import { S3Error } from './errors.ts';
 import { type Access, headerOf, type S3Request } from './request.ts';
 
+const COPY_SOURCE = 'x-amz-copy-source';
 const EXPECTED_OWNER = 'x-amz-expected-bucket-owner';
 
 export async function openContext(request: S3Request, access: Access): Promise<core.RequestContext> {
@@ -40,7 +42,7 @@ function openIn(account: string, request: S3Request, access: Access): Promise<co
   return core.openRequest(request.core, credentials, identityIn(account, request), {
     action: access.action,
     permission: (query.has('versionId') && access.versionPermission) || access.permission,
-    conditionValues: valuesOf(request),
+    conditionValues: valuesOf(request, access),
     resource: { account, container: bucket, name: key },
     mayDefer: access.mayDefer?.(request) ?? false,
   });
@@ -59,8 +61,13 @@ export function checkOwner(request: S3Request, header: string, account: string):
     throw new S3Error('AccessDenied', `The bucket does not belong to the account in ${header}.`);
 }
 
-/** Only the request that creates a multipart upload has its ACL. */
-function valuesOf(request: S3Request): core.ConditionValues {
+function valuesOf(request: S3Request, access: Access): core.ConditionValues {
   const values = conditionValuesOf(request, request.query);
-  return request.query.has('uploadId') ? (key) => (key === 's3:x-amz-acl' ? null : values(key)) : values;
+  return (key) => {
+    // Only the request that creates a multipart upload has its ACL.
+    if (key === 's3:x-amz-acl' && request.query.has('uploadId')) return null;
+    if (key !== 's3:x-amz-copy-source' || !('header' in access && access.header === COPY_SOURCE)) return values(key);
+    // One source has many spellings, and a Deny must match all of them.
+    return decodeName(split(headerOf(request, COPY_SOURCE) ?? '', '?')[0])?.replace(/^\//, '');
+  };
 }

@@ -70,7 +70,7 @@ export class ObjectCommits {
   }
 
   copy(request: Request<'copy'>, attempt: Attempt | null): Promise<Refused | Committed> {
-    const { from, fromVersion, fromConditions } = request;
+    const { from, fromVersion, fromUpload, fromConditions } = request;
     const keys = fromVersion === undefined ? [objectKey(from)] : versionKeys(from, fromVersion);
     return this.commitObject(request, attempt, keys, (step) => {
       const source =
@@ -78,6 +78,7 @@ export class ObjectCommits {
           ? unexpired(objectOf(step.get(objectKey(from))), this.service.clock.wallMs())
           : readVersion(step, from, fromVersion, this.service.clock.wallMs());
       if (source === null || source.isMarker) return refusal('no-object');
+      if ((fromUpload ?? source.upload) !== source.upload) return refusal('stale-source');
       if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
       // Each object must have its own snapshot, and each account its own lists. A manifest can only be moved.
       if (

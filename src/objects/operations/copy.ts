@@ -51,7 +51,7 @@ interface CopyEnds {
   readonly createChecksum?: (() => Checksummer) | undefined;
 }
 
-type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion'>;
+type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion' | 'fromUpload'>;
 
 /**
  * One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. The copy
@@ -75,7 +75,10 @@ export async function copyObject(
     const target = to === context.resource ? context : await openOther(context, 'write', to);
     const isInPlace = isCurrent && isSameKey(from, to);
     const described = withReadableTags(selected, describe(source, target.wallMs));
-    const options = { ...(isInPlace ? described : withAllowedExpiry(target, described)), ...pinned };
+    const options = {
+      ...(isInPlace ? described : withAllowedExpiry(target, described)),
+      ...(pinned || authorizedUpload(selected)),
+    };
     const { record } = source;
     const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
     const copied = createChecksum
@@ -86,6 +89,11 @@ export async function copyObject(
   throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', {
     hint: 'try again',
   });
+}
+
+/** An ACL or a tag belongs to one version, so the right to read it does not pass to an object that replaces it. */
+function authorizedUpload({ found: { object, policy } }: ObjectContext): Pick<CopyCommit, 'fromUpload'> {
+  return object !== null && (policy !== undefined || object.attributes?.isPublic) ? { fromUpload: object.upload } : {};
 }
 
 /** A copy must not disclose the tags of its source to a client that may read only the content. */
@@ -150,7 +158,7 @@ async function copy(
       });
   }
   // The owner does not read the source in the step that commits, so the source may change before that.
-  const { conditions, fromConditions, fromVersion, ...change } = options;
+  const { conditions, fromConditions, fromVersion, fromUpload: _fromUpload, ...change } = options;
   const isInPlace = fromVersion === undefined && isSameKey(from, to);
   if (
     evaluateConditions(fromConditions, source) !== 'met' ||

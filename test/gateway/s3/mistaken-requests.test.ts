@@ -1,7 +1,7 @@
 /** Requests that would change more, or something else, than their clients mean. */
 import { hash } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
-import { deny, type RawRequest, raw, setPolicy, store, USERS } from './access.ts';
+import { describe, expect, it, vi } from 'vitest';
+import { allow, deny, type RawRequest, raw, setPolicy, store, USERS } from './access.ts';
 import { type S3World, s3World } from './world.ts';
 
 /** Returns the status, and the error code if there is one. */
@@ -80,5 +80,46 @@ describe('the copy of an object with an expiry time', () => {
     for (const name of ['kept', 'other'])
       await world.viaSwift({ method: 'COPY', path: 'demo/bucket/a', headers: { destination: `bucket/${name}` } });
     expect([await expires('kept'), await expires('other')]).toEqual([false, true]);
+  });
+});
+
+describe('the right to copy', () => {
+  const headers = { 'x-amz-copy-source': 'bucket/a' };
+
+  it.each([
+    ['its ACL', { 'x-amz-acl': 'public-read' }],
+    ['its tag', { 'x-amz-tagging': 'open=yes' }],
+  ])('does not pass from an object that %s opens to a private one that replaces it', async (_, opening) => {
+    const world = await s3World();
+    const isTagged = { StringEquals: { 's3:ExistingObjectTag/open': 'yes' } };
+    if ('x-amz-tagging' in opening) await setPolicy(world, allow('*', 'GetObject', 'bucket/*', isTagged));
+    await raw(world, 'anna', 'PUT /bucket/a', { body: 'public', headers: opening });
+    await raw(world, 'bob', 'PUT /bobs');
+    expect((await raw(world, 'bob', 'PUT /bobs/copy', { headers })).status).toBe(200);
+    const { index } = world.core;
+    const copy = index.copy.bind(index);
+    vi.spyOn(index, 'copy').mockImplementationOnce(async (request) => {
+      await raw(world, 'anna', 'PUT /bucket/a', { body: 'private' });
+      return copy(request);
+    });
+    expect((await raw(world, 'bob', 'PUT /bobs/copy', { headers })).status).toBe(403);
+    expect((await raw(world, 'bob', 'GET /bobs/copy')).text).toBe('public');
+  });
+
+  it('admits no upload that merely has the header of a copy', async () => {
+    const world = await s3World();
+    await store(world, 'a');
+    const isCopy = { StringEquals: { 's3:x-amz-copy-source': 'bucket/a' } };
+    await setPolicy(world, allow(USERS.carl, 'GetObject'), allow(USERS.carl, 'PutObject', 'bucket/*', isCopy));
+    const fields = { key: 'b', ...headers, file: 'x' };
+    const parts = Object.entries(fields).map(
+      ([name, value]) => `--B\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`,
+    );
+    const form = { body: `${parts.join('')}--B--\r\n`, headers: { 'content-type': 'multipart/form-data; boundary=B' } };
+    const swift = await world.viaSwift({ method: 'PUT', path: 'demo/bucket/b', body: 'x', headers }, 'carl');
+    const copied = await raw(world, 'carl', 'PUT /bucket/b', { headers });
+    await setPolicy(world, allow('*', 'PutObject', 'bucket/*', isCopy));
+    const posted = await raw(world, 'anonymous', 'POST /bucket', form);
+    expect([swift.status, posted.status, copied.status]).toEqual([403, 403, 200]);
   });
 });
