@@ -66,8 +66,8 @@ export const userCommands = {
   ),
 
   /**
-   * Sets the secret from which S3 keys are derived. Without `replace`, an existing one stays, so two nodes can issue the
-   * cluster's first keys at once. The result has the secret that is in effect.
+   * Sets the secret from which S3 keys are derived. Without `replace`, an existing one stays, so two nodes can issue
+   * the cluster's first keys at once. The result has the secret that is in effect.
    */
   setS3Secret: command(
     { secret: z.string(), replace: z.boolean() },

@@ -13,8 +13,8 @@ export function addQuotaCommand(account: Command, session: CliSession): void {
     usage: 'quota <account>',
     summary: "Show or set an account's quota",
     details:
-      'A quota counts object sizes before deduplication, with old versions, parts and posted blocks; volumes do not count. ' +
-      'An account that is over its quota keeps its data, and can still read and delete.',
+      'A quota counts object sizes before deduplication, with old versions, parts and posted blocks; ' +
+      'volumes do not count. An account that is over its quota keeps its data, and can still read and delete.',
     options: [
       new Option('--bytes <size>', `limit on the total size, such as 100G, or ${NO_LIMIT}`),
       new Option('--objects <count>', `limit on the number of objects and versions, or ${NO_LIMIT}`),

@@ -10,8 +10,8 @@ import { assert, pageAlignedBytes } from '../../base/index.ts';
  */
 const MAX_SPARE = 8;
 /**
- * The number of usual buffers in shared memory, enough for the ten parts that the AWS CLI sends at a time. They are kept
- * for ever, because no thread's garbage collector counts their size.
+ * The number of usual buffers in shared memory, enough for the ten parts that the AWS CLI sends at a time. They are
+ * kept for ever, because no thread's garbage collector counts their size.
  */
 const MAX_SHARED = 24;
 /**

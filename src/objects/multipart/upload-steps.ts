@@ -40,8 +40,8 @@ export function checkCompletion(step: Step, key: UploadKey & UploadCompletion): 
 }
 
 /**
- * `object` is the result of a completion, or null for an abort. The parts stop counting at once, and maintenance removes
- * them. Returns false if there is no such upload.
+ * `object` is the result of a completion, or null for an abort. The parts stop counting at once, and maintenance
+ * removes them. Returns false if there is no such upload.
  */
 export function endUpload(step: Step, clock: Clock, key: UploadKey, object: ObjectRecord | null): boolean {
   const upload = uploadOf(step.get(uploadKey(key)));

@@ -13,7 +13,9 @@ export interface Checksummer {
   digest(): Checksum;
 }
 
-/** Copies the whole source. Returns null, without changing anything, if a source that is also the target has changed. */
+/**
+ * Copies the whole source. Returns null, without changing anything, if a source that is also the target has changed.
+ */
 export async function copyWithChecksum(
   target: ObjectContext,
   source: StoredObject,

@@ -31,8 +31,8 @@ export function parseStoredPolicy(text: string): Policy {
 }
 
 /**
- * The containers in which a gateway has found a policy after an upload without a lookup. The commit of each further such
- * upload would be refused too. This is only a hint.
+ * The containers in which a gateway has found a policy after an upload without a lookup. The commit of each further
+ * such upload would be refused too. This is only a hint.
  */
 const guarded = new WeakMap<ObjectCalls, Set<string>>();
 

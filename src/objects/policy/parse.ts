@@ -24,7 +24,9 @@ const LOWER_CASE_PERMISSIONS = (Object.keys(PERMISSIONS) as BucketPermission[]).
 
 type Compiler = (pattern: string) => Matcher;
 
-/** Throws `InvalidPolicy`. With `bucket`, each resource must be in that bucket: a mistyped Deny would protect nothing. */
+/**
+ * Throws `InvalidPolicy`. With `bucket`, each resource must be in that bucket: a mistyped Deny would protect nothing.
+ */
 export function parsePolicy(text: string, bucket?: string): Policy {
   const document = membersOf(parseDocument(text), 'The policy', ['Version', 'Id', 'Statement']);
   if (document.has('Version') && !VERSIONS.includes(document.get('Version')!))

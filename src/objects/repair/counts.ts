@@ -195,9 +195,15 @@ function describe({
   uploads = 0,
   partBytes = 0,
 }: Counts): string {
-  const parts = `${uploads === 0 ? '' : `, uploads ${uploads}`}${partBytes === 0 ? '' : `, bytes in parts ${partBytes}`}`;
-  const old = versions + versionBytes === 0 ? '' : `, old versions ${versions} with bytes ${versionBytes}`;
-  return `${containers === undefined ? '' : `containers ${containers}, `}objects ${objects}, bytes ${bytes}${old}${parts}`;
+  return [
+    containers !== undefined && `containers ${containers}`,
+    `objects ${objects}, bytes ${bytes}`,
+    versions + versionBytes !== 0 && `old versions ${versions} with bytes ${versionBytes}`,
+    uploads !== 0 && `uploads ${uploads}`,
+    partBytes !== 0 && `bytes in parts ${partBytes}`,
+  ]
+    .filter(Boolean)
+    .join(', ');
 }
 
 function disagreement(actual: Counts, stored: Counts | null): string {
