@@ -18,6 +18,7 @@ export const OBJECT_ROUTES = objectRoutes([
   {
     operation: 'PutObject',
     method: 'PUT',
+    isConditional: true,
     action: 'write',
     permission: 's3:PutObject',
     mayDefer: ({ body, headers }) =>
@@ -29,6 +30,7 @@ export const OBJECT_ROUTES = objectRoutes([
   {
     operation: 'DeleteObject',
     method: 'DELETE',
+    isConditional: true,
     parameters: ['versionId'],
     action: 'write',
     permission: 's3:DeleteObject',

@@ -28,6 +28,8 @@ interface Selector {
   readonly header?: string;
   /** The other query parameters that the operation implements, or all. Any further one is refused. */
   readonly parameters?: readonly string[] | 'any';
+  /** The change implements `If-Match` and `If-None-Match`. */
+  readonly isConditional?: true;
 }
 
 /** What the router authorizes before it calls the handler. */

@@ -72,6 +72,9 @@ export function refuseUnsupported(request: S3Request, route: Route): void {
   // The fragment would replace the whole object or part.
   if (request.method === 'PUT' && request.headers['content-range'] !== undefined)
     throw notImplemented('Content-Range in an upload');
+  const isChange = request.method !== 'GET' && request.method !== 'HEAD';
+  if (isChange && !route.isConditional && (request.headers['if-match'] ?? request.headers['if-none-match']))
+    throw notImplemented(`conditions for ${route.operation}`);
   refuseUnsupportedHeaders(request);
 }
 

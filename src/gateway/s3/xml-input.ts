@@ -59,8 +59,13 @@ export class XmlElement {
 }
 
 /** Reads the body of a request, which must be a document with this root element. */
-export async function readXml(request: S3Request, root: string, maxBytes = MAX_XML_BYTES): Promise<XmlElement> {
-  return parseXml(await readDocument(request, maxBytes), root);
+export async function readXml(
+  request: S3Request,
+  root: string,
+  maxBytes = MAX_XML_BYTES,
+  maxElements = MAX_ELEMENTS,
+): Promise<XmlElement> {
+  return parseXml(await readDocument(request, maxBytes), root, maxElements);
 }
 
 const TEXT = '#text';
@@ -79,12 +84,12 @@ const parser = new XMLParser({
   maxNestedTags: MAX_DEPTH,
 });
 
-export function parseXml(document: Buffer, root: string): XmlElement {
+export function parseXml(document: Buffer, root: string, maxElements = MAX_ELEMENTS): XmlElement {
   if (!isUtf8(document)) throw malformed('The document must be UTF-8.');
   const xml = document.toString().replace(/^\ufeff/, '');
   if (/<!(?!--|\[CDATA\[)/.test(xml)) throw malformed('The document must not have a DTD.');
-  if (xml.split('<', 2 * MAX_ELEMENTS + 1).length > 2 * MAX_ELEMENTS)
-    throw malformed(`The document must not have more than ${MAX_ELEMENTS} elements.`);
+  if (xml.split('<', 2 * maxElements + 1).length > 2 * maxElements)
+    throw malformed(`The document must not have more than ${maxElements} elements.`);
   return elementOf('The document', parseNodes(xml), 0).only(root).required(root);
 }
 

@@ -42,6 +42,19 @@ it.each([
   expect(await send(line, { body: 'signed', headers })).toBe(success);
 });
 
+it.each(['DELETE /bucket/a?tagging', 'POST /bucket/a?uploads', 'PUT /bucket/a?uploadId=ID&partNumber=1'])(
+  'does not ignore a condition on %s',
+  async (line) => {
+    const { send } = await withUpload();
+    expect(await send(line, { headers: { 'if-match': '"other"' } })).toBe('501 NotImplemented');
+  },
+);
+
+it('refuses a multi-delete with more elements than its keys can have', async () => {
+  const body = `<Delete>${'<Object></Object>'.repeat(7000)}</Delete>`;
+  expect((await raw(await s3World(), 'anna', 'POST /bucket?delete', { body })).text).toContain('7000 elements');
+});
+
 it('takes a completion for a repetition only if it has the same ETags', async () => {
   const { send } = await withUpload();
   const complete = (etag: string) => {

@@ -13,6 +13,8 @@ import { type XmlTree, xmlResponse } from '../xml-output.ts';
 
 const MAX_KEYS = 1000;
 const MAX_DOCUMENT_BYTES = 2 << 20;
+/** The document is parsed before any key is authorized, so a stranger must not make that expensive. */
+const MAX_ELEMENTS = 7 * MAX_KEYS;
 /** The deletions in flight share their journal syncs. */
 const KEYS_AT_ONCE = 64;
 
@@ -34,7 +36,7 @@ export const MULTI_DELETE_ROUTES = bucketRoutes([
 ]);
 
 async function deleteObjects(request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
-  const { deletions, isQuiet } = parseDelete(await readXml(request, 'Delete', MAX_DOCUMENT_BYTES));
+  const { deletions, isQuiet } = parseDelete(await readXml(request, 'Delete', MAX_DOCUMENT_BYTES, MAX_ELEMENTS));
   await core.confirmAuthorized(context);
   if (context.found.container === null && !core.isVirtual(context.core, context.resource))
     throw new S3Error('NoSuchBucket');

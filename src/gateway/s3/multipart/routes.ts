@@ -13,7 +13,14 @@ export const MULTIPART_ROUTES = [
     { ...WRITE, operation: 'CreateMultipartUpload', method: 'POST', subresource: 'uploads', handle: createUpload },
     { ...PART, operation: 'UploadPart', handle: uploadPart },
     { ...PART, operation: 'UploadPartCopy', header: 'x-amz-copy-source', handle: copyPart },
-    { ...WRITE, operation: 'CompleteMultipartUpload', method: 'POST', subresource: 'uploadId', handle: completeUpload },
+    {
+      ...WRITE,
+      operation: 'CompleteMultipartUpload',
+      method: 'POST',
+      subresource: 'uploadId',
+      isConditional: true,
+      handle: completeUpload,
+    },
     {
       operation: 'AbortMultipartUpload',
       method: 'DELETE',
