@@ -7,6 +7,7 @@ import { submit } from '../ownership/io.ts';
 import { CELL_BYTES, type Cells, cellsWithin, offsetOf, valueIn } from './cells.ts';
 import type { Node } from './cluster/node.ts';
 import type { Disk, StoredObject } from './model.ts';
+import { checkUpload } from './multipart.ts';
 import { FAILED, type Property, type Run } from './run.ts';
 import { checkVersions } from './versions.ts';
 
@@ -146,4 +147,5 @@ export async function checkEverything(run: Run): Promise<void> {
   for (const disk of run.model.disks.values()) await checkDisk(run, disk);
   for (const name of OBJECT_NAMES) await checkObject(run, name);
   await checkVersions(run);
+  await checkUpload(run);
 }

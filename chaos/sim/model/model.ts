@@ -2,6 +2,7 @@
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import type { Cells } from './cells.ts';
+import type { MultipartUpload } from './multipart.ts';
 import type { History } from './versions.ts';
 
 /**
@@ -72,6 +73,7 @@ export class Model {
   objects: readonly Objects[] = [new Map()];
   hasContainer = false;
   readonly versions = new VersionsModel();
+  upload: MultipartUpload | null = null;
   /** Key hashes by `ACCOUNT:USER`. */
   users = new Map<string, string>();
   tokenSecret: string | null = null;

@@ -49,6 +49,7 @@ const EVENTS = [
     'volume found by its log',
     'volume accept',
   ],
+  ...['upload part', 'complete multipart upload'],
   ...['missing log', 'damaged journal', 'damaged log header', 'store is full'],
   ...[
     'objects check',
@@ -61,8 +62,8 @@ const EVENTS = [
 ];
 
 it('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
-  // Few runs accept a doubtful volume, or lose users.
-  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 65, 88]);
+  // Few runs restore without a file, accept a doubtful volume, or lose users.
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 88]);
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 

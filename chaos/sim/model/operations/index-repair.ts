@@ -12,6 +12,7 @@ import type { Node } from '../cluster/node.ts';
 import type { StoredLog } from '../cluster/store.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
 import { collect, restart } from './maintenance.ts';
+import { allowLostUpload } from './multipart.ts';
 import { download, ensureContainer } from './objects.ts';
 import { allowLostVersions } from './versions.ts';
 
@@ -100,6 +101,7 @@ async function allowLosses(run: Run, { lost }: IndexCheckView): Promise<void> {
   // An empty container is gone with its record, and a rebuilt account has another creation time.
   model.hasContainer = false;
   await ensureContainer(run);
+  await allowLostUpload(run);
   for (const account of model.accounts.keys()) model.accounts.set(account, { createdAt: 0, isLost: false });
   for (const name of OBJECT_NAMES) {
     const path = `${ACCOUNT}/${CONTAINER}/${name}`;

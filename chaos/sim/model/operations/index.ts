@@ -8,6 +8,7 @@ import { HASHMAP_OPERATIONS } from './hashmaps.ts';
 import { INDEX_REPAIRS } from './index-repair.ts';
 import { LOG_DAMAGE } from './log-damage.ts';
 import { MAINTENANCE } from './maintenance.ts';
+import { MULTIPART_OPERATIONS } from './multipart.ts';
 import { OBJECT_RACES } from './object-races.ts';
 import { OBJECT_OPERATIONS } from './objects.ts';
 import { STORE_FAULTS } from './store-faults.ts';
@@ -20,6 +21,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...OBJECT_OPERATIONS,
   ...OBJECT_RACES,
   ...VERSION_OPERATIONS,
+  ...MULTIPART_OPERATIONS,
   ...HASHMAP_OPERATIONS,
   ...USER_OPERATIONS,
   ...MAINTENANCE,
