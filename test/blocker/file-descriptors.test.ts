@@ -107,7 +107,8 @@ describe('descriptors', () => {
   });
 
   it('are kept for objects in use and evicted for the others', async () => {
-    await open({ maxDescriptors: 16 });
+    // With the real clock, a read that the scheduler has delayed would send the next ones to the thread pool.
+    await open({ maxDescriptors: 16, clock: slowClock().clock });
     const used = await created(0);
     for (let index = 1; index < 60; index++) {
       expect(await reads(used, 0, 512)).toBe(true);
