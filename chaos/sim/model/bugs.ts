@@ -51,7 +51,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-damaged-log',
     mistake: "garbage collection takes the journal records that parse, without an owner's checks",
-    seed: 32,
+    seed: 1,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -61,7 +61,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-missing-log',
     mistake: 'garbage collection takes a missing log for an empty one',
-    seed: 4,
+    seed: 5,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -72,7 +72,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'owner-trusts-missing-log',
     mistake: 'an owner serves a volume whose log is missing as a new one',
-    seed: 13,
+    seed: 23,
     caughtBy: 'correct-or-error',
     plant: () => replace(OpenMap, OpenMap.open, (original, options) => original({ ...options, expected: null })),
   },
@@ -82,14 +82,14 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'recovery-ignores-newer-backup',
     mistake: "`node recover` continues from the node's own log although the store's registry backup is newer",
-    seed: 7,
+    seed: 4,
     caughtBy: 'newest-state-wins',
     plant: () => replace(Survivor.prototype, Survivor.prototype.replaceState, async () => undefined),
   },
   {
     name: 'adoption-applies-older-backup',
     mistake: '`gc adopt` uses the outdated backup of an earlier leader',
-    seed: 8,
+    seed: 2,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(node, node.requestForAdoption, async function (original, method, parameters) {
@@ -100,7 +100,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-forgets-users',
     mistake: '`gc adopt` takes volumes from a newer backup, but not users',
-    seed: 11,
+    seed: 2,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
@@ -114,7 +114,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-keeps-old-secret',
     mistake: '`gc adopt` does not take the token signing secret from a newer backup',
-    seed: 128,
+    seed: 2,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
@@ -129,7 +129,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     name: 'adoption-removes-unattached-clones',
     mistake:
       'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
-    seed: 12,
+    seed: 13,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(planner, planner['planBackedUp'], async function (original, copied, mayBeOutdated) {
@@ -143,7 +143,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-revert',
     mistake: '`gc adopt` leaves a volume with the log that it had before a revert',
-    seed: 20,
+    seed: 17,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(COMMANDS.adopt, COMMANDS.adopt.execute, (original, state, { volume }, term) => {
@@ -154,14 +154,14 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-snapshot-objects',
     mistake: '`gc adopt` does not search the object index for copies of snapshots that no registry backup has',
-    seed: 1,
+    seed: 82,
     caughtBy: 'nothing-removed',
     plant: () => replace(planner, planner['referencesOfIndex'], async () => null),
   },
   {
     name: 'dry-run-inspects-nothing',
     mistake: '`gc adopt --dry-run` skips the inspection of maps that the real run makes',
-    seed: 7,
+    seed: 43,
     caughtBy: 'dry-run-is-the-plan',
     plant: () =>
       replace(node, node.adopt, (original, request) => {
@@ -186,7 +186,7 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
     mistake:
       'a DELETE takes the tombstone that another request has left for proof of its own ' +
       'success, although it has a request id',
-    seed: 15,
+    seed: 35,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),
   },
@@ -203,7 +203,7 @@ const HASHMAP_BUGS: readonly ModelBug[] = [
   {
     name: 'hashmap-trusts-its-lookup',
     mistake: 'the commit of a hashmap takes a block from an earlier lookup, without reading the entry that held it',
-    seed: 5,
+    seed: 11,
     caughtBy: 'nothing-removed',
     plant() {
       // The assertion of the step would stop the mistake before it loses data.
@@ -219,7 +219,7 @@ const HASHMAP_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-drops-posted-blocks',
     mistake: '`gc run --now` drops the posted blocks that an upload still waits for',
-    seed: 5,
+    seed: 1,
     caughtBy: 'available',
     plant: () =>
       replace(PostedBlocks.prototype, PostedBlocks.prototype['drop'], (original, entries) =>
@@ -232,7 +232,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'deleted-version-skips-tombstone',
     mistake: 'no tombstone keeps the data of a deleted version for downloads in flight',
-    seed: 10,
+    seed: 12,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(Tombstones.prototype, Tombstones.prototype.entryFor, (original, place, object) =>
@@ -242,7 +242,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'old-version-is-a-tombstone',
     mistake: 'an overwritten version also gets a tombstone, which takes its snapshot along when it is purged',
-    seed: 15,
+    seed: 29,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(OldVersions.prototype, OldVersions.prototype.add, function (original, record) {
@@ -256,7 +256,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'lost-response-makes-two-versions',
     mistake: 'a retried upload looks for its tombstone instead of its receipt, but has become an old version',
-    seed: 4,
+    seed: 2,
     caughtBy: 'exactly-once',
     plant: () =>
       replace(objects, objects.commit, (original, request, attempt) => {
@@ -270,7 +270,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'repair-hides-lost-range',
     mistake: '`objects repair` drops a page without printing its key range',
-    seed: 4,
+    seed: 7,
     caughtBy: 'correct-or-error',
     plant: () =>
       replace(Findings.prototype, Findings.prototype.losePage, function (_original, { reason }) {
@@ -280,7 +280,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'purge-keeps-users-lost-label',
     mistake: 'a purge leaves the label by which `account create` takes an account without `--reuse`',
-    seed: 7,
+    seed: 11,
     caughtBy: 'closed-account-stays-closed',
     plant: () =>
       replace(AccountRemoval.prototype, AccountRemoval.prototype.purge, function (original, account, request) {

@@ -269,7 +269,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-apply-expired-requests',
     mistake: 'an attempt that arrives after its receipt was removed is applied again',
-    seed: 10,
+    seed: 4,
     caughtBy: 'files-are-whole',
     hooks: whenOpen(({ service }) => {
       const { receipts, indexClock } = service as unknown as { receipts: Receipts; indexClock: IndexClock };
