@@ -28,9 +28,19 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
     region: S3_REGION,
     ...s3KeysOf(secret, user),
   });
+  async function setS3Secret(replace: boolean) {
+    await cluster.barrier();
+    if (registry.level >= S3_LEVEL) return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
+    throw new ArchipelagoError(
+      'conflict',
+      `S3 needs feature level ${S3_LEVEL}, and the cluster is at ${registry.level}`,
+      {
+        hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
+      },
+    );
+  }
   /** The secret is created with the first S3 keys, which also covers the users of an upgraded cluster. */
-  const s3Secret = async () =>
-    registry.s3Secret ?? (await cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace: false })).secret;
+  const s3Secret = async () => registry.s3Secret ?? (await setS3Secret(false)).secret;
   /** Nothing that can fail follows `commit`, because the key cannot be shown again. */
   async function issueKey(key: string, commit: () => Promise<User>): Promise<KeyView> {
     await cluster.barrier();
@@ -81,7 +91,7 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
       return view;
     },
     async rotateS3Secret() {
-      const { rotated } = await cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace: true });
+      const { rotated } = await setS3Secret(true);
       // The object gateways cache secret keys.
       if (rotated) await pause(clock, REVOCATION_MS);
       return { rotated };
