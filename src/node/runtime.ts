@@ -26,7 +26,6 @@ export const OBJECT_NODE_FLAGS: readonly string[] = [
   '--no-incremental-marking',
   '--no-parallel-scavenge',
   OPTIMIZE_EARLY,
-  // Otherwise the garbage of listings fills several hundred MiB of the old generation.
   '--heap-growing-percent=60',
   // For `gateway/object-http/garbage.ts`.
   '--expose-gc',
