@@ -21,6 +21,7 @@ packages=(
   python3-swiftclient rclone      # clients of object storage
   awscli python3-boto3 s3cmd restic # clients of S3
   procps iproute2 iptables        # ps, pgrep; ip, tc and iptables, for hosts that exist for one test
+  chromium fonts-liberation       # the browser for the tests of the dashboard
   curl openssl                    # used by the commands in docs/
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)
   librados-dev g++                # what the store `rados` is built with

@@ -85,7 +85,7 @@ export const accountOperations = {
   listUsers: {
     route: 'GET /v1/users',
     summary: 'List the users of the object store',
-    role: 'viewer',
+    role: 'reader',
     response: (z) => z.array(userView(z)),
   },
   addUser: {
@@ -145,13 +145,13 @@ export const accountOperations = {
   listAccounts: {
     route: 'GET /v1/accounts',
     summary: 'List every account that has a user, a volume or a container, with its space usage',
-    role: 'viewer',
+    role: 'reader',
     response: (z) => z.array(accountView(z)),
   },
   getQuota: {
     route: 'GET /v1/accounts/:account/quota',
     summary: "Show an account's quota and what counts towards it",
-    role: 'viewer',
+    role: 'reader',
     params: (z) => z.strictObject({ account: accountName(z) }),
     response: quotaView,
   },

@@ -70,13 +70,13 @@ export const clusterOperations = {
   clusterStatus: {
     route: 'GET /v1/cluster',
     summary: 'Show the cluster status from the view of this node; needs no quorum',
-    role: 'viewer',
+    role: 'reader',
     response: clusterView,
   },
   identity: {
     route: 'GET /v1/node',
     summary: 'Show the name and the cluster id of the responding node',
-    role: 'viewer',
+    role: 'reader',
     response: (z) => z.object({ name: z.string(), clusterId: z.string() }),
   },
   backup: {
@@ -145,7 +145,7 @@ export const clusterOperations = {
   listInvitations: {
     route: 'GET /v1/invitations',
     summary: 'List the invitations that are still valid',
-    role: 'viewer',
+    role: 'reader',
     response: (z) => z.array(openInvitation(z)),
   },
   revokeInvitation: {

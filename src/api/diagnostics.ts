@@ -32,7 +32,7 @@ export const diagnosticsOperations = {
   diagnostics: {
     route: 'GET /v1/diagnostics',
     summary: 'Show clock offsets, log latencies and file limits of the nodes, for `doctor`; needs no quorum',
-    role: 'viewer',
+    role: 'reader',
     response: diagnosticsView,
   },
 } as const satisfies Operations;

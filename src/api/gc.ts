@@ -87,7 +87,7 @@ export const gcOperations = {
   collectionStatus: {
     route: 'GET /v1/gc',
     summary: 'Show the running GC cycle, the last one, and the total space reclaimed',
-    role: 'viewer',
+    role: 'reader',
     response: gcView,
   },
   adopt: {

@@ -40,7 +40,7 @@ export const objectIndexOperations = {
   objectsProgress: {
     route: 'GET /v1/objects/progress',
     summary: 'Show the progress, in records, of the check or repair that this node started; null if none is running',
-    role: 'viewer',
+    role: 'reader',
     response: (z) => z.object({ done: z.number(), total: z.number() }).nullable(),
   },
 } as const satisfies Operations;

@@ -10,7 +10,7 @@ export type Schema = (z: Zod) => z.ZodType;
 export type Infer<S extends Schema> = z.output<ReturnType<S>>;
 
 /** A viewer may only read, and sees no secrets. An admin may call every operation. */
-export type Role = 'viewer' | 'admin';
+export type Role = 'reader' | 'admin';
 
 export interface Operation {
   /** The method and the path. Path parameters have the form `:name`. */

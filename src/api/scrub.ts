@@ -59,7 +59,7 @@ export const scrubOperations = {
   scrubStatus: {
     route: 'GET /v1/scrub',
     summary: 'Show the running scrub, the last complete one, and the time of the next',
-    role: 'viewer',
+    role: 'reader',
     response: scrubView,
     olderNodeHint,
   },
@@ -86,7 +86,7 @@ export const scrubOperations = {
   hashProgress: {
     route: 'GET /v1/volumes/:name/hash/progress',
     summary: 'Show the progress, in bytes, of the hash that this node computes; null if none is running',
-    role: 'viewer',
+    role: 'reader',
     params: nameOnly,
     response: (z) => z.object({ done: z.number(), total: z.number() }).nullable(),
   },

@@ -94,7 +94,7 @@ export const volumeOperations = {
   listVolumes: {
     route: 'GET /v1/volumes',
     summary: 'List volumes and snapshots, sorted by name',
-    role: 'viewer',
+    role: 'reader',
     query: (z) =>
       z.strictObject({
         label: z
@@ -126,7 +126,7 @@ export const volumeOperations = {
   volumeInfo: {
     route: 'GET /v1/volumes/:name',
     summary: 'Show a volume or snapshot and its clients',
-    role: 'viewer',
+    role: 'reader',
     params: nameOnly,
     response: volumeInfoView,
   },
@@ -258,7 +258,7 @@ export const volumeOperations = {
   diffVolume: {
     route: 'GET /v1/volumes/:name/diff',
     summary: 'List the extents that differ between a snapshot and another snapshot or a volume, without reading data',
-    role: 'viewer',
+    role: 'reader',
     params: nameOnly,
     query: (z) =>
       z.strictObject({
@@ -280,7 +280,7 @@ export const volumeOperations = {
   volumeUri: {
     route: 'GET /v1/volumes/:name/uri',
     summary: 'Show the NBD URI of a volume or snapshot',
-    role: 'viewer',
+    role: 'reader',
     params: nameOnly,
     query: (z) => z.strictObject({ node: nodeName(z).optional().describe('default: the responding node') }),
     response: (z) =>
