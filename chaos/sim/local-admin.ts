@@ -2,6 +2,7 @@
 import type { AdminRequest } from '../../src/api/client.ts';
 import type { AdminHandlers, RequestContext } from '../../src/api/handlers.ts';
 import type { Job } from '../../src/api/job.ts';
+import { SOCKET_CLIENT } from '../../src/api/roles.ts';
 import type { Clock, LivenessEpoch } from '../../src/base/index.ts';
 import { parseInput, ROUTES } from '../../src/gateway/admin/routes.ts';
 import { ClusterAccess } from '../../src/node/control/admin/cluster-access.ts';
@@ -14,7 +15,7 @@ export interface LocalAdmin {
 }
 
 const CONTEXT: RequestContext = {
-  principal: { via: 'socket', role: 'admin' },
+  principal: SOCKET_CLIENT,
   signal: new AbortController().signal,
   requestId: 'local',
 };

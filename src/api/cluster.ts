@@ -145,7 +145,7 @@ export const clusterOperations = {
   listInvitations: {
     route: 'GET /v1/invitations',
     summary: 'List the invitations that are still valid',
-    role: 'reader',
+    role: 'admin',
     response: (z) => z.array(openInvitation(z)),
   },
   revokeInvitation: {

@@ -72,7 +72,7 @@ export const gcOperations = {
   collect: {
     route: 'POST /v1/gc',
     summary: 'Start a garbage collection cycle, without waiting for it to finish',
-    role: 'admin',
+    role: 'operator',
     query: (z) =>
       z.strictObject({
         now: queryFlag(z, 'also reclaim deleted and overwritten objects, which aborts their downloads'),

@@ -1,13 +1,8 @@
 /** The server side of the contract: the types of the functions that implement the operations. */
 import type { Contract, OperationId, Output } from './admin.ts';
 import type { Job } from './job.ts';
-import type { HandlerInput, Role } from './operation.ts';
-
-/** The authenticated caller. */
-export interface Principal {
-  readonly via: 'socket' | 'token';
-  readonly role: Role;
-}
+import type { HandlerInput } from './operation.ts';
+import type { Principal } from './roles.ts';
 
 export interface RequestContext {
   readonly principal: Principal;

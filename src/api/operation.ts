@@ -1,5 +1,6 @@
 /** The form in which the contract declares an operation, and the types that derive from a declaration. */
 import type { z } from 'zod';
+import type { Role } from './roles.ts';
 
 export type Zod = typeof z;
 
@@ -9,15 +10,12 @@ export type Schema = (z: Zod) => z.ZodType;
 /** The type of the values that have passed a schema. */
 export type Infer<S extends Schema> = z.output<ReturnType<S>>;
 
-/** A viewer may only read, and sees no secrets. An admin may call every operation. */
-export type Role = 'reader' | 'admin';
-
 export interface Operation {
   /** The method and the path. Path parameters have the form `:name`. */
   route: `${'GET' | 'POST' | 'DELETE'} /${string}`;
   summary: string;
-  /** The least role that may call the operation. */
-  role: Role;
+  /** The least role that may call the operation; admin by default. */
+  role?: Role;
   /**
    * - `request` (default): the response is the handler's result.
    * - `job`: the handler starts long-running work, and the response is the result of that job.

@@ -48,7 +48,7 @@ export const scrubOperations = {
   startScrub: {
     route: 'POST /v1/scrub',
     summary: 'Start a scrub or join the one that an operator has started, without waiting for it to finish',
-    role: 'admin',
+    role: 'operator',
     response: (z) =>
       z.object({
         run: z.number().describe('done when `last.run` reaches it'),
@@ -66,14 +66,14 @@ export const scrubOperations = {
   cancelScrub: {
     route: 'DELETE /v1/scrub',
     summary: 'Cancel the running scrub',
-    role: 'admin',
+    role: 'operator',
     response: (z) => z.object({ run: z.number().nullable().describe('null if none was running') }),
     olderNodeHint,
   },
   hashSnapshot: {
     route: 'POST /v1/volumes/:name/hash',
     summary: 'Compute the Merkle hash of a snapshot, and store its block hashes for later scrubs',
-    role: 'admin',
+    role: 'operator',
     kind: 'job',
     params: nameOnly,
     response: (z) =>

@@ -110,7 +110,7 @@ export const volumeOperations = {
   createVolume: {
     route: 'POST /v1/volumes',
     summary: 'Create an empty volume',
-    role: 'admin',
+    role: 'operator',
     status: 201,
     query: createQuery,
     body: (z) =>
@@ -133,7 +133,7 @@ export const volumeOperations = {
   removeVolume: {
     route: 'DELETE /v1/volumes/:name',
     summary: 'Remove a volume or snapshot that has no clients',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     query: (z) => z.strictObject({ ifExists: queryFlag(z, 'return null if it does not exist') }),
     response: (z) => volumeView(z).nullable(),
@@ -141,7 +141,7 @@ export const volumeOperations = {
   snapshotVolume: {
     route: 'POST /v1/volumes/:name/snapshot',
     summary: 'Take a crash-consistent snapshot',
-    role: 'admin',
+    role: 'operator',
     status: 201,
     params: nameOnly,
     query: createQuery,
@@ -151,7 +151,7 @@ export const volumeOperations = {
   cloneSnapshot: {
     route: 'POST /v1/snapshots/:name/clone',
     summary: 'Create a copy-on-write clone of a snapshot',
-    role: 'admin',
+    role: 'operator',
     status: 201,
     params: nameOnly,
     query: createQuery,
@@ -179,7 +179,7 @@ export const volumeOperations = {
   resizeVolume: {
     route: 'POST /v1/volumes/:name/resize',
     summary: 'Resize a volume; attached clients see the new size when they reconnect',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) =>
       z.strictObject({
@@ -193,7 +193,7 @@ export const volumeOperations = {
     route: 'POST /v1/volumes/:name/revert',
     summary:
       'Roll a volume without clients back to a snapshot; it keeps its name, id and labels, and no data is copied',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) => z.strictObject({ snapshot: volumeName(z) }),
     response: volumeView,
@@ -201,7 +201,7 @@ export const volumeOperations = {
   renameVolume: {
     route: 'POST /v1/volumes/:name/rename',
     summary: 'Rename a volume or snapshot',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: nameOnly,
     response: volumeView,
@@ -209,7 +209,7 @@ export const volumeOperations = {
   labelVolume: {
     route: 'POST /v1/volumes/:name/labels',
     summary: 'Set and remove labels',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) => labelMap(z, labelValue(z).nullable()).describe('labels to set; null removes a label; others are kept'),
     response: volumeView,
@@ -217,7 +217,7 @@ export const volumeOperations = {
   migrateVolume: {
     route: 'POST /v1/volumes/:name/migrate',
     summary: 'Hand the ownership over to another node while I/O continues',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) => z.strictObject({ to: nodeName(z) }),
     response: (z) =>
@@ -232,7 +232,7 @@ export const volumeOperations = {
   checkVolume: {
     route: 'POST /v1/volumes/:name/check',
     summary: 'Verify the map and the block objects of a volume or snapshot',
-    role: 'admin',
+    role: 'operator',
     kind: 'job',
     params: nameOnly,
     response: (z) =>
@@ -294,7 +294,7 @@ export const volumeOperations = {
   disconnectClients: {
     route: 'POST /v1/volumes/:name/disconnect',
     summary: 'Disconnect clients; after the response, none of their in-flight writes can take effect',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) =>
       z
@@ -315,7 +315,7 @@ export const lockOperations = {
   openVolume: {
     route: 'POST /v1/volumes/:name/open',
     summary: 'Open a volume for a node, in exclusive or shared mode',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) =>
       z
@@ -331,7 +331,7 @@ export const lockOperations = {
   closeVolume: {
     route: 'POST /v1/volumes/:name/close',
     summary: 'Close a volume that a node has opened',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     query: (z) =>
       z.strictObject({
@@ -345,14 +345,14 @@ export const lockOperations = {
   lockVolume: {
     route: 'POST /v1/volumes/:name/lock',
     summary: 'Lock a volume for the responding node: no other node can write to it or become its owner',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     response: lockView,
   },
   unlockVolume: {
     route: 'POST /v1/volumes/:name/unlock',
     summary: 'Release a lock, or break the lock of another node',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     body: (z) =>
       z
@@ -366,7 +366,7 @@ export const transferOperations = {
   beginImport: {
     route: 'POST /v1/imports',
     summary: 'Create a hidden volume for an import; it is removed if the connection closes before the import finishes',
-    role: 'admin',
+    role: 'operator',
     kind: 'stream',
     status: 201,
     body: (z) => z.strictObject({ name: volumeName(z), size: volumeSize(z), blockSize: blockSize(z).optional() }),
@@ -375,14 +375,14 @@ export const transferOperations = {
   finishImport: {
     route: 'POST /v1/imports/:name/finish',
     summary: 'Finish an import, which makes the volume visible',
-    role: 'admin',
+    role: 'operator',
     params: nameOnly,
     response: volumeView,
   },
   beginExport: {
     route: 'POST /v1/exports',
     summary: 'Take a temporary snapshot for an export; it is removed when the connection closes',
-    role: 'admin',
+    role: 'operator',
     kind: 'stream',
     status: 201,
     body: (z) => z.strictObject({ volume: volumeName(z), name: volumeName(z) }),

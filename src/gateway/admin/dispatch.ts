@@ -1,14 +1,10 @@
-/** Serves one operation: authorization, validation, the handler, and the response for its kind. */
+/** Serves one operation: validation, the handler, and the response for its kind. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { AdminHandlers, Principal, RequestContext, Stream } from '../../api/handlers.ts';
+import type { AdminHandlers, RequestContext, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort } from '../../api/job.ts';
-import { ArchipelagoError, type Log } from '../../base/index.ts';
+import type { Principal } from '../../api/roles.ts';
+import type { Log } from '../../base/index.ts';
 import { parseInput, type Route } from './routes.ts';
-
-export function authorize(principal: Principal, { id, role }: Pick<Route, 'id' | 'role'>): void {
-  if (principal.role !== 'admin' && principal.role !== role)
-    throw new ArchipelagoError('forbidden', `${id} requires the role '${role}'`);
-}
 
 export class Dispatcher {
   private readonly handlers: AdminHandlers;
@@ -21,7 +17,6 @@ export class Dispatcher {
   }
 
   async serve(route: Route, principal: Principal, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-    authorize(principal, route);
     const input = parseInput(route, request);
     const connection = new AbortController();
     if (reply.raw.destroyed) connection.abort();

@@ -8,7 +8,7 @@ export type Route = ReturnType<typeof createRoute>;
 
 function createRoute(id: OperationId) {
   const operation: Operation = OPERATIONS[id];
-  const { route, summary, role, kind = 'request', status = 200, ...schemas } = operation;
+  const { route, summary, role = 'admin', kind = 'request', status = 200, ...schemas } = operation;
   const [method, path] = route.split(' ') as [string, string];
   const params = schemas.params?.(z) ?? z.strictObject({});
   const query = schemas.query?.(z) ?? z.strictObject({});

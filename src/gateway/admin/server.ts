@@ -1,11 +1,13 @@
 /** The admin HTTP server: the routes of the contract, error responses, the audit log, probes and metrics. */
-import type { IncomingMessage, RequestListener, Server } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { OPERATIONS } from '../../api/admin.ts';
-import type { AdminHandlers, Principal } from '../../api/handlers.ts';
+import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, abbreviate, isLoopback, type Log } from '../../base/index.ts';
-import { listenOnTcp, listenOnUnix, type TcpListen } from '../sockets/listeners.ts';
+import { listenOnTcp, listenOnUnix, type TcpListen, type TcpListener } from '../sockets/listeners.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
+import type { Authenticator } from './authenticator.ts';
+import { Gate } from './gate.ts';
 
 /** The maximum length of a request body in the audit log. */
 const MAX_AUDITED_CHARACTERS = 500;
@@ -14,14 +16,13 @@ const MAX_ERROR_CHARACTERS = 2_000;
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Three characters for each byte of a percent-encoded name. */
 const MAX_PARAMETER_LENGTH = 3 * 255;
-const SOCKET_CLIENT: Principal = { via: 'socket', role: 'admin' };
-const TOKEN_HOLDER: Principal = { via: 'token', role: 'admin' };
 
 export interface HttpServerOptions {
   handlers: AdminHandlers;
   socketPath: string;
   access: SocketAccess;
   tcp: TcpListen | null;
+  authenticator: Authenticator;
   /** A prom-client registry, or an object with the same interface. */
   metrics: { contentType: string; metrics(): Promise<string> };
   /** Returns true if this node has a lease. */
@@ -48,14 +49,14 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     import('./openapi.ts'),
   ]);
   const dispatcher = new Dispatcher(options.handlers, options.log);
-  const principals = new WeakMap<IncomingMessage, Principal>();
-  /** The listeners authenticate a request before it is routed. */
-  const routeAs =
-    (principal: Principal): RequestListener =>
-    (request, response) => {
-      principals.set(request, principal);
-      app.routing(request, response);
-    };
+  const localRequests = new WeakSet<IncomingMessage>();
+  let tcp: TcpListener | null = null;
+  const gate = new Gate({
+    log: options.log,
+    authenticator: options.authenticator,
+    isLocal: (request) => localRequests.has(request.raw),
+    authenticated: (request) => tcp?.protect(request.socket),
+  });
   const app = fastify({
     logger: false,
     bodyLimit: MAX_BODY_BYTES,
@@ -69,16 +70,20 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
       hint: 'see /v1/openapi.json',
     });
   });
+  app.addHook('onRequest', (request, reply) =>
+    gate.admit(request, reply, request.is404 ? 'reader' : request.routeOptions.config.role),
+  );
   app.addHook('preHandler', async (request, reply) => audit(request, reply, options.log));
   for (const route of ROUTES) {
     app.route({
       method: route.method,
       url: route.path,
-      handler: (request, reply) => dispatcher.serve(route, principals.get(request.raw)!, request, reply),
+      config: { role: route.role },
+      handler: (request, reply) => dispatcher.serve(route, gate.principalOf(request), request, reply),
     });
   }
   const document = openApiDocument(ROUTES, options.version);
-  app.get('/v1/openapi.json', () => document);
+  app.get('/v1/openapi.json', { config: { role: 'reader' } }, () => document);
   addProbes(app, options);
   await app.ready();
 
@@ -88,8 +93,13 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     return closeAll(app, servers);
   };
   try {
-    servers.push(await listenOnUnix(options.socketPath, options.access, routeAs(SOCKET_CLIENT)));
-    const tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, routeAs(TOKEN_HOLDER), options.log);
+    servers.push(
+      await listenOnUnix(options.socketPath, options.access, (request, response) => {
+        localRequests.add(request);
+        app.routing(request, response);
+      }),
+    );
+    tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, app.routing, options.log);
     if (tcp !== null) servers.push(tcp.server);
     if (options.tcp !== null && !options.tcp.tls && !isLoopback(options.tcp.host)) {
       const { host, port } = options.tcp;
@@ -142,14 +152,14 @@ async function closeAll(app: FastifyInstance, servers: readonly Server[]): Promi
 }
 
 function addProbes(app: FastifyInstance, options: HttpServerOptions): void {
-  app.get('/healthz', () => ({ status: 'alive' }));
-  app.get('/readyz', () => {
+  app.get('/healthz', { config: { role: 'public' } }, () => ({ status: 'alive' }));
+  app.get('/readyz', { config: { role: 'public' } }, () => {
     if (options.isReady()) return { status: 'ready' };
     throw new ArchipelagoError('unavailable', 'this node has no lease', {
       hint: 'it gets one as soon as a quorum of the nodes is up',
     });
   });
-  app.get('/metrics', async (_request, reply) => {
+  app.get('/metrics', { config: { role: 'reader' } }, async (_request, reply) => {
     reply.header('content-type', options.metrics.contentType);
     return options.metrics.metrics();
   });

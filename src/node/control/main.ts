@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, type Log, Prng, withTimeout } from '../../base/index.ts';
+import { Authenticator } from '../../gateway/admin/authenticator.ts';
 import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -332,13 +333,15 @@ class ControlProcess {
       layOut: (request) => this.objectGateway.layOut(request),
     });
     const { socket: socketPath, access, listen, tokenFile } = config.http;
-    const tcp = listen && tokenFile ? { ...listen, token: tokenReader(tokenFile, log) } : null;
+    const tokens = { find: () => null, catchUp: async () => true };
+    const authenticator = new Authenticator(tokenFile === null ? () => '' : tokenReader(tokenFile, log), tokens);
     const metrics = this.createMetrics();
     this.http = await startHttpServer({
       handlers,
       socketPath,
       access,
-      tcp,
+      tcp: listen,
+      authenticator,
       metrics,
       isReady: () => this.ready,
       log,

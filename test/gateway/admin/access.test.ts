@@ -76,7 +76,7 @@ it('uses a new token without a restart, and admits no client while the token fil
   const served = await serve({ tcp: { ...tcp, token: tokenReader(file, log) } });
   onTestFinished(() => served.stop());
   const status = async (token: string) =>
-    (await ask(served.server.url ?? '', 'GET', '/healthz', undefined, { authorization: `Bearer ${token}` })).status;
+    (await ask(served.server.url ?? '', 'GET', '/v1/node', undefined, { authorization: `Bearer ${token}` })).status;
   const statuses = () => Promise.all(['old', 'new', ''].map(status));
   writeFileSync(file, 'old\n');
   expect(await statuses()).toEqual([200, 403, 403]);

@@ -1,11 +1,9 @@
-/** The context of a handler, roles, and the life cycle of jobs. */
+/** The context of a handler, and the life cycle of jobs. */
 import { request } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import type { AdminHandlers, RequestContext } from '../../../src/api/handlers.ts';
 import { startJob } from '../../../src/api/job.ts';
 import { silentLog } from '../../../src/base/index.ts';
-import { authorize } from '../../../src/gateway/admin/dispatch.ts';
-import { ROUTES } from '../../../src/gateway/admin/routes.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';
 
@@ -18,21 +16,12 @@ it('passes the principal of each listener, and a request id that the log of a fa
   served.admin.failure = new TypeError('a bug');
   await ask(served.server.url!, 'GET', '/v1/node', undefined, { authorization: 'Bearer secret' });
   const [local, remote] = served.admin.contexts;
-  expect([local?.principal, remote?.principal]).toEqual([
-    { via: 'socket', role: 'admin' },
-    { via: 'token', role: 'admin' },
+  expect([local?.principal, remote?.principal]).toMatchObject([
+    { name: 'admin socket', via: 'socket', role: 'admin' },
+    { name: 'token file', via: 'token', role: 'admin' },
   ]);
   expect(remote?.requestId).not.toBe(local?.requestId);
   expect(logged).toMatchObject([{ requestId: remote?.requestId, url: '/v1/node' }]);
-});
-
-it('lets a viewer call every GET operation except the backup, and nothing else', () => {
-  for (const route of ROUTES) {
-    authorize({ via: 'token', role: 'admin' }, route);
-    const asViewer = expect(() => authorize({ via: 'token', role: 'viewer' }, route), route.id);
-    if (route.method === 'GET' && route.id !== 'backup') asViewer.not.toThrow();
-    else asViewer.toThrow(expect.objectContaining({ code: 'forbidden' }));
-  }
 });
 
 it('continues a job when its client disconnects, and cancels it when the server closes', async () => {

@@ -3,8 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Role } from '../../../src/api/roles.ts';
 import { silentLog } from '../../../src/base/index.ts';
+import { Authenticator } from '../../../src/gateway/admin/authenticator.ts';
 import { type HttpServer, type HttpServerOptions, startHttpServer } from '../../../src/gateway/admin/server.ts';
+import type { TcpListen } from '../../../src/gateway/sockets/listeners.ts';
 import { type MemoryAdmin, memoryAdmin } from './memory-admin.ts';
 
 export interface Served {
@@ -13,18 +16,40 @@ export interface Served {
   socketPath: string;
   server: HttpServer;
   ready: boolean;
+  /** Returns the secret of a new token. */
+  createToken(name: string, role: Role): Promise<string>;
+  removeToken(name: string): Promise<void>;
   stop(): Promise<void>;
 }
 
-export async function serve(options: Partial<HttpServerOptions> = {}): Promise<Served> {
+interface ServeOptions extends Partial<Omit<HttpServerOptions, 'tcp'>> {
+  /** `token` is the content of the token file. */
+  tcp?: (TcpListen & { token?: string | (() => string) }) | null;
+}
+
+export async function serve(options: ServeOptions = {}): Promise<Served> {
   const directory = await mkdtemp(join(tmpdir(), 'arch-http-'));
   const socketPath = options.socketPath ?? join(directory, 'admin.sock');
   const admin = memoryAdmin();
+  const { token = '' } = options.tcp ?? {};
+  const roles = new Map<string, Role>();
+  const find = (secret: string) => {
+    const name = secret.replace('secret-of-', '');
+    const role = roles.get(name);
+    return role === undefined
+      ? null
+      : { name, role, via: 'token' as const, expiresAt: null, isValid: () => roles.has(name) };
+  };
   const served: Omit<Served, 'server'> = {
     admin,
     directory,
     socketPath,
     ready: true,
+    async createToken(name, role) {
+      roles.set(name, role);
+      return `secret-of-${name}`;
+    },
+    removeToken: async (name) => void roles.delete(name),
     async stop() {
       await server.close();
       await rm(directory, { recursive: true });
@@ -35,6 +60,10 @@ export async function serve(options: Partial<HttpServerOptions> = {}): Promise<S
     socketPath,
     access: { group: null, mode: 0o660 },
     tcp: null,
+    authenticator: new Authenticator(typeof token === 'string' ? () => token : token, {
+      find,
+      catchUp: async () => true,
+    }),
     metrics: { contentType: 'text/plain; version=0.0.4', metrics: async () => 'archipelago_up 1\n' },
     isReady: () => served.ready,
     log: silentLog,

@@ -338,7 +338,7 @@ describe('the sockets', () => {
       { authorization: 'secret' },
       { authorization: 'Bearer secret ' + 'x' },
     ]) {
-      const answer = await ask(url, 'GET', '/healthz', undefined, headers as Record<string, string>);
+      const answer = await ask(url, 'GET', '/metrics', undefined, headers as Record<string, string>);
       expect(answer.status).toBe(403);
       expect(answer.json.error.code).toBe('forbidden');
     }

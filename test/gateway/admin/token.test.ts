@@ -54,14 +54,18 @@ describe.each([
   }
 
   it('refuses every route without the token, and calls no operation', async () => {
-    const others = ['/healthz', '/readyz', '/metrics', '/v1/openapi.json', '/unknown'].map((path) => ({
+    const others = ['/metrics', '/v1/openapi.json', '/unknown'].map((path) => ({
       method: 'GET',
       path,
     }));
     const calls = served.admin.calls.length;
     for (const { method, path } of [...ROUTES, ...others, { method: 'OPTIONS', path: '/v1/volumes' }]) {
       const { body, ...response } = await request(method, path.replace(/:\w+/g, 'disk'));
-      const headers = { 'www-authenticate': 'Bearer', connection: 'close', 'content-type': 'application/json' };
+      const headers = {
+        'www-authenticate': 'Bearer',
+        connection: 'close',
+        'content-type': expect.stringContaining('application/json'),
+      };
       expect(response, `${method} ${path}`).toMatchObject({ status: 403, headers });
       expect(JSON.parse(body)).toMatchObject({
         error: { code: 'forbidden', hint: expect.stringContaining('Authorization: Bearer') },
