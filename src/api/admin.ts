@@ -6,6 +6,7 @@ import { accountOperations } from './accounts.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { gcOperations } from './gc.ts';
+import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
 import { scrubOperations } from './scrub.ts';
@@ -15,6 +16,7 @@ export type * from './accounts.ts';
 export type * from './cluster.ts';
 export type * from './diagnostics.ts';
 export type * from './gc.ts';
+export type * from './load.ts';
 export type * from './object-index.ts';
 export type * from './scrub.ts';
 export type * from './volumes.ts';
@@ -28,6 +30,7 @@ export const OPERATIONS = {
   ...scrubOperations,
   ...clusterOperations,
   ...diagnosticsOperations,
+  ...loadOperations,
   ...accountOperations,
 };
 

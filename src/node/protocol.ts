@@ -24,6 +24,9 @@ import type {
   DiffRequest,
   HandOverResult,
   IoStatistics,
+  LoadPending,
+  LoadQuery,
+  LoadReport,
   RemovedVolume,
   Resize,
   VolumeStats,
@@ -219,9 +222,21 @@ export const FORWARDED_METHODS = {
   collection: method<None, GcProgress | null>(QUERY),
 };
 
+/**
+ * The I/O load of a data process. The control process forwards these with a timeout: observers repeat them every
+ * second, and each call that a stalled data process left pending would hold link credit.
+ */
+const LOAD_METHODS = {
+  /** The credit covers 1000 volumes with all their latency buckets. */
+  load: method<LoadQuery, LoadReport | LoadPending>({ ...QUERY, timeoutMs: 1000, replyBytes: 2 << 20, level: 4 }),
+  /** The same for one volume, with less credit. */
+  volumeLoad: method<LoadQuery, LoadReport | LoadPending>({ ...SMALL_QUERY, timeoutMs: 1000, level: 4 }),
+};
+
 /** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
 export const NODE_METHODS = {
   ...FORWARDED_METHODS,
+  ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
   drain: method<None, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
@@ -242,7 +257,7 @@ export const NODE_METHODS = {
 
 export const DATA_PROCESS = {
   name: 'the data process of this node',
-  methods: { ...FORWARDED_METHODS, ...STORE_METHODS, ...PROCESS_METHODS },
+  methods: { ...FORWARDED_METHODS, load: LOAD_METHODS.load, ...STORE_METHODS, ...PROCESS_METHODS },
 };
 
 export const CONTROL_PROCESS = {

@@ -3,6 +3,7 @@
  * pools these objects, so that a small request costs no promise, closure or allocation.
  */
 import { ArchipelagoError, EMPTY, type Epoch, type VolumeId } from '../base/index.ts';
+import type { VolumeCounters } from './load/counters.ts';
 import type { IoMeter } from './meter.ts';
 
 /** Kinds of I/O; plain numbers, because they are compared on every request. */
@@ -57,6 +58,8 @@ export abstract class VolumeIo {
   meter: IoMeter | null = null;
   /** For the meter: the slot of this I/O. */
   meterSlot = 0;
+  /** For the meter: the counters of the volume that this I/O was last submitted to. */
+  counters: VolumeCounters | null = null;
 
   /**
    * Called exactly once for each submission, possibly before `submit` returns, and in any order relative to other I/O.

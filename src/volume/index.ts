@@ -17,6 +17,8 @@ export {
 export { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 export type { HandOverResult } from './handover.ts';
 export { NodeLease, OwnershipLease } from './lease.ts';
+export { type LoadOrder, LoadSum, weightOf } from './load/rates.ts';
+export { LOAD_WINDOW_MS, type LoadPending, type LoadQuery, type LoadReport } from './load/windows.ts';
 export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';
 export { type RemovedVolume, type Resize, refuseClients } from './operations.ts';

@@ -1,6 +1,7 @@
 /** Collects statistics of client I/O and store latency in this process, without allocating per request. */
 import { type Clock, type ErrorCode, type TimingStatistics, Timings } from '../base/index.ts';
 import type { IoKind, VolumeIo } from './device.ts';
+import type { VolumeCounters } from './load/counters.ts';
 
 /** Indexed by I/O kind. */
 export const IO_NAMES = ['read', 'write', 'flush', 'zero'] as const;
@@ -59,25 +60,29 @@ export class IoMeter {
   }
 
   /** Called when a client submits an I/O. A call of `ended` must follow. */
-  began(io: VolumeIo): void {
+  began(io: VolumeIo, counters: VolumeCounters): void {
     if (this.freeSlots === 0) this.grow();
     const slot = this.free[--this.freeSlots]!;
     this.beganMs[slot] = this.clock.nowMs();
     this.kinds[slot] = io.kind;
     io.meter = this;
     io.meterSlot = slot;
+    io.counters = counters;
   }
 
   /** `code` is the error code, or null on success. */
   ended(io: VolumeIo, code: ErrorCode | null): void {
     const slot = io.meterSlot;
     const kind = this.kinds[slot]!;
-    this.io.add(kind, this.clock.nowMs() - this.beganMs[slot]!);
+    const elapsedMs = this.clock.nowMs() - this.beganMs[slot]!;
+    this.io.add(kind, elapsedMs);
     this.beganMs[slot] = FREE;
     this.free[this.freeSlots++] = slot;
     io.meter = null;
-    if (code === null) this.bytes[kind]! += io.length;
-    else if (!io.isAbandoned()) this.failed(kind, code);
+    if (code === null) {
+      this.bytes[kind]! += io.length;
+      io.counters!.succeeded(kind, io.length, elapsedMs);
+    } else if (!io.isAbandoned()) this.failed(io, kind, code);
   }
 
   /** Records a completed store operation that started at `beganMs`. */
@@ -99,9 +104,11 @@ export class IoMeter {
     };
   }
 
-  private failed(kind: number, code: ErrorCode): void {
+  private failed(io: VolumeIo, kind: number, code: ErrorCode): void {
     const at = (FAILURES as readonly ErrorCode[]).indexOf(code);
-    if (at >= 0) this.failures[kind * FAILURES.length + at]!++;
+    if (at < 0) return;
+    this.failures[kind * FAILURES.length + at]!++;
+    io.counters!.failed();
   }
 
   /** Called when every slot is in use. */

@@ -22,6 +22,8 @@ import {
 import { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 import { SessionServer } from './forwarding/session-server.ts';
 import { type HandOverResult, handOverVolume } from './handover.ts';
+import type { VolumeCounters } from './load/counters.ts';
+import { VolumeLoads } from './load/volume-loads.ts';
 import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
 import {
@@ -57,6 +59,7 @@ interface OpenSnapshot {
 
 export class Volumes implements DeviceDirectory {
   readonly sessions: SessionServer;
+  readonly loads: VolumeLoads;
   private readonly context: VolumeContext;
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly idsByName = new Map<string, VolumeId>();
@@ -65,6 +68,7 @@ export class Volumes implements DeviceDirectory {
 
   constructor(context: VolumeContext) {
     this.context = context;
+    this.loads = new VolumeLoads(context.clock);
     this.sessions = new SessionServer({ volumeById: (id) => this.volumeById(id) }, context.log);
   }
 
@@ -106,6 +110,7 @@ export class Volumes implements DeviceDirectory {
     if (this.idsByName.get(record.name) === id) this.idsByName.delete(record.name);
     this.open.get(id)?.remove();
     this.open.delete(id);
+    this.loads.remove(id);
     this.mapEnded(record);
     const snapshot = this.snapshots.get(id);
     // A client attached while the snapshot was being removed.
@@ -157,7 +162,7 @@ export class Volumes implements DeviceDirectory {
       if (volume.removed) throw notFound(name);
       throw volume.whyNotServed;
     }
-    return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null);
+    return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
   }
 
   reattach({ volumeId, toldOf }: Attachment): Device {
@@ -166,7 +171,7 @@ export class Volumes implements DeviceDirectory {
     const volume = this.volumeById(volumeId);
     if (!volume) throw new ArchipelagoError('not-found', `volume ${volumeId} was removed`);
     volume.clientsChanged(1);
-    return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, toldOf);
+    return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, toldOf);
   }
 
   /** Throws `not-found` unless this node has had the volume open since `opening`. Null skips the check. */
@@ -200,7 +205,9 @@ export class Volumes implements DeviceDirectory {
     const opened = this.openSnapshot(record);
     opened.clients++;
     const { meter = null } = this.context;
-    return new SnapshotDevice(record, opened, meter, () => {
+    const counters = this.loads.attach(record.id);
+    return new SnapshotDevice(record, opened, meter, counters, () => {
+      this.loads.detach(counters);
       opened.clients--;
       if (opened.clients > 0) return;
       this.snapshots.delete(record.id);
@@ -427,12 +434,16 @@ class VolumeDevice implements Device {
   private readonly attachedEpoch: Epoch;
   private readonly flushes: ClientFlushes;
   private readonly meter: IoMeter | null;
+  private readonly loads: VolumeLoads;
+  private readonly counters: VolumeCounters;
   private writes = false;
   private closed = false;
 
-  constructor(volume: Volume, attachedEpoch: Epoch, meter: IoMeter | null, toldOf?: Epoch) {
+  constructor(volume: Volume, attachedEpoch: Epoch, meter: IoMeter | null, loads: VolumeLoads, toldOf?: Epoch) {
     this.volume = volume;
     this.meter = meter;
+    this.loads = loads;
+    this.counters = loads.attach(volume.record.id);
     this.flushes = new ClientFlushes(volume, toldOf);
     this.attachedEpoch = attachedEpoch;
   }
@@ -458,7 +469,7 @@ class VolumeDevice implements Device {
   }
 
   submit(io: VolumeIo): void {
-    this.meter?.began(io);
+    this.meter?.began(io, this.counters);
     if (!withinBounds(io, this.volume.record.sizeBytes)) return;
     if (!this.writes && changes(io.kind)) this.writes = this.volume.clientWrites(this.attachedEpoch);
     if (io.kind === IO_FLUSH) this.flushes.submit(io);
@@ -473,6 +484,7 @@ class VolumeDevice implements Device {
     if (this.closed) return;
     this.closed = true;
     if (this.writes) this.volume.writers.ended();
+    this.loads.detach(this.counters);
     this.volume.clientsChanged(-1);
   }
 }
@@ -485,15 +497,23 @@ class SnapshotDevice implements Device {
   private readonly name: string;
   private readonly opened: OpenSnapshot;
   private readonly meter: IoMeter | null;
+  private readonly counters: VolumeCounters;
   private release: (() => void) | null;
 
-  constructor(record: VolumeRecord, opened: OpenSnapshot, meter: IoMeter | null, release: () => void) {
+  constructor(
+    record: VolumeRecord,
+    opened: OpenSnapshot,
+    meter: IoMeter | null,
+    counters: VolumeCounters,
+    release: () => void,
+  ) {
     this.name = record.name;
     this.volumeId = record.id;
     this.sizeBytes = record.sizeBytes;
     this.blockSizeBytes = record.blockSizeBytes;
     this.opened = opened;
     this.meter = meter;
+    this.counters = counters;
     this.release = release;
   }
 
@@ -502,7 +522,7 @@ class SnapshotDevice implements Device {
   }
 
   submit(io: VolumeIo): void {
-    this.meter?.began(io);
+    this.meter?.began(io, this.counters);
     if (io.kind !== IO_READ && io.kind !== IO_FLUSH)
       io.done(
         new ArchipelagoError('read-only', 'a snapshot does not change', { hint: 'clone it, and write to the clone' }),

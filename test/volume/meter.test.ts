@@ -1,8 +1,9 @@
 /** Statistics of client I/O: latency, bytes, failures and requests in flight. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { type ArchipelagoError, TIMING_BOUNDS_MS } from '../../src/base/index.ts';
+import { type ArchipelagoError, TIMING_BOUNDS_MS, type VolumeId } from '../../src/base/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
+import { VolumeCounters } from '../../src/volume/load/counters.ts';
 import { FAILURES, IoMeter } from '../../src/volume/meter.ts';
 
 class TestIo extends VolumeIo {
@@ -23,7 +24,7 @@ class TestIo extends VolumeIo {
 
 function begin(meter: IoMeter, kind: IoKind = IO_READ, length = 4096): TestIo {
   const io = new TestIo(kind, length);
-  meter.began(io);
+  meter.began(io, new VolumeCounters(1 as VolumeId));
   return io;
 }
 

@@ -10,7 +10,7 @@ export interface NodeHandlersOptions {
   /** Resolves when this node has applied everything that was committed before the call. */
   readonly barrier: () => Promise<void>;
   /** The methods that the control process serves by itself. */
-  readonly handlers: Handlers<Omit<NodeMethods, Forwarded | 'settle'>>;
+  readonly handlers: Handlers<Omit<NodeMethods, Forwarded | 'settle' | 'load' | 'volumeLoad'>>;
 }
 
 export function nodeHandlers({ request, barrier, handlers }: NodeHandlersOptions): Handlers<NodeMethods> {
@@ -28,5 +28,6 @@ export function nodeHandlers({ request, barrier, handlers }: NodeHandlersOptions
   };
   // Another node may have just created the volume.
   const own: typeof forwarded.own = (volume) => settle().then(() => forwarded.own(volume));
-  return { ...forwarded, ...handlers, settle, own };
+  const load: Handlers<NodeMethods>['load'] = (query) => request('load', query);
+  return { ...forwarded, ...handlers, settle, own, load, volumeLoad: load };
 }

@@ -117,6 +117,7 @@ export function serviceMethods(
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
+    load: (query) => data().volumes.loads.windows.report(query),
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),
     collect: (cycle) => data().index.call('collect', cycle),
     stopCollecting: () => data().index.stopCollecting(),

@@ -8,6 +8,7 @@ import type { ClusterAccess } from './cluster-access.ts';
 import type { ExportSnapshots } from './export-snapshots.ts';
 import { type GcOptions, gcHandlers } from './gc.ts';
 import { Imports } from './imports.ts';
+import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
 import { scrubHandlers } from './scrub.ts';
 import { volumeHandlers } from './volumes.ts';
@@ -22,6 +23,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...volumeHandlers(cluster, options.config),
     ...cloneHandlers(cluster, options),
     ...lockHandlers(cluster),
+    ...loadHandlers(cluster),
     beginImport: ({ body }) => imports.begin(body),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),

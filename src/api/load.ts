@@ -1,0 +1,71 @@
+/** The current I/O load of the cluster, its nodes and its volumes. */
+import { timestamp } from './fields.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
+import { nameOnly } from './volumes.ts';
+
+export const DEFAULT_LOAD_VOLUMES = 50;
+export const MAX_LOAD_VOLUMES = 1000;
+export const LOAD_ORDERS = ['iops', 'throughput', 'latency'] as const;
+
+export type Rates = Infer<typeof rates>;
+const rates = (z: Zod) =>
+  z.object({
+    readIops: z.number(),
+    writeIops: z.number(),
+    otherIops: z.number().describe('flush, trim and write-zeroes requests, which count in no other field'),
+    readBytesPerSecond: z.number(),
+    writeBytesPerSecond: z.number(),
+    readLatencyMs: z.number().nullable().describe('the mean; null without reads'),
+    writeLatencyMs: z.number().nullable().describe('the mean; null without writes'),
+    p50Ms: z.number().nullable().describe('the median latency of reads and writes; null without any'),
+    p99Ms: z.number().nullable().describe('the p99 latency of reads and writes; null without any'),
+  });
+
+const measurement = (z: Zod) =>
+  z.object({
+    time: timestamp(z),
+    intervalMs: z.number().describe('the time that the rates cover: the longest among the nodes'),
+    nodes: z
+      .array(z.object({ name: z.string(), ...rates(z).shape }))
+      .describe('the I/O of the clients that are attached to each node; without the nodes in `missing`'),
+    missing: z.array(z.string()).describe('nodes that did not report in time, whose clients are in no figure'),
+  });
+
+export type VolumeRates = Infer<typeof volumeRates>;
+const volumeRates = (z: Zod) =>
+  z.object({
+    id: z.string(),
+    name: z.string(),
+    owner: z.string().nullable().describe('the node that owns the volume; null for a snapshot'),
+    clients: z.number(),
+    ...rates(z).shape,
+  });
+
+export type LoadView = Infer<typeof loadView>;
+const loadView = (z: Zod) =>
+  measurement(z).extend({
+    total: rates(z),
+    volumes: z.array(volumeRates(z)).describe('volumes and snapshots with clients or I/O, busiest first'),
+  });
+
+export const loadOperations = {
+  clusterLoad: {
+    route: 'GET /v1/load',
+    summary: 'Show the IOPS, throughput and latency of the cluster, its nodes and its busiest volumes; needs no quorum',
+    role: 'reader',
+    query: (z) =>
+      z.strictObject({
+        limit: z.coerce.number().int().min(1).max(MAX_LOAD_VOLUMES).default(DEFAULT_LOAD_VOLUMES),
+        sort: z.enum(LOAD_ORDERS).default('iops').describe('what makes a volume busy; `latency` is the mean'),
+      }),
+    response: loadView,
+    olderNodeHint: 'upgrade it, or select another node with --node NAME',
+  },
+  volumeLoad: {
+    route: 'GET /v1/volumes/:name/load',
+    summary: 'Show the IOPS, throughput and latency of a volume or snapshot',
+    role: 'reader',
+    params: nameOnly,
+    response: (z) => volumeRates(z).extend(measurement(z).shape),
+  },
+} as const satisfies Operations;

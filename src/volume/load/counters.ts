@@ -1,0 +1,60 @@
+/** The I/O counters of one volume in one process. Counting a request takes four additions and no allocation. */
+import type { VolumeId } from '../../base/index.ts';
+import { IO_WRITE } from '../device.ts';
+
+/** The offsets in an array of totals. Each of the first three is followed by one value per I/O kind. */
+export const REQUESTS = 0;
+export const BYTES = 4;
+export const ELAPSED_MS = 8;
+export const FAILED = 12;
+export const TOTALS = 13;
+
+/** Latency buckets divide each power of two of microseconds into four. Latencies above 18 minutes share the last. */
+const BUCKETS = 116;
+const MAX_MICROSECONDS = 2 ** 30 - 1;
+
+export function latencyBucket(elapsedMs: number): number {
+  const microseconds = Math.min(elapsedMs * 1000, MAX_MICROSECONDS) | 0;
+  if (microseconds < 4) return microseconds;
+  const shift = 29 - Math.clz32(microseconds);
+  return 4 * shift + (microseconds >> shift);
+}
+
+/** Returns the inclusive lower bound of a bucket, which is the exclusive upper bound of the one before. */
+export function bucketStartMs(bucket: number): number {
+  return (bucket < 4 ? bucket : (4 + (bucket & 3)) * 2 ** ((bucket >> 2) - 1)) / 1000;
+}
+
+/** Returns the number of successful requests of all kinds. */
+export function requestsIn(totals: ArrayLike<number>): number {
+  return totals[REQUESTS]! + totals[REQUESTS + 1]! + totals[REQUESTS + 2]! + totals[REQUESTS + 3]!;
+}
+
+export class VolumeCounters {
+  readonly id: VolumeId;
+  /** The clients that are attached to this process. */
+  clients = 0;
+  /** These only grow. Each reader keeps a mark of the values that it has consumed. */
+  readonly totals = new Float64Array(TOTALS);
+  /** The reads and writes of the current load window, by latency bucket. */
+  readonly latencies = new Uint32Array(BUCKETS);
+  /** The totals at the start of the current load window. */
+  readonly windowMark = new Float64Array(TOTALS);
+
+  constructor(id: VolumeId) {
+    this.id = id;
+  }
+
+  /** Only successful requests count, so that a request that is resubmitted after a failure counts once. */
+  succeeded(kind: number, bytes: number, elapsedMs: number): void {
+    const { totals } = this;
+    totals[REQUESTS + kind]!++;
+    totals[BYTES + kind]! += bytes;
+    totals[ELAPSED_MS + kind]! += elapsedMs;
+    if (kind <= IO_WRITE) this.latencies[latencyBucket(elapsedMs)]!++;
+  }
+
+  failed(): void {
+    this.totals[FAILED]!++;
+  }
+}
