@@ -1,4 +1,5 @@
 /** Operations on volumes and snapshots. */
+import type { z as zod } from 'zod';
 import {
   accountName,
   blockSize,
@@ -12,6 +13,9 @@ import {
   volumeSize,
 } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
+import { VOLUME_STATES, volumeFilters, volumeQueryOperations } from './volume-queries.ts';
+
+export type * from './volume-queries.ts';
 
 const MAX_PAGE_VOLUMES = 1000;
 
@@ -34,6 +38,21 @@ const volumeView = (z: Zod) =>
     createdAt: timestamp(z),
     labels: z.record(z.string(), z.string()),
   });
+
+/** A row of a list that has all fields. A list without `fields` has those of `VolumeView`. */
+export type VolumeRow = Infer<typeof volumeRow>;
+const volumeRow = (z: Zod) =>
+  volumeView(z).extend({ states: z.array(z.enum(VOLUME_STATES)).describe('only if `fields` names it') });
+
+function fieldList(z: Zod) {
+  const names = Object.keys(volumeRow(z).shape);
+  const name = `(${names.join('|')})`;
+  return z
+    .string()
+    .max(256)
+    .regex(new RegExp(`^${name}(,${name})*$`), `must be a comma-separated list of ${names.join(', ')}`)
+    .describe('the fields of each entry, comma-separated; `clients` and `allocatedBytes` are the slow ones');
+}
 
 export type CloneView = Infer<typeof cloneView>;
 const cloneView = (z: Zod) =>
@@ -96,17 +115,16 @@ export const volumeOperations = {
     summary: 'List volumes and snapshots, sorted by name',
     role: 'reader',
     query: (z) =>
-      z.strictObject({
-        label: z
-          .string()
-          .regex(/^[^=]+=/, 'must have the form KEY=VALUE')
-          .optional(),
-        origin: volumeName(z).optional().describe('only the children of this volume or snapshot, by name or as id:42'),
+      volumeFilters(z).extend({
         limit: z.coerce.number().int().min(1).max(MAX_PAGE_VOLUMES).optional().describe('the page size'),
         after: volumeName(z).optional().describe('only names after this one, which need not exist; for pagination'),
+        offset: z.coerce.number().int().min(0).optional().describe('the number of matches to skip'),
+        fields: fieldList(z).optional(),
       }),
-    response: (z) => z.array(volumeView(z)),
+    // A client that passes `fields` narrows the type to them.
+    response: (z) => z.array(z.union([volumeView(z), volumeRow(z).partial()])) as unknown as zod.ZodType<VolumeView[]>,
   },
+  ...volumeQueryOperations,
   createVolume: {
     route: 'POST /v1/volumes',
     summary: 'Create an empty volume',

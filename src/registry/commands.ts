@@ -9,7 +9,7 @@ import { gcCommands } from './gc.ts';
 import { holdCommands } from './holds.ts';
 import { logCommands } from './logs.ts';
 import { membershipCommands } from './membership.ts';
-import { objectIndexCommands } from './object-index.ts';
+import { imageCommands, objectIndexCommands } from './object-index.ts';
 import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
@@ -27,6 +27,7 @@ export const COMMANDS = {
   ...adoptionCommands,
   ...userCommands,
   ...objectIndexCommands,
+  ...imageCommands,
   ...logCommands,
   ...scrubCommands,
 };

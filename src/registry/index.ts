@@ -18,4 +18,4 @@ export { Registry } from './registry.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { ROTATION_LEVEL, S3_LEVEL } from './users.ts';
-export { ACCOUNT_LABEL } from './volumes.ts';
+export { ACCOUNT_LABEL, LINEAGE_LEVEL } from './volumes.ts';

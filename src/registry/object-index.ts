@@ -10,7 +10,7 @@ import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, quote } from './names.ts';
 import { counter, epoch, generation, pageRef, type StoredVolume, time, volumeId, volumeRecord } from './records.ts';
 import type { State } from './state.ts';
-import { ACCOUNT_LABEL, addVolume, checkNew } from './volumes.ts';
+import { ACCOUNT_LABEL, addVolume, checkNew, LINEAGE_LEVEL } from './volumes.ts';
 
 /** The feature level that introduces these commands. */
 const LEVEL = 3;
@@ -191,6 +191,19 @@ export const objectIndexCommands = {
       });
     },
     LEVEL,
+  ),
+};
+
+export const imageCommands = {
+  /** Like `cloneFile`, and records the path of the object. */
+  cloneImage: command(
+    { ...objectIndexCommands.cloneFile.fields, image: z.string() },
+    volumeRecord,
+    (state, { image, ...clone }, term) => {
+      const { id } = objectIndexCommands.cloneFile.execute(state, clone, term);
+      return update(state, volumeOf(state, id), { image });
+    },
+    LINEAGE_LEVEL,
   ),
 };
 

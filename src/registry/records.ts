@@ -126,6 +126,10 @@ export const volumeRecord = z.strictObject({
    * The log is durable at least up to this position; see `logs.ts`. Null if an operator has accepted the log as it is.
    */
   logEnd: logEnd.nullable().optional(),
+  /** The stored object from which this volume, or its oldest ancestor, was cloned, as /ACCOUNT/CONTAINER/NAME. */
+  image: z.string().optional(),
+  /** The nearest ancestors above `originId`, nearest first. They keep a family connected when members are removed. */
+  ancestorIds: z.array(volumeId).optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -7,6 +7,7 @@ import type { StateChange, StateMachine } from '../raft/index.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { checkRaise } from './membership.ts';
+import { NameOrder, placeAfter } from './name-order.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import type { GcRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
@@ -33,8 +34,7 @@ export type StoredListener = (changes: readonly StateChange[], index: number) =>
 export class Registry implements StateMachine {
   private state = new State();
   private readonly listeners = new Set<(change: RegistryChange) => void>();
-  /** Sorted names, rebuilt lazily after a volume changes or is removed. */
-  private sortedNames: readonly string[] | null = [];
+  private order = new NameOrder();
   private storedListener: StoredListener | null = null;
   private busy = false;
 
@@ -47,7 +47,7 @@ export class Registry implements StateMachine {
     const outcome = this.exclusively(() => this.execute(decoded, term));
     const result = encodeResult(decoded.type, outcome, this.state.level);
     const { changes, events } = this.state.takeChanges();
-    if (events.some(({ kind }) => kind === 'volume' || kind === 'removed')) this.sortedNames = null;
+    for (const event of events) this.order.apply(event);
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
     return { result, changes };
@@ -101,7 +101,7 @@ export class Registry implements StateMachine {
    */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void {
     this.state = this.exclusively(() => State.load(entries));
-    this.sortedNames = null;
+    this.order = new NameOrder(this.state.allVolumes());
     this.notify({ kind: 'reset' });
   }
 
@@ -146,14 +146,19 @@ export class Registry implements StateMachine {
 
   /** Like `volumes`, but includes hidden records. */
   *records(after = ''): IterableIterator<VolumeRecord> {
-    this.sortedNames ??= this.state.names().sort();
-    const names = this.sortedNames;
-    for (let place = placeAfter(names, after); place < names.length; place++) {
-      const id = this.state.idOfName(names[place]!);
+    const sorted = this.order.records();
+    for (let place = placeAfter(sorted, after); place < sorted.length; place++) {
+      const id = this.state.idOfName(sorted[place]!.name);
       const record = id === undefined ? null : this.byId(id);
       // The volume may have been removed during the iteration.
       if (record !== null) yield record;
     }
+  }
+
+  /** Returns the records that `records` yields, as of this call, for a scan that spans turns of the event loop. */
+  sortedRecords(after = ''): readonly VolumeRecord[] {
+    const sorted = this.order.records();
+    return after === '' ? sorted : sorted.slice(placeAfter(sorted, after));
   }
 
   collection(): GcRecord {
@@ -266,17 +271,6 @@ export class Registry implements StateMachine {
 
 function order(a: string, b: string): number {
   return a < b ? -1 : 1;
-}
-
-/** Returns the position of the first name greater than `after`, by binary search. */
-function placeAfter(names: readonly string[], after: string): number {
-  let [from, to] = [0, names.length];
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if (names[middle]! > after) to = middle;
-    else from = middle + 1;
-  }
-  return from;
 }
 
 function decodeAt(command: Uint8Array, index: number): Command {

@@ -132,6 +132,10 @@ export class State {
     return [...this.invitations.values()];
   }
 
+  allVolumes(): VolumeRecord[] {
+    return Array.from(this.volumes.values(), ({ record }) => record);
+  }
+
   names(): string[] {
     return [...this.idsByName.keys()];
   }

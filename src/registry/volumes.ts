@@ -26,6 +26,9 @@ const FIRST_EPOCH = 0 as Epoch;
 /** The account whose `snapshots` container shows a snapshot as an object. */
 export const ACCOUNT_LABEL = 'archipelago/account';
 const ACCOUNT_LEVEL = 3;
+/** From this level on, a record has its `image` and `ancestorIds`. */
+export const LINEAGE_LEVEL = 4;
+const MAX_ANCESTOR_IDS = 7;
 const name = z.string();
 /** Any number passes the schema. Valid sizes are a registry rule, so an invalid one gives an error result. */
 const size = z.number();
@@ -110,6 +113,7 @@ export const volumeCommands = {
         importer: null,
         labels: inheritedLabels(state, record),
         createdAt,
+        ...inheritedLineage(state, record),
       });
     },
   ),
@@ -171,6 +175,7 @@ export const volumeCommands = {
         importer: null,
         labels: inheritedLabels(state, record),
         createdAt,
+        ...inheritedLineage(state, record),
       });
     },
   ),
@@ -306,7 +311,9 @@ export const volumeCommands = {
 type NewVolume = Pick<
   VolumeRecord,
   'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
->;
+> &
+  Lineage;
+type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds'>;
 
 export function addVolume(state: State, volume: NewVolume): VolumeRecord {
   const record = {
@@ -334,6 +341,15 @@ function refuseObjectIndex({ kind, name }: VolumeRecord): void {
 function inheritedLabels(state: State, { labels }: VolumeRecord): Record<string, string> {
   const account = state.level < ACCOUNT_LEVEL ? undefined : labels[ACCOUNT_LABEL];
   return account === undefined ? {} : { [ACCOUNT_LABEL]: account };
+}
+
+/** Returns the lineage of a clone or snapshot of the given parent. */
+function inheritedLineage(state: State, { image, originId, ancestorIds = [] }: VolumeRecord): Lineage {
+  if (state.level < LINEAGE_LEVEL) return {};
+  return {
+    ...(image !== undefined && { image }),
+    ...(originId !== null && { ancestorIds: [originId, ...ancestorIds].slice(0, MAX_ANCESTOR_IDS) }),
+  };
 }
 
 /** Sorts labels by key, so that equal label sets have equal bytes. */

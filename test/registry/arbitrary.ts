@@ -209,6 +209,17 @@ export const anyCommand = fc.oneof(
     blockSizeBytes: size,
     createdAt: text,
   }),
+  shape({
+    type: fc.constant('cloneImage'),
+    generation: counter.map(generation),
+    root,
+    name: text,
+    account: text,
+    sizeBytes: size,
+    blockSizeBytes: size,
+    createdAt: text,
+    image: text,
+  }),
   shape({ type: fc.constant('openUploads'), ...held, count: counter }),
   shape({
     type: fc.constant('closeGenerations'),
@@ -291,6 +302,7 @@ const TYPES: [Command['type'], number][] = [
   ['openUploads', 8],
   ['closeGenerations', 8],
   ['cloneFile', 8],
+  ['cloneImage', 8],
   ['cloneForAccount', 4],
   ['keepSnapshot', 12],
   ['dropSnapshots', 4],
@@ -484,11 +496,12 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, run: registry.scrub().run, canceledAt: NOON };
     case 'createTable':
       return { type, createdAt: NOON };
-    case 'cloneFile': {
+    case 'cloneFile':
+    case 'cloneImage': {
       const open = records.find(({ kind }) => kind === 'table')?.uploads?.[0];
       const root = flag ? { generation: generation(1), sequence: 1, checksum: 1, blocks: intent.size } : null;
       return {
-        type,
+        ...(type === 'cloneImage' ? { type, image: `/demo/images/${name}` } : { type }),
         generation: open ?? generation(1),
         root,
         name,

@@ -1,6 +1,8 @@
 /** `archipelago volume …`, without import and export. */
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../api/client.ts';
+import type { Input } from '../../api/handlers.ts';
+import { VOLUME_KINDS, VOLUME_STATES } from '../../api/volume-queries.ts';
 import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
@@ -46,6 +48,7 @@ const parseSizeOption = (text: string) => parseSize(text, '--size');
 
 export function addVolumeCommands(volume: Command, session: CliSession): void {
   addCreateCommands(volume, session);
+  addListCommand(volume, session);
   addInspectCommands(volume, session);
   addModifyCommands(volume, session);
   addServeCommands(volume, session);
@@ -156,30 +159,45 @@ async function warnOfLookalike(name: string, client: AdminClient): Promise<void>
     );
 }
 
-function addInspectCommands(volume: Command, session: CliSession): void {
-  addLeaf<{ label?: string; origin?: string; limit?: string; after?: string }>(volume, session, {
+type ListOptions = Input<'countVolumes'>['query'] & { limit?: string; after?: string };
+
+function addListCommand(volume: Command, session: CliSession): void {
+  addLeaf<ListOptions>(volume, session, {
     usage: 'ls',
     summary: 'List volumes and snapshots',
     options: [
+      new Option('--search <text>', 'list only entries with this text in their name or a label value, in any case'),
+      new Option('--kind <kind>', 'list only volumes, or only snapshots').choices(VOLUME_KINDS),
+      new Option('--owner <node>', 'list only volumes that this node owns'),
+      new Option('--account <name>', 'list only volumes and snapshots of this account'),
+      new Option('--state <state>', 'list only entries in this state').choices(VOLUME_STATES),
       new Option('--label <key=value>', 'list only volumes and snapshots with this label'),
       new Option('--origin <volume>', 'list only snapshots of this volume, or clones of this snapshot'),
+      new Option('--image <object>', 'list only descendants of object:/ACCOUNT/CONTAINER/NAME'),
       new Option('--limit <count>', 'maximum number of entries, up to 1000'),
       new Option('--after <name>', 'start after this name, for pagination'),
     ],
     examples: [
       'volume ls',
       'volume ls --label owner=web --json',
+      'volume ls --search web --kind volume --owner n2',
       'volume ls --origin disk1',
       'volume ls --limit 100 --after disk1',
     ],
     async run({ options, api }) {
       if (options.label !== undefined) splitLabel(options.label);
-      const { label, origin, limit, after } = options;
-      const query = { label, origin, limit: limit === undefined ? undefined : Number(limit), after };
+      const { search, kind, owner, account, state, label, origin, after } = options;
+      const image = options.image?.replace(/^object:/, '');
+      const limit = options.limit === undefined ? undefined : Number(options.limit);
+      const query = { search, kind, owner, account, state, label, origin, image, limit, after };
       const volumes = await api('listVolumes', { query });
-      return { json: volumes, text: volumeTable(volumes, (label ?? origin ?? limit ?? after) !== undefined) };
+      const isPart = Object.values(query).some((value) => value !== undefined);
+      return { json: volumes, text: volumeTable(volumes, isPart) };
     },
   });
+}
+
+function addInspectCommands(volume: Command, session: CliSession): void {
   addLeaf(volume, session, {
     usage: 'info <volume>',
     summary: 'Show the details of a volume or snapshot',

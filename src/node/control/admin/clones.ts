@@ -10,7 +10,7 @@ import { ArchipelagoError, SECTOR_BYTES } from '../../../base/index.ts';
 import { formatByName } from '../../../images/formats.ts';
 import type { DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
 import { isExposed } from '../../../objects/index.ts';
-import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
+import { ACCOUNT_LABEL, LINEAGE_LEVEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest, ObjectDisk } from '../../objects/methods.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { createIfMissing } from './if-missing.ts';
@@ -91,9 +91,12 @@ async function cloneObject(
     name,
     sizeBytes: size ?? minBytes,
     blockSizeBytes: disk.blockBytes,
+    account: account ?? '',
     createdAt,
   };
-  const record = await cluster.propose({ type: 'cloneFile', ...fields, account: account ?? '' });
+  const record = await cluster.propose(
+    registry.level >= LINEAGE_LEVEL ? { type: 'cloneImage', ...fields, image: file } : { type: 'cloneFile', ...fields },
+  );
   if (account === null)
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(key.name));

@@ -10,9 +10,10 @@ import { acceptVolume } from './accepting.ts';
 import { disconnectClients, listClients } from './clients.ts';
 import { type ClusterAccess, unknownNode } from './cluster-access.ts';
 import { diffVolume } from './diff.ts';
+import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { revertVolume } from './reverting.ts';
-import { listVolumes, viewVolume } from './volume-lists.ts';
+import { countVolumes, listVolumes, viewVolume } from './volume-lists.ts';
 import { holdView, volumeView } from './volume-views.ts';
 
 const DEFAULT_BLOCK_BYTES = 4 << 20;
@@ -21,6 +22,8 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
   const { registry } = cluster;
   return {
     listVolumes: ({ query }) => listVolumes(cluster, query),
+    countVolumes: ({ query }) => countVolumes(cluster, query),
+    volumeFamily: (input) => volumeFamily(cluster, input),
     createVolume({ query, body }) {
       const { name, size: sizeBytes, blockSize: blockSizeBytes, account } = body;
       const labels = { ...body.labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };

@@ -1,0 +1,88 @@
+/** The filters of volume lists, and the operations that count volumes and show their families. */
+import { accountName, nodeName, timestamp, volumeName } from './fields.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
+
+const MAX_SEARCH_LENGTH = 255;
+const MAX_OBJECT_PATH_LENGTH = 2048;
+const DEFAULT_FAMILY_MEMBERS = 300;
+const MAX_FAMILY_MEMBERS = 1000;
+
+export const VOLUME_KINDS = ['volume', 'snapshot'] as const;
+export const VOLUME_STATES = ['owned', 'unowned', 'open', 'locked', 'doubtful', 'lost-writes'] as const;
+export type VolumeState = (typeof VOLUME_STATES)[number];
+
+export const volumeFilters = (z: Zod) =>
+  z.strictObject({
+    label: z
+      .string()
+      .regex(/^[^=]+=/, 'must have the form KEY=VALUE')
+      .optional(),
+    origin: volumeName(z).optional().describe('only the children of this volume or snapshot, by name or as id:42'),
+    search: z
+      .string()
+      .max(MAX_SEARCH_LENGTH)
+      .optional()
+      .describe('text in the name or in a label value, in any case; or an id, as id:42'),
+    kind: z.enum(VOLUME_KINDS).optional(),
+    owner: nodeName(z).optional().describe('only the volumes that this node owns'),
+    account: accountName(z).optional(),
+    state: z.enum(VOLUME_STATES).optional(),
+    image: z
+      .string()
+      .max(MAX_OBJECT_PATH_LENGTH)
+      .optional()
+      .describe('only the descendants of this object, as /ACCOUNT/CONTAINER/NAME'),
+  });
+
+export type FamilyMember = Infer<typeof familyMember>;
+const familyMember = (z: Zod) =>
+  z.object({
+    id: z.string(),
+    parentId: z.string().nullable(),
+    depth: z.number().describe('the number of its ancestors in this response'),
+    children: z.number().describe('the number of its children, including those that this response omits'),
+    kind: z.enum([...VOLUME_KINDS, 'removed']).describe('a removed member appears while it has descendants'),
+    name: z.string().nullable(),
+    size: z.number().nullable(),
+    owner: z.string().nullable(),
+    createdAt: timestamp(z).nullable(),
+  });
+
+export type FamilyView = Infer<typeof familyView>;
+const familyView = (z: Zod) =>
+  z.object({
+    id: z.string().describe('the requested volume or snapshot'),
+    image: z.string().nullable().describe('the object from which the family was cloned; null if none is recorded'),
+    total: z.number().describe('the number of volumes and snapshots in the whole family'),
+    clones: z.number().describe('the number of volumes that descend from the requested one'),
+    roots: z.number().describe('the number of members without a parent, such as the clones of the image'),
+    omittedAncestors: z.number().describe('the number of generations above the first member'),
+    members: z.array(familyMember(z)).describe('depth first, with siblings in the order of their creation'),
+  });
+
+export const volumeQueryOperations = {
+  countVolumes: {
+    route: 'GET /v1/volume-count',
+    summary: 'Count the volumes and snapshots that match the filters of a list',
+    role: 'reader',
+    query: volumeFilters,
+    response: (z) => z.object({ total: z.number() }),
+  },
+  volumeFamily: {
+    route: 'GET /v1/volumes/:name/family',
+    summary: 'Show the tree of the image, clones and snapshots to which a volume or snapshot belongs',
+    role: 'reader',
+    params: (z) => z.strictObject({ name: volumeName(z) }),
+    query: (z) =>
+      z.strictObject({
+        limit: z.coerce
+          .number()
+          .int()
+          .min(1)
+          .max(MAX_FAMILY_MEMBERS)
+          .default(DEFAULT_FAMILY_MEMBERS)
+          .describe('the number of members, nearest first; the line of ancestors is included regardless'),
+      }),
+    response: familyView,
+  },
+} as const satisfies Operations;
