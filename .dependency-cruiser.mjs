@@ -18,14 +18,24 @@ const COMPONENTS = {
   api: ['base'],
   'gateway/sockets': ['base', 'api'],
   'gateway/nbd': ['base', 'volume', 'gateway/sockets'],
-  'gateway/admin': ['base', 'api', 'gateway/sockets'],
+  'gateway/dashboard': ['base', 'api', 'gateway/sockets'],
+  'gateway/admin': ['base', 'api', 'gateway/sockets', 'gateway/dashboard'],
   'gateway/object-http': ['base', 'api', 'objects', 'gateway/sockets'],
   'gateway/s3': ['base', 'objects', 'gateway/object-http'],
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
   images: ['base', 'terminal', 'volume', 'gateway/nbd'],
   integrations: ['base', 'terminal', 'api', 'gateway/sockets', 'gateway/nbd'],
   'object-client': ['base'],
-  'gateway/cli': ['base', 'terminal', 'api', 'gateway/nbd', 'images', 'integrations', 'object-client'],
+  'gateway/cli': [
+    'base',
+    'terminal',
+    'api',
+    'gateway/nbd',
+    'gateway/dashboard',
+    'images',
+    'integrations',
+    'object-client',
+  ],
 };
 
 /** `node` assembles the components into processes. */
@@ -36,6 +46,8 @@ const LAYERS = { ...COMPONENTS, node: Object.keys(COMPONENTS) };
  * or a child process loads only the modules that it runs.
  */
 const LIBRARIES = [...STORAGE, 'rpc'];
+
+const WEB = 'src/gateway/dashboard/web/';
 
 const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
@@ -93,6 +105,23 @@ export default {
       severity: 'error',
       from: { path: '^src/objects/core/' },
       to: { pathNot: ['^src/objects/core/', '^src/base/', '^(crypto|buffer)$'], dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'browser-stands-alone',
+      comment: 'A browser can load only the files of web/ and the libraries of the import map. It may import any type.',
+      severity: 'error',
+      from: { path: `^${WEB}` },
+      to: {
+        pathNot: [`^${WEB}`, '(^|/)node_modules/(preact|@preact|htm|uplot|eventsource-parser)/'],
+        dependencyTypesNot: ['type-only'],
+      },
+    },
+    {
+      name: 'no-browser-code',
+      comment: 'Servers and commands do not import browser code.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: `^${WEB}` },
+      to: { path: `^${WEB}` },
     },
     {
       name: 'no-circles',

@@ -7,6 +7,7 @@ import { addBackupCommand } from './backup.ts';
 import { addClusterCommands, type CliHandlers } from './cluster.ts';
 import { addCompletion } from './completion.ts';
 import { addCsiCommand } from './csi.ts';
+import { addDashboardCommand } from './dashboard.ts';
 import { addDiffCommand } from './diff.ts';
 import { addDoctorCommand } from './doctor.ts';
 import { addGanetiCommands } from './ganeti.ts';
@@ -85,6 +86,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addBackupCommand(cluster, session);
   addRestoreCommand(cluster, session, handlers.restore);
   addRotateSecretCommand(cluster, session);
+  addDashboardCommand(program, session);
   addDoctorCommand(program, session, handlers.doctor);
   addGcCommands(program, session);
   addScrubCommands(program, session);

@@ -175,6 +175,7 @@ describe('completion', () => {
         'down',
         'cluster',
         'node',
+        'dashboard',
         'doctor',
         'gc',
         'scrub',

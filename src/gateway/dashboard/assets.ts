@@ -1,0 +1,69 @@
+/** Serves the page and its assets. They contain nothing about the cluster, and need no credential. */
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Worker } from 'node:worker_threads';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Bundle } from './bundle.ts';
+import type { SignInMethod } from './page.ts';
+import { pathOf } from './responses.ts';
+
+export function isAssetRequest(request: IncomingMessage): boolean {
+  const path = pathOf(request);
+  return (request.method === 'GET' || request.method === 'HEAD') && (path === '/' || path.startsWith('/assets/'));
+}
+
+export class AssetServer {
+  readonly #signInMethod: SignInMethod;
+  #bundle: Promise<Bundle> | null = null;
+
+  constructor(signInMethod: SignInMethod) {
+    this.#signInMethod = signInMethod;
+  }
+
+  /** A request path is only ever a key of the bundle, and never reaches the file system. */
+  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { page, assets } = await this.load();
+    const path = pathOf(request);
+    if (path === '/') {
+      const headers = { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': page.policy };
+      response.writeHead(200, { ...headers, 'content-length': Buffer.byteLength(page.html) }).end(page.html);
+      return;
+    }
+    const asset = assets.get(path);
+    if (asset === undefined)
+      throw new ArchipelagoError('not-found', 'the dashboard has no such file', { hint: 'reload the page' });
+    const isCompressed = acceptsGzip(request.headers['accept-encoding'] ?? '');
+    const body = isCompressed ? asset.gzipped : asset.plain;
+    response.writeHead(200, {
+      'content-type': asset.type,
+      'content-length': body.length,
+      ...(isCompressed && { 'content-encoding': 'gzip' }),
+      'cache-control': 'public, max-age=31536000, immutable',
+      vary: 'accept-encoding',
+    });
+    response.end(body);
+  }
+
+  /** Builds the bundle on first use. After a failure, the next call tries again. */
+  load(): Promise<Bundle> {
+    this.#bundle ??= buildInThread(this.#signInMethod).catch((error: unknown) => {
+      this.#bundle = null;
+      throw ArchipelagoError.from(error, "cannot read the dashboard's files");
+    });
+    return this.#bundle;
+  }
+}
+
+async function buildInThread(signInMethod: SignInMethod): Promise<Bundle> {
+  const worker = new Worker(new URL('bundle-thread-main.ts', import.meta.url), {
+    workerData: signInMethod,
+    // Node still marks `stripTypeScriptTypes` as experimental.
+    execArgv: ['--disable-warning=ExperimentalWarning'],
+  });
+  const [bundle] = await once(worker, 'message');
+  return bundle;
+}
+
+function acceptsGzip(header: string): boolean {
+  return header.split(',').some((coding) => /^gzip(;q=(1|0\.0*[1-9]).*)?$/i.test(coding.replaceAll(' ', '')));
+}
