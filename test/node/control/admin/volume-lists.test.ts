@@ -190,9 +190,9 @@ describe('a family', () => {
 
   test.each([3, 4])('of a stored image has all its clones from level 4 on: level %i', async (level) => {
     const { admin, addUser, store, snapshot } = await newAccountCluster(level);
-    const objects = ['debian', 'other'].map((name) => ({ method: 'PUT', path: `/v1/demo/images/${name}` }));
+    const objects = ['debian', 'other'].map((name) => ({ method: 'PUT', path: `demo/images/${name}` }));
     const uploads = objects.map((object) => ({ ...object, body: 'x'.repeat(512) }));
-    await store(await addUser('demo:anna'), { method: 'PUT', path: '/v1/demo/images' }, ...uploads);
+    await store(await addUser('demo:anna'), { method: 'PUT', path: 'demo/images' }, ...uploads);
     const image = '/demo/images/debian';
     for (const [name, file] of [
       ['vm1', image],
