@@ -5,6 +5,7 @@
 import { accountOperations } from './accounts.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
+import { eventOperations } from './events.ts';
 import { gcOperations } from './gc.ts';
 import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
@@ -15,6 +16,7 @@ import { lockOperations, transferOperations, volumeOperations } from './volumes.
 export type * from './accounts.ts';
 export type * from './cluster.ts';
 export type * from './diagnostics.ts';
+export type * from './events.ts';
 export type * from './gc.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
@@ -30,6 +32,7 @@ export const OPERATIONS = {
   ...scrubOperations,
   ...clusterOperations,
   ...diagnosticsOperations,
+  ...eventOperations,
   ...loadOperations,
   ...accountOperations,
 };

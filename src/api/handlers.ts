@@ -1,5 +1,6 @@
 /** The server side of the contract: the types of the functions that implement the operations. */
 import type { Contract, OperationId, Output } from './admin.ts';
+import type { MessageSource } from './events.ts';
 import type { Job } from './job.ts';
 import type { HandlerInput } from './operation.ts';
 import type { Principal } from './roles.ts';
@@ -22,7 +23,9 @@ export type Input<Id extends OperationId> = HandlerInput<Contract[Id]>;
 
 type Result<Id extends OperationId> = Contract[Id] extends { kind: 'job' }
   ? Job<Output<Id>>
-  : Promise<Contract[Id] extends { kind: 'stream' } ? Stream<Output<Id>> : Output<Id>>;
+  : Contract[Id] extends { kind: 'events' }
+    ? Promise<MessageSource>
+    : Promise<Contract[Id] extends { kind: 'stream' } ? Stream<Output<Id>> : Output<Id>>;
 
 /** One handler per operation. The handler files implement parts of it; a missing handler is a type error. */
 export type AdminHandlers = { [Id in OperationId]: (input: Input<Id>, context: RequestContext) => Result<Id> };

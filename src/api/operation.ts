@@ -20,8 +20,9 @@ export interface Operation {
    * - `request` (default): the response is the handler's result.
    * - `job`: the handler starts long-running work, and the response is the result of that job.
    * - `stream`: the response is one line of JSON and stays open. What it describes exists until the connection closes.
+   * - `events`: the response consists of server-sent events. `response` is the data of one that has no name.
    */
-  kind?: 'request' | 'job' | 'stream';
+  kind?: 'request' | 'job' | 'stream' | 'events';
   /** The HTTP status of success, if not 200. */
   status?: 201;
   params?: Schema;

@@ -32,6 +32,7 @@ import type {
   VolumeStats,
 } from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
+import type { HistoryRequest, HistoryResponse } from './control/events/recorder.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/log-inspection.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
 import type { StatusRecord } from './recovery/status-records/status-record.ts';
@@ -242,6 +243,8 @@ export const NODE_METHODS = {
   drain: method<None, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
   measure: method<None, NodeMeasurements & { wallMs: number }>({ ...QUERY, timeoutMs: 3000, level: 4 }),
+  /** Also called at level 3, where a node that lacks the method only cannot help. */
+  eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: 4 }),
   /** Returns true if this node is connected to `node`. */
   reaches: method<{ node: string }, boolean>({ ...QUERY, timeoutMs: 1500 }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */

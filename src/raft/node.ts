@@ -153,6 +153,7 @@ export class RaftNode {
     this.known = { leader, term };
     this.durableVote = { term, votedFor };
     this.appliedIndex = appliedIndex;
+    options.onLoaded?.(appliedIndex);
     if (options.admission !== undefined) {
       this.held = new HeldFrames();
       options.admission.then(
@@ -402,6 +403,8 @@ export class RaftNode {
   }
 
   private apply(entry: Entry): void {
+    if (entry.kind === 'noop')
+      this.options.onTermStarted?.(entry.index, entry.term, entry.term === this.core.term ? this.core.leader : null);
     if (entry.kind !== 'command') return;
     const outcome = this.applier.apply(entry);
     if (entry.clientId === this.options.id && entry.session === this.storage.starts)
@@ -556,6 +559,7 @@ export class RaftNode {
     await this.storage.install(received.staging, snapshot, newest);
     if (newest !== null) this.durableVote = newest;
     this.applier.load(await this.storage.readState());
+    this.options.onLoaded?.(snapshot.index);
     this.installation = null;
     if (this.state !== 'running') return;
     for (const message of messages) if (message.type !== 'appendReply') this.sendMessage(message);

@@ -88,6 +88,13 @@ export interface RaftOptions {
    * throw.
    */
   readonly onApplied?: (index: number) => void;
+  /** Called when the state machine has loaded the state at `index`: on opening, and from a snapshot. Must not throw. */
+  readonly onLoaded?: (index: number) => void;
+  /**
+   * Called when the first entry of a term is applied, in log order with the commands. The log does not record the
+   * leader, so it is null if this member is in a later term. Must not throw.
+   */
+  readonly onTermStarted?: (index: number, term: number, leader: NodeId | null) => void;
   /** Called with the latency of each synced write of entries or a vote. Must not throw. */
   readonly onSynced?: (elapsedMs: number) => void;
   /**

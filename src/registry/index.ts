@@ -1,3 +1,4 @@
+export type { AppliedCommand } from './applied.ts';
 export { propose } from './client.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';

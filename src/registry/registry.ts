@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError, assert, type VolumeId, volumeIdIn } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
+import { type AppliedCommand, previousRecords } from './applied.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { checkRaise } from './membership.ts';
@@ -36,6 +37,7 @@ export class Registry implements StateMachine {
   private readonly listeners = new Set<(change: RegistryChange) => void>();
   private order = new NameOrder();
   private storedListener: StoredListener | null = null;
+  private commandListener: ((applied: AppliedCommand) => void) | null = null;
   private busy = false;
 
   /**
@@ -44,12 +46,15 @@ export class Registry implements StateMachine {
    */
   apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] } {
     const decoded = decodeAt(command, index);
+    const before = previousRecords(this.state, decoded);
     const outcome = this.exclusively(() => this.execute(decoded, term));
     const result = encodeResult(decoded.type, outcome, this.state.level);
     const { changes, events } = this.state.takeChanges();
     for (const event of events) this.order.apply(event);
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
+    if (changes.length > 0 && 'ok' in outcome)
+      this.commandListener?.({ command: decoded, value: outcome.ok, index, changes: events, before });
     return { result, changes };
   }
 
@@ -234,6 +239,11 @@ export class Registry implements StateMachine {
    */
   onStored(listener: StoredListener): void {
     this.storedListener = listener;
+  }
+
+  /** Sets the listener for each command that has changed the state. It may query but must not apply commands. */
+  onCommand(listener: (applied: AppliedCommand) => void): void {
+    this.commandListener = listener;
   }
 
   private execute<Type extends Command['type']>(

@@ -1,9 +1,11 @@
 /** Serves one operation: validation, the handler, and the response for its kind. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { MessageSource } from '../../api/events.ts';
 import type { AdminHandlers, RequestContext, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort } from '../../api/job.ts';
 import type { Principal } from '../../api/roles.ts';
 import type { Log } from '../../base/index.ts';
+import { sendEvents, withLastEventId } from './event-stream.ts';
 import { parseInput, type Route } from './routes.ts';
 
 export class Dispatcher {
@@ -17,7 +19,7 @@ export class Dispatcher {
   }
 
   async serve(route: Route, principal: Principal, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-    const input = parseInput(route, request);
+    const input = parseInput(route, route.kind === 'events' ? withLastEventId(request) : request);
     const connection = new AbortController();
     if (reply.raw.destroyed) connection.abort();
     else reply.raw.once('close', () => connection.abort());
@@ -25,6 +27,7 @@ export class Dispatcher {
     // The input has passed the schemas from which the handler's type derives.
     const handler = this.handlers[route.id] as (input: object, context: RequestContext) => unknown;
     const result = await handler(input, context);
+    if (route.kind === 'events') return sendEvents(result as MessageSource, reply, context.signal, this.log);
     if (route.kind === 'stream') return this.stream(route, result as Stream<unknown>, context, reply);
     const body = route.kind === 'job' ? await this.track(result as Job<unknown>, context) : result;
     reply.status(route.status);

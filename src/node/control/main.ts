@@ -42,6 +42,7 @@ import { adminHandlers } from './admin/handlers.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
+import { NodeEvents } from './events/events.ts';
 import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
 import { ScrubSchedule } from './jobs/scrub-schedule.ts';
@@ -125,6 +126,7 @@ class ControlProcess {
   private readonly counts: ControlCounts;
   private readonly diagnostics: Diagnostics;
   private readonly draining: Draining;
+  private readonly events: NodeEvents;
   private readonly addresses: LastAddresses;
   private readonly gcSchedule: GcSchedule;
   private readonly scrubSchedule: ScrubSchedule;
@@ -146,6 +148,7 @@ class ControlProcess {
     const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
     this.counts = new ControlCounts(config.name);
     this.diagnostics = new Diagnostics({ ...shared, links, dataPid: () => this.child.pid });
+    this.events = new NodeEvents({ ...shared, raft, links });
     this.addresses = new LastAddresses(config.dataDirectory, log);
     this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
     const membership = () => this.membership ?? null;
@@ -210,6 +213,7 @@ class ControlProcess {
     } catch (error) {
       // The components that have started would keep the process alive, and its parent waiting.
       node.hosts.stop();
+      node.events.recorder.stop();
       node.membership?.stop();
       await node.raft?.stop();
       await node.links?.stop();
@@ -250,8 +254,14 @@ class ControlProcess {
         node.backup.leaderChanged(leader === config.name);
         node.leases?.leaderChanged();
         node.admission.termChanged();
+        node.events.recorder.leaderChanged(leader);
       },
-      onApplied: (index) => node.leases?.applied(index),
+      onApplied: (index) => {
+        node.leases?.applied(index);
+        node.events.recorder.applied(index);
+      },
+      onLoaded: (index) => node.events.recorder.loaded(index),
+      onTermStarted: (index, term, leader) => node.events.recorder.termStarted(index, term, leader),
       onSynced: (elapsedMs) => {
         node.counts.syncs.add(0, elapsedMs);
         node.diagnostics.logSynced(elapsedMs);
@@ -328,10 +338,12 @@ class ControlProcess {
       invitations: this.invitations,
       members: this.members,
       diagnostics: this.diagnostics,
+      events: this.events,
       request: this.child.request,
       files: this.callIndex,
       layOut: (request) => this.objectGateway.layOut(request),
     });
+    this.events.addFeeds(handlers);
     const { socket: socketPath, access, listen, tokenFile } = config.http;
     const tokens = { find: () => null, catchUp: async () => true };
     const authenticator = new Authenticator(tokenFile === null ? () => '' : tokenReader(tokenFile, log), tokens);
@@ -465,6 +477,7 @@ class ControlProcess {
         status: () => this.status(),
         drain: () => this.drain(),
         drainState: () => this.draining.state,
+        eventHistory: (request) => this.events.recorder.serve(request),
         measure: () => this.diagnostics.measure(),
         reaches: ({ node }) => this.links.isConnected(node),
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
@@ -517,6 +530,7 @@ class ControlProcess {
   /** Stops cleanly. Given a quorum, the node owns nothing afterwards. */
   async stop(): Promise<void> {
     this.objectGateway.stop();
+    this.events.recorder.stop();
     this.gcSchedule.stop();
     this.scrubSchedule.stop();
     if (this.child.channel !== null) {

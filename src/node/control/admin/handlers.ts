@@ -1,5 +1,6 @@
 /** The admin API of this node: the handlers of all resources. */
 import type { AdminHandlers } from '../../../api/handlers.ts';
+import { eventHandlers, type NodeEvents } from '../events/events.ts';
 import { indexHandlers } from '../jobs/index-maintenance.ts';
 import { type AccountOptions, accountHandlers } from './accounts.ts';
 import { type CloneOptions, cloneHandlers } from './clones.ts';
@@ -15,6 +16,7 @@ import { volumeHandlers } from './volumes.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions {
   readonly exports: ExportSnapshots;
+  readonly events: NodeEvents;
 }
 
 export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): AdminHandlers {
@@ -29,6 +31,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...gcHandlers(cluster, options),
     ...indexHandlers(cluster),
+    ...eventHandlers(options.events),
     ...scrubHandlers(cluster, options.config),
     ...clusterHandlers(cluster, options),
     ...accountHandlers(cluster, options),
