@@ -2,11 +2,13 @@
  * The contract of the admin API. Each operation is declared once, in the file of its resource. The server's routes and
  * validation, the OpenAPI document and the types of the client and the handlers derive from these declarations.
  */
+
 import { accountOperations } from './accounts.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
 import { gcOperations } from './gc.ts';
+import { jobOperations } from './jobs.ts';
 import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
@@ -18,6 +20,7 @@ export type * from './cluster.ts';
 export type * from './diagnostics.ts';
 export type * from './events.ts';
 export type * from './gc.ts';
+export type * from './jobs.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
 export type * from './scrub.ts';
@@ -35,6 +38,7 @@ export const OPERATIONS = {
   ...eventOperations,
   ...loadOperations,
   ...accountOperations,
+  ...jobOperations,
 };
 
 export type Contract = typeof OPERATIONS;

@@ -1,8 +1,8 @@
-/** The typed client of the admin API, over the Unix socket. Every CLI run loads it, so it imports nothing heavy. */
-import type { ClientRequest, IncomingMessage } from 'node:http';
-import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../base/index.ts';
+/** The typed client of the admin API. Every CLI run loads it, so it imports nothing heavy. */
+import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import { ArchipelagoError, assert, type Clock, type ErrorBody } from '../base/index.ts';
 import { type Contract, OPERATIONS, type OperationId, type Output, type StreamId } from './admin.ts';
-import { request as httpRequest } from './node-http.ts';
+import { type Endpoint, socketEndpoint } from './endpoint.ts';
 import type { ClientInput, Operation } from './operation.ts';
 
 export type HttpMethod = 'GET' | 'POST' | 'DELETE';
@@ -41,15 +41,31 @@ export interface AdminStream<Value> {
 }
 
 export class AdminClient {
-  readonly socketPath: string;
+  /** The socket path or the URL of the node. */
+  readonly address: string;
+  readonly isRemote: boolean;
+  readonly #endpoint: Endpoint;
   readonly #clock: Clock;
   readonly #defaults: RequestOptions;
 
-  /** `defaults` applies to each request that has no options of its own. */
-  constructor(socketPath: string, clock: Clock, defaults: RequestOptions = {}) {
-    this.socketPath = socketPath;
+  /** A string is a socket path. `defaults` applies to each request that has no options of its own. */
+  constructor(endpoint: string | Endpoint, clock: Clock, defaults: RequestOptions = {}) {
+    this.#endpoint = typeof endpoint === 'string' ? socketEndpoint(endpoint) : endpoint;
+    this.address = this.#endpoint.address;
+    this.isRemote = this.#endpoint.isRemote;
     this.#clock = clock;
     this.#defaults = defaults;
+  }
+
+  /** Must be used only on a client of a node on this host. */
+  get socketPath(): string {
+    assert(!this.isRemote, 'only a local node has a socket path');
+    return this.address;
+  }
+
+  /** Starts a raw request, with the token if the node is remote. The caller ends it. */
+  start(method: string, path: string, headers: OutgoingHttpHeaders): ClientRequest {
+    return this.#endpoint.start(method, path, headers);
   }
 
   /** Responses are not validated: a node of an older version may omit fields that were added later. */
@@ -68,7 +84,7 @@ export class AdminClient {
     await this.send({ method: 'GET', path: '/readyz' }, options);
   }
 
-  /** Returns true if a node responds on the socket within the timeout. */
+  /** Returns true if a node responds within the timeout. */
   isAlive(timeoutMs: number): Promise<boolean> {
     return this.send({ method: 'GET', path: '/healthz' }, { timeoutMs }).then(
       () => true,
@@ -85,8 +101,8 @@ export class AdminClient {
   async open<Id extends StreamId>(id: Id, input: ClientInput<Contract[Id]>): Promise<AdminStream<Output<Id>>> {
     const request = this.#start(encodeRequest(OPERATIONS[id], input as object));
     const response = await this.#guard(request, responseTo(request));
-    if (response.statusCode !== 201) decode(response, await this.#guard(request, readAll(response)), this.socketPath);
-    const line = await this.#guard(request, firstLine(response, this.socketPath));
+    if (response.statusCode !== 201) decode(response, await this.#guard(request, readAll(response)), this.address);
+    const line = await this.#guard(request, firstLine(response, this.address));
     const lost = new AbortController();
     const hint = "see the node's log, and try again";
     const onEnd = () => lost.abort(new ArchipelagoError('unavailable', 'the node aborted the transfer', { hint }));
@@ -101,13 +117,13 @@ export class AdminClient {
   /** Returns the parsed body of the response, or rejects with the node's error. */
   protected async send(http: HttpRequest, { timeoutMs }: RequestOptions): Promise<unknown> {
     const request = this.#start(http);
-    const message = `no response from ${this.socketPath} to ${http.method} ${http.path} within ${timeoutMs} ms`;
+    const message = `no response from ${this.address} to ${http.method} ${http.path} within ${timeoutMs} ms`;
     const expire = () => request.destroy(new ArchipelagoError('timeout', message));
     const timer = timeoutMs === undefined ? null : this.#clock.setTimer(timeoutMs, expire);
     try {
       const response = await this.#guard(request, responseTo(request));
       const text = await this.#guard(request, readAll(response));
-      return http.isText && response.statusCode === 200 ? text : decode(response, text, this.socketPath);
+      return http.isText && response.statusCode === 200 ? text : decode(response, text, this.address);
     } finally {
       timer?.cancel();
     }
@@ -117,12 +133,12 @@ export class AdminClient {
     const text = body === undefined ? undefined : JSON.stringify(body);
     const headers =
       text === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) };
-    return httpRequest({ socketPath: this.socketPath, method, path, headers, agent: false }).end(text);
+    return this.start(method, path, headers).end(text);
   }
 
   /** Converts the socket errors of a step of `request` to `ArchipelagoError`. */
   #guard<Result>(request: ClientRequest, step: Promise<Result>): Promise<Result> {
-    return step.catch((error: Error) => Promise.reject(connectionError(error, this.socketPath, request.method)));
+    return step.catch((error: Error) => Promise.reject(connectionError(error, this.#endpoint, request.method)));
   }
 }
 
@@ -156,7 +172,7 @@ function readAll(response: IncomingMessage): Promise<string> {
 }
 
 /** Reads up to the first line break, and leaves the response open. */
-function firstLine(response: IncomingMessage, socketPath: string): Promise<string> {
+function firstLine(response: IncomingMessage, address: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = '';
     const onData = (chunk: string) => {
@@ -166,12 +182,12 @@ function firstLine(response: IncomingMessage, socketPath: string): Promise<strin
       response.removeListener('data', onData);
       resolve(text.slice(0, end));
     };
-    const onEnd = () => reject(new ArchipelagoError('unavailable', `the node at ${socketPath} closed the connection`));
+    const onEnd = () => reject(new ArchipelagoError('unavailable', `the node at ${address} closed the connection`));
     response.setEncoding('utf8').on('data', onData).once('error', reject).once('end', onEnd);
   });
 }
 
-function decode(response: IncomingMessage, text: string, socketPath: string): unknown {
+function decode(response: IncomingMessage, text: string, address: string): unknown {
   const failed = (response.statusCode ?? 500) >= 400;
   let value: unknown;
   try {
@@ -179,7 +195,7 @@ function decode(response: IncomingMessage, text: string, socketPath: string): un
   } catch (error) {
     throw new ArchipelagoError(
       'internal',
-      `${socketPath} sent a response that is not JSON (HTTP ${response.statusCode})`,
+      `${address} sent a response that is not JSON (HTTP ${response.statusCode})`,
       {
         cause: error,
       },
@@ -188,27 +204,17 @@ function decode(response: IncomingMessage, text: string, socketPath: string): un
   if (!failed) return value;
   const body = (value as { error?: ErrorBody }).error;
   if (typeof body?.code === 'string' && typeof body.message === 'string') throw ArchipelagoError.fromBody(body);
-  throw new ArchipelagoError('internal', `${socketPath} sent HTTP ${response.statusCode} with an unknown error format`);
+  throw new ArchipelagoError('internal', `${address} sent HTTP ${response.statusCode} with an unknown error format`);
 }
 
-function connectionError(error: Error, socketPath: string, method: string): ArchipelagoError {
+function connectionError(error: Error, endpoint: Endpoint, method: string): ArchipelagoError {
   if (error instanceof ArchipelagoError) return error;
-  const { code, syscall } = error as NodeJS.ErrnoException;
-  if (code === 'EACCES' || code === 'EPERM') {
-    return new ArchipelagoError('forbidden', `no permission for ${socketPath}`, {
-      cause: error,
-      hint: 'use sudo, or the user or the group that runs the node',
-    });
-  }
-  if (syscall === 'connect') {
-    return new ArchipelagoError('unavailable', `no node responds at ${socketPath}`, {
-      cause: error,
-      hint: startHint(),
-    });
-  }
-  const message = `the node at ${socketPath} ended the connection`;
+  const explained = endpoint.explain(error);
+  if (explained !== null) return explained;
+  const message = `the node at ${endpoint.address} ended the connection`;
+  const cause = endpoint.address.startsWith('http:') ? 'it may expect https://, or have' : 'it may have';
   if (method === 'GET')
-    return new ArchipelagoError('unavailable', message, { cause: error, hint: 'it may have been stopped; try again' });
-  const hint = 'it may have been stopped; check whether the change took effect';
+    return new ArchipelagoError('unavailable', message, { cause: error, hint: `${cause} been stopped; try again` });
+  const hint = `${cause} been stopped; check whether the change took effect`;
   return new ArchipelagoError('timeout', `${message} before it responded`, { cause: error, hint });
 }

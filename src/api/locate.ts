@@ -1,9 +1,11 @@
 /** Locates the node that a command connects to. */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, type Clock, type HostPaths, hostPaths, serviceNodes, startHint } from '../base/index.ts';
 import { AdminClient } from './client.ts';
+import { remoteEndpoint } from './remote.ts';
 
 /** A node that does not respond within this time is skipped. */
 const PROBE_TIMEOUT_MS = 1_500;
@@ -25,6 +27,7 @@ export interface LocateContext {
   cwd: string;
   /** The directories of the systemd-managed nodes on this host. */
   host?: HostPaths | null;
+  warn?: (message: string) => void;
 }
 
 export function currentContext(): LocateContext {
@@ -34,10 +37,39 @@ export function currentContext(): LocateContext {
   } catch {
     // The directory was removed, so it contains no cluster. A node that is named explicitly still works.
   }
-  return { env: process.env, cwd, host: hostPaths() };
+  return { env: process.env, cwd, host: hostPaths(), warn: warnOnce };
+}
+
+let hasWarned = false;
+
+/** A command locates its node again for each request. */
+function warnOnce(message: string): void {
+  if (!hasWarned) process.stderr.write(`warning: ${message}\n`);
+  hasWarned = true;
+}
+
+/** --socket takes precedence over ARCHIPELAGO_URL, and that over ARCHIPELAGO_SOCKET and the nodes of this host. */
+export function isRemote({ socket }: LocateOptions, { env }: Pick<LocateContext, 'env'>): boolean {
+  return socket === undefined && Boolean(env['ARCHIPELAGO_URL']);
+}
+
+/**
+ * Throws if ARCHIPELAGO_URL applies to a command that uses this host's sockets, devices or processes. Those may belong
+ * to another cluster, which has volumes with the same names and ids.
+ */
+export function refuseRemote(
+  command: string,
+  options: LocateOptions,
+  context: Pick<LocateContext, 'env'>,
+  remedy = 'run it on the host of a node; for a node of this host, unset ARCHIPELAGO_URL',
+): void {
+  if (!isRemote(options, context)) return;
+  const message = `\`${command}\` works only with a node on this host, but ARCHIPELAGO_URL is set`;
+  throw new ArchipelagoError('invalid-argument', message, { hint: remedy });
 }
 
 export async function connect(options: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
+  if (isRemote(options, context)) return connectRemote(options, clock, context);
   const candidates = locate(options, context);
   const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
   // With a single candidate, the error of the real request is more informative than a probe.
@@ -49,7 +81,18 @@ export async function connect(options: LocateOptions, clock: Clock, context: Loc
   });
 }
 
-/** Returns the candidate nodes, at least one. */
+async function connectRemote({ node }: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
+  const client = new AdminClient(remoteEndpoint(context.env, clock, context.warn ?? (() => undefined)), clock);
+  if (node === undefined) return client;
+  // Locks and opens apply to the node that receives the request, so --node must never be ignored.
+  const { name } = await client.request('identity');
+  if (name === node) return client;
+  throw new ArchipelagoError('invalid-argument', `ARCHIPELAGO_URL is the address of node ${name}, not of '${node}'`, {
+    hint: `set it to the admin API of '${node}', or leave --node out`,
+  });
+}
+
+/** Returns the candidate nodes on this host, at least one. */
 export function locate({ socket, node }: LocateOptions, context: LocateContext): Candidate[] {
   const { env, cwd, host = null } = context;
   const given = socket ?? (env['ARCHIPELAGO_SOCKET'] || undefined);

@@ -21,6 +21,8 @@ const CODES = {
   conflict: { exit: 4, http: 409 },
   /** `up` on a directory whose daemons are all running. */
   'already-running': { exit: 4, http: 409 },
+  /** An operator has cancelled the job. */
+  cancelled: { exit: 1, http: 409 },
   /** No quorum, no reachable owner or no running node. Nothing was done, and a retry may succeed. */
   unavailable: { exit: 5, http: 503 },
   /** No response arrived in time. The outcome is unknown. */

@@ -2,6 +2,7 @@
  * The RPC methods between nodes, and between the control and data process of a node. Parameters and results travel as
  * JSON, so they contain no bytes and no `undefined`.
  */
+
 import type { ClusterView, MembersView, NodeView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
@@ -33,6 +34,7 @@ import type {
 } from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
 import type { HistoryRequest, HistoryResponse } from './control/events/recorder.ts';
+import { JOB_METHODS } from './control/jobs/methods.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/log-inspection.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
 import type { StatusRecord } from './recovery/status-records/status-record.ts';
@@ -237,6 +239,7 @@ const LOAD_METHODS = {
 /** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
 export const NODE_METHODS = {
   ...FORWARDED_METHODS,
+  ...JOB_METHODS,
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */

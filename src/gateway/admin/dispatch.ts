@@ -3,17 +3,20 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { MessageSource } from '../../api/events.ts';
 import type { AdminHandlers, RequestContext, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort } from '../../api/job.ts';
+import { JOB_HEADER, jobPath } from '../../api/jobs.ts';
 import type { Principal } from '../../api/roles.ts';
-import type { Log } from '../../base/index.ts';
+import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { sendEvents, withLastEventId } from './event-stream.ts';
+import type { JobTable } from './job-table.ts';
 import { parseInput, type Route } from './routes.ts';
 
 export class Dispatcher {
   private readonly handlers: AdminHandlers;
   private readonly log: Log;
-  private readonly jobs = new Set<Job<unknown>>();
+  private readonly jobs: JobTable;
 
-  constructor(handlers: AdminHandlers, log: Log) {
+  constructor(handlers: AdminHandlers, jobs: JobTable, log: Log) {
+    this.jobs = jobs;
     this.handlers = handlers;
     this.log = log;
   }
@@ -26,36 +29,61 @@ export class Dispatcher {
     const context = { principal, signal: connection.signal, requestId: request.id };
     // The input has passed the schemas from which the handler's type derives.
     const handler = this.handlers[route.id] as (input: object, context: RequestContext) => unknown;
+    if (route.kind === 'job' || route.kind === 'stream') this.jobs.checkCapacity();
     const result = await handler(input, context);
     if (route.kind === 'events') return sendEvents(result as MessageSource, reply, context.signal, this.log);
     if (route.kind === 'stream') return this.stream(route, result as Stream<unknown>, context, reply);
-    const body = route.kind === 'job' ? await this.track(result as Job<unknown>, context) : result;
+    if (route.kind === 'job') return this.job(route, result as Job<unknown>, context, reply);
     reply.status(route.status);
-    return body;
-  }
-
-  cancelJobs(): void {
-    for (const job of this.jobs) job.cancel();
+    return result;
   }
 
   /** A job continues when its client disconnects. */
-  private async track<Result>(job: Job<Result>, { requestId }: RequestContext): Promise<Result> {
-    this.log.debug({ job: job.id, requestId }, 'started a job');
-    this.jobs.add(job);
-    try {
-      return await job.result;
-    } finally {
-      this.jobs.delete(job);
+  private async job(route: Route, job: Job<unknown>, context: RequestContext, reply: FastifyReply): Promise<unknown> {
+    const id = this.track(route, job, context);
+    if (!prefersAsync(reply.request.headers['prefer'])) {
+      const result = await job.result;
+      reply.status(route.status);
+      return result;
     }
+    job.result.catch((err: unknown) => {
+      if (ArchipelagoError.from(err, 'job').code === 'internal') this.logFailure(err, id, context);
+    });
+    reply.status(202).headers({ location: jobPath(id), 'preference-applied': 'respond-async' });
+    return this.jobs.view(id);
   }
 
   private async stream(route: Route, { value, job }: Stream<unknown>, context: RequestContext, reply: FastifyReply) {
     const { raw: response } = reply.hijack();
-    onAbort(context.signal, job.cancel);
-    response.writeHead(route.status, { 'content-type': 'application/x-ndjson' }).write(`${JSON.stringify(value)}\n`);
-    await this.track(job, context).catch((err: unknown) =>
-      this.log.error({ err, job: job.id, requestId: context.requestId }, 'a job failed'),
+    const id = this.track(route, job, context);
+    response.writeHead(route.status, { 'content-type': 'application/x-ndjson', [JOB_HEADER]: id });
+    response.write(`${JSON.stringify(value)}\n`);
+    onAbort(context.signal, () =>
+      job.cancel(new ArchipelagoError('unavailable', `the client disconnected before the ${job.kind} was complete`)),
     );
+    // The client must learn this at once: the job cleans up only after the client has stopped its I/O.
+    onAbort(job.signal, () => {
+      if (job.signal.reason.code === 'cancelled')
+        response.end(`${JSON.stringify({ error: job.signal.reason.toBody() })}\n`);
+    });
+    await job.result.catch((err: unknown) => {
+      if (err !== job.signal.reason) this.logFailure(err, id, context);
+    });
     response.end();
   }
+
+  private track({ role }: Route, job: Job<unknown>, { principal, requestId }: RequestContext): string {
+    const id = this.jobs.add(job, { caller: principal.name, role });
+    this.log.debug({ job: id, requestId }, 'started a job');
+    return id;
+  }
+
+  private logFailure(err: unknown, id: string, { requestId }: RequestContext): void {
+    this.log.error({ err, job: id, requestId }, 'a job failed');
+  }
+}
+
+/** Returns true if a `Prefer` header, as RFC 7240 defines it, contains `respond-async`. */
+function prefersAsync(header: string | string[] = ''): boolean {
+  return /(^|,)\s*respond-async\s*($|[,;])/i.test(String(header));
 }

@@ -1,4 +1,5 @@
 /** The admin HTTP server: the routes of the contract, error responses, the audit log, probes and metrics. */
+
 import type { IncomingMessage, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { OPERATIONS } from '../../api/admin.ts';
@@ -8,6 +9,7 @@ import { listenOnTcp, listenOnUnix, type TcpListen, type TcpListener } from '../
 import type { SocketAccess } from '../sockets/unix-socket.ts';
 import type { Authenticator } from './authenticator.ts';
 import { Gate } from './gate.ts';
+import type { JobTable } from './job-table.ts';
 
 /** The maximum length of a request body in the audit log. */
 const MAX_AUDITED_CHARACTERS = 500;
@@ -19,6 +21,7 @@ const MAX_PARAMETER_LENGTH = 3 * 255;
 
 export interface HttpServerOptions {
   handlers: AdminHandlers;
+  jobs: JobTable;
   socketPath: string;
   access: SocketAccess;
   tcp: TcpListen | null;
@@ -48,7 +51,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     import('./routes.ts'),
     import('./openapi.ts'),
   ]);
-  const dispatcher = new Dispatcher(options.handlers, options.log);
+  const dispatcher = new Dispatcher(options.handlers, options.jobs, options.log);
   const localRequests = new WeakSet<IncomingMessage>();
   let tcp: TcpListener | null = null;
   const gate = new Gate({
@@ -89,7 +92,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
 
   const servers: Server[] = [];
   const close = () => {
-    dispatcher.cancelJobs();
+    options.jobs.stopAll();
     return closeAll(app, servers);
   };
   try {

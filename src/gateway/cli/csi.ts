@@ -7,6 +7,7 @@ import { addLeaf, type CliSession } from './leaf.ts';
 export function addCsiCommand(program: Command, session: CliSession, version: string): void {
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode'>>(program, session, {
     usage: 'csi',
+    hostOnly: true,
     summary: 'Run the Kubernetes CSI driver',
     details:
       'Runs in the foreground on a host that has a node; the manifests in `kubernetes/` start it. With --mode ' +

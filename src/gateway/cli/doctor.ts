@@ -44,6 +44,7 @@ export type Doctor = (options: DoctorOptions) => Promise<Finding[]>;
 export function addDoctorCommand(program: Command, session: CliSession, doctor: Doctor): void {
   addLeaf<{ config?: string }>(program, session, {
     usage: 'doctor',
+    hostOnly: true,
     summary: 'Diagnose this host and its cluster, and suggest fixes',
     details:
       "Checks nodes, quorum, versions, clocks, open file limits, the Raft log's disk, garbage collection, the " +

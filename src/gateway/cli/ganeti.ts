@@ -10,6 +10,7 @@ export function addGanetiCommands(program: Command, session: CliSession): void {
   const ganeti = addGroup(program, 'ganeti', 'Set up volumes as Ganeti instance disks');
   addLeaf<{ dir: string }>(ganeti, session, {
     usage: 'install',
+    hostOnly: true,
     summary: 'Install the `archipelago` ExtStorage provider on this host',
     details:
       'Run it on every Ganeti node. The provider connects to the Archipelago node on the same host; ' +

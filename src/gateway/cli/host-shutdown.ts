@@ -8,6 +8,7 @@ import { addLeaf, type CliSession } from './leaf.ts';
 export function addPrepareShutdown(node: Command, session: CliSession): void {
   addLeaf(node, session, {
     usage: 'prepare-shutdown',
+    hostOnly: true,
     summary: 'Flush and unmap all volumes during a host shutdown',
     details:
       'archipelago-host.service runs this before the node stops. It waits for other units to stop, and ' +

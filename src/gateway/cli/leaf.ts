@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { AdminClient, AdminRequest } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, currentContext } from '../../api/locate.ts';
+import { connect, currentContext, refuseRemote } from '../../api/locate.ts';
 import type { Clock } from '../../base/index.ts';
 import { printResult, type Result } from '../../terminal/output.ts';
 
@@ -38,6 +38,8 @@ export interface Leaf<O> {
   isDefault?: true;
   /** The command contacts no node, and so has no --socket or --node option. */
   local?: true;
+  /** The command uses the sockets or devices of this host, so it refuses to run against ARCHIPELAGO_URL. */
+  hostOnly?: true;
   /** --node is a request parameter, and does not select the node to connect to. */
   nodeIsParameter?: true;
   /** Resolves to null if the action has printed its own output. */
@@ -60,7 +62,8 @@ export function nodeOptions(): Option[] {
   return [
     new Option(
       '--socket <path>',
-      'admin socket of the node (default: $ARCHIPELAGO_SOCKET, then ./archipelago-data, then the node of this host)',
+      'admin socket of the node (default: $ARCHIPELAGO_URL with $ARCHIPELAGO_TOKEN, then $ARCHIPELAGO_SOCKET, ' +
+        'then ./archipelago-data, then the node of this host)',
     ).helpGroup(COMMON),
     new Option(
       '--node <name>',
@@ -86,6 +89,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
   command.addHelpText('after', `\nExamples:\n${examples}`);
   command.action(async () => {
     const options = command.optsWithGlobals() as O & GlobalOptions;
+    if (leaf.hostOnly) refuseRemote(pathOf(command), options, currentContext());
     const given: readonly unknown[] = command.processedArgs;
     const last = given.at(-1);
     const { node, ...anyNode } = options;
@@ -105,6 +109,10 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
     session.exitStatus = result.exitStatus ?? 0;
   });
   return command;
+}
+
+function pathOf(command: Command): string {
+  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
 /** Adds a command that only groups subcommands. */

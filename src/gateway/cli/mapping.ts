@@ -25,6 +25,7 @@ interface MapOptions {
 export function addMappingCommands(volume: Command, session: CliSession): void {
   addLeaf<MapOptions>(volume, session, {
     usage: 'map <volume>',
+    hostOnly: true,
     summary: 'Map a volume to a block device on this host',
     details:
       'Prints the device path; mapping again prints the same path. The device survives daemon restarts, ' +
@@ -72,6 +73,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'unmap <volume>',
+    hostOnly: true,
     summary: "Unmap a volume's block device",
     details:
       "Accepts the volume's current name, id:N or the device path. Unmounts a file system that `map --mount` " +
@@ -82,6 +84,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'mapped',
+    hostOnly: true,
     summary: 'List the volumes mapped on this host',
     examples: ['volume mapped', 'volume mapped --json'],
     async run(call) {

@@ -31,6 +31,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
     size?: string;
   }>(volume, session, {
     usage: 'import <source> <name>',
+    hostOnly: true,
     summary: 'Create a volume from a disk image',
     details:
       'The source is a file, a block device, - for standard input, an NBD URI, or an RBD image or snapshot in ' +
@@ -83,6 +84,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
 function addExportCommand(volume: Command, session: CliSession): void {
   addLeaf<{ format?: 'raw' | 'qcow2'; inPlace?: true; progress?: 'json' }>(volume, session, {
     usage: 'export <volume> <destination>',
+    hostOnly: true,
     summary: 'Export a volume or snapshot to a disk image',
     details:
       'The destination is a file, a block device, - for standard output, an NBD URI, or a new RBD image in ' +

@@ -21,6 +21,7 @@ const STATUSES: Readonly<Record<ErrorCode, status>> = {
   'read-only': status.FAILED_PRECONDITION,
   conflict: status.FAILED_PRECONDITION,
   'already-running': status.FAILED_PRECONDITION,
+  cancelled: status.ABORTED,
   unavailable: status.UNAVAILABLE,
   timeout: status.DEADLINE_EXCEEDED,
   'no-space': status.RESOURCE_EXHAUSTED,

@@ -194,7 +194,7 @@ def run(*words):
 
     command = [settings["node"], settings["program"], *words]
     try:
-        done = subprocess.run(command, stdout=subprocess.PIPE, timeout=left(), env={**given, "ARCHIPELAGO_SOCKET": settings["socket"]}, check=False)
+        done = subprocess.run(command, stdout=subprocess.PIPE, timeout=left(), env={**given, "ARCHIPELAGO_SOCKET": settings["socket"], "ARCHIPELAGO_URL": ""}, check=False)
     except subprocess.TimeoutExpired as error:
         raise Failure("timeout", "`archipelago %s` has not ended in time" % " ".join(words), "try again") from error
     if done.returncode != 0:

@@ -4,7 +4,7 @@
  */
 
 import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, currentContext } from '../../api/locate.ts';
+import { connect, currentContext, refuseRemote } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
@@ -25,6 +25,7 @@ export async function runVlmc(words: readonly string[], clock: Clock): Promise<n
     warn: (text) => void process.stderr.write(text),
   };
   try {
+    refuseRemote('vlmc', {}, currentContext());
     process.stdout.write(await COMMANDS[args.command]!(args, tools));
     await allPrinted();
     return 0;

@@ -2,11 +2,13 @@
  * The control process: Raft and its log, the registry, the admin API and the links between control processes. This file
  * assembles a node's components, and starts and stops them in order.
  */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, type Log, Prng, withTimeout } from '../../base/index.ts';
 import { Authenticator } from '../../gateway/admin/authenticator.ts';
+import { JobTable } from '../../gateway/admin/job-table.ts';
 import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -39,6 +41,7 @@ import { ClusterAccess } from './admin/cluster-access.ts';
 import { Diagnostics } from './admin/diagnostics.ts';
 import { ExportSnapshots } from './admin/export-snapshots.ts';
 import { adminHandlers } from './admin/handlers.ts';
+import { jobMethods } from './admin/jobs.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
@@ -128,6 +131,7 @@ class ControlProcess {
   private readonly draining: Draining;
   private readonly events: NodeEvents;
   private readonly addresses: LastAddresses;
+  private readonly jobs: JobTable;
   private readonly gcSchedule: GcSchedule;
   private readonly scrubSchedule: ScrubSchedule;
   private readonly backup: BackupWriter;
@@ -146,6 +150,7 @@ class ControlProcess {
     const { propose } = this;
     const [raft, links] = [() => this.raft, () => this.links];
     const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
+    this.jobs = new JobTable({ ...shared, runId: randomBytes(4).toString('hex') });
     this.counts = new ControlCounts(config.name);
     this.diagnostics = new Diagnostics({ ...shared, links, dataPid: () => this.child.pid });
     this.events = new NodeEvents({ ...shared, raft, links });
@@ -350,6 +355,7 @@ class ControlProcess {
     const metrics = this.createMetrics();
     this.http = await startHttpServer({
       handlers,
+      jobs: this.jobs,
       socketPath,
       access,
       tcp: listen,
@@ -474,6 +480,7 @@ class ControlProcess {
       request: this.child.request,
       barrier: () => this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
       handlers: {
+        ...jobMethods(this.jobs),
         status: () => this.status(),
         drain: () => this.drain(),
         drainState: () => this.draining.state,

@@ -27,7 +27,7 @@ it('passes the principal of each listener, and a request id that the log of a fa
 it('continues a job when its client disconnects, and cancels it when the server closes', async () => {
   const signals: { connection?: AbortSignal; job?: AbortSignal } = {};
   const drainNode = (_input: unknown, { signal }: RequestContext) =>
-    startJob('drain', (job) => {
+    startJob('drain', null, ({ signal: job }) => {
       Object.assign(signals, { connection: signal, job });
       return new Promise<never>(() => undefined);
     });

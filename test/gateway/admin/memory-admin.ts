@@ -81,7 +81,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
 
   const withCleanup = <Value>(value: Value, cleanUp: () => void, ended = Promise.withResolvers<void>()) => ({
     value,
-    job: startJob('transfer', (signal) => {
+    job: startJob('transfer', null, ({ signal }) => {
       onAbort(signal, ended.resolve);
       return ended.promise.then(cleanUp);
     }),
@@ -391,7 +391,7 @@ function handlersOf(implementations: Implementations, state: State): AdminHandle
       return kind === 'stream' ? result : structuredClone(result);
     };
     const { kind } = ROUTES.find(({ id }) => id === method)!;
-    return kind === 'job' ? startJob(method, run) : run();
+    return kind === 'job' ? startJob(method, null, run) : run();
   };
   return Object.fromEntries(ROUTES.map(({ id }) => [id, handlerOf(id)])) as unknown as AdminHandlers;
 }

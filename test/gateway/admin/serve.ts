@@ -1,4 +1,5 @@
 /** Starts the real server over in-memory handlers, in a temporary directory, and sends raw HTTP requests to it. */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -6,8 +7,10 @@ import { join } from 'node:path';
 import type { Role } from '../../../src/api/roles.ts';
 import { silentLog } from '../../../src/base/index.ts';
 import { Authenticator } from '../../../src/gateway/admin/authenticator.ts';
+import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import { type HttpServer, type HttpServerOptions, startHttpServer } from '../../../src/gateway/admin/server.ts';
 import type { TcpListen } from '../../../src/gateway/sockets/listeners.ts';
+import { systemClock } from '../../../src/node/clock.ts';
 import { type MemoryAdmin, memoryAdmin } from './memory-admin.ts';
 
 export interface Served {
@@ -57,6 +60,7 @@ export async function serve(options: ServeOptions = {}): Promise<Served> {
   };
   const server = await startHttpServer({
     handlers: admin.handlers,
+    jobs: new JobTable({ node: 'n1', runId: '00000000', clock: systemClock, log: silentLog }),
     socketPath,
     access: { group: null, mode: 0o660 },
     tcp: null,

@@ -29,7 +29,7 @@ export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
   return {
     cloneSnapshot: (input) => createClone(cluster, input, input.name, () => cloneSnapshot(cluster, input)),
     cloneFile: (input) =>
-      startJob('clone', (signal) =>
+      startJob('clone', input.body.name, ({ signal }) =>
         createClone(cluster, input, null, (warnings) => cloneObject(cluster, options, input.body, warnings, signal)),
       ),
   } satisfies Partial<AdminHandlers>;

@@ -34,7 +34,7 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       return backupOf({ clusterId: config.clusterId, registry, raft, clock });
     },
     drainNode: ({ body }) =>
-      startJob('drain', (signal) =>
+      startJob('drain', body.node ?? cluster.node, ({ signal }) =>
         drainCompletely(() => cluster.atNode(body.node ?? cluster.node, 'drain', {}, undefined, signal)),
       ),
     removeNode: ({ node, query }) => members.remove(node, query),

@@ -29,7 +29,7 @@ export class ExportSnapshots {
       this.active.delete(name);
       throw error;
     });
-    const job = startJob('export', async (signal) => {
+    const job = startJob('export', volume, async ({ signal }) => {
       await new Promise<void>((resolve) => onAbort(signal, resolve));
       await this.remove(snapshot);
     });

@@ -1,4 +1,5 @@
 /** The admin API of this node: the handlers of all resources. */
+
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { eventHandlers, type NodeEvents } from '../events/events.ts';
 import { indexHandlers } from '../jobs/index-maintenance.ts';
@@ -9,6 +10,7 @@ import type { ClusterAccess } from './cluster-access.ts';
 import type { ExportSnapshots } from './export-snapshots.ts';
 import { type GcOptions, gcHandlers } from './gc.ts';
 import { Imports } from './imports.ts';
+import { jobHandlers } from './jobs.ts';
 import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
 import { scrubHandlers } from './scrub.ts';
@@ -30,6 +32,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...gcHandlers(cluster, options),
+    ...jobHandlers(cluster),
     ...indexHandlers(cluster),
     ...eventHandlers(options.events),
     ...scrubHandlers(cluster, options.config),

@@ -39,7 +39,7 @@ export class Imports {
     const ended = Promise.withResolvers<void>();
     const entry: OpenImport = { finishing: null, end: ended.resolve };
     this.open.set(name, entry);
-    const job = startJob('import', async (signal) => {
+    const job = startJob('import', name, async ({ signal }) => {
       onAbort(signal, entry.end);
       await ended.promise;
       await Promise.allSettled([entry.finishing]);

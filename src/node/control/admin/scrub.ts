@@ -38,7 +38,7 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
       const { run, running } = registry.scrub();
       return { run: running && (await cluster.propose({ type: 'cancelScrub', run, canceledAt: cluster.now() })) };
     },
-    hashSnapshot: ({ name }) => startJob('hash', (signal) => hashes.hash(name, signal)),
+    hashSnapshot: ({ name }) => startJob('hash', name, ({ signal }) => hashes.hash(name, signal)),
     hashProgress: async ({ name }) => hashes.progress(await cluster.find(name)),
   } satisfies Partial<AdminHandlers>;
 }

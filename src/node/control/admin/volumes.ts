@@ -54,7 +54,7 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     },
     labelVolume: ({ name, body }) => labelVolume(cluster, name, body),
     migrateVolume: ({ name, body }) => migrateVolume(cluster, name, body.to),
-    checkVolume: ({ name }) => startJob('check', (signal) => checkVolume(cluster, name, signal)),
+    checkVolume: ({ name }) => startJob('check', name, ({ signal }) => checkVolume(cluster, name, signal)),
     acceptVolume: async ({ name, body }) =>
       viewVolume(cluster, await acceptVolume(cluster, await cluster.find(name), body.acceptLoss)),
     diffVolume: (input) => diffVolume(cluster, input),

@@ -107,14 +107,14 @@ export class GcSchedule {
   private async run(): Promise<void> {
     if (!this.leading || this.cycle !== null) return;
     this.urgent = false;
-    const cycle = startJob('gc', (signal) => this.runCycle(signal));
+    const cycle = startJob('gc', null, ({ signal }) => this.runCycle(signal));
     this.cycle = cycle;
     let failed = false;
     try {
       await cycle.result;
     } catch (error) {
       failed = true;
-      this.options.log.warn({ job: cycle.id, error: String(error) }, 'a GC cycle failed; another one will follow');
+      this.options.log.warn({ error: String(error) }, 'a GC cycle failed; another one will follow');
     }
     this.cycle = null;
     if (!this.leading) return;

@@ -1,5 +1,5 @@
 /** Jobs on the object index. A check reads the store on this node; a repair runs on the owner of the index. */
-import type { IndexCheckView, Output } from '../../../api/admin.ts';
+import type { IndexCheckView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { type Job, startJob } from '../../../api/job.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
@@ -11,7 +11,7 @@ const REPAIR_LEVEL = NODE_METHODS.repairIndex.level!;
 /** The lease of a dead owner expires well within this time. */
 const OWNER_RETRY = { timeoutMs: 30_000, intervalMs: 200 };
 
-type IndexJob = Job<IndexCheckView, Output<'objectsProgress'>>;
+type IndexJob = Job<IndexCheckView>;
 
 export function indexHandlers(cluster: ClusterAccess) {
   const progressAt = (node: string) => cluster.atNode(node, 'indexProgress', {});
@@ -20,32 +20,33 @@ export function indexHandlers(cluster: ClusterAccess) {
     return cluster.registry.table();
   };
   /** The running repair that was requested on this node. */
-  let repair: IndexJob | null = null;
+  let repair: { owner: string } | null = null;
 
   function startCheck(): IndexJob {
-    return startJob('index-check', async (signal) => {
+    return startJob('objects-check', null, async ({ signal }) => {
       const record = await findIndex();
       return record ? cluster.atNode(cluster.node, 'checkIndex', { record }, undefined, signal) : NO_INDEX_REPORT;
     });
   }
 
   function startRepair(): IndexJob {
-    let owner = cluster.node;
+    const current = { owner: cluster.node };
     const work = (signal: AbortSignal) =>
       cluster.followOwner(
         findIndex,
         async (record) => {
           if (record === null) return NO_INDEX_REPORT;
-          owner = cluster.ownerOf(record);
+          const owner = cluster.ownerOf(record);
+          current.owner = owner;
           if (owner !== cluster.node && cluster.registry.level < REPAIR_LEVEL) throw onlyAtOwner(owner);
           return cluster.atNode(owner, 'repairIndex', { record }, undefined, signal);
         },
         OWNER_RETRY,
       );
-    const job = startJob('index-repair', work, () => progressAt(owner));
-    repair = job;
+    const job = startJob('objects-repair', null, ({ signal }) => work(signal));
+    repair = current;
     void Promise.allSettled([job.result]).then(() => {
-      if (repair === job) repair = null;
+      if (repair === current) repair = null;
     });
     return job;
   }
@@ -53,7 +54,7 @@ export function indexHandlers(cluster: ClusterAccess) {
   return {
     checkObjects: startCheck,
     repairObjects: ({ body }) => (body.acceptLoss ? startRepair() : startCheck()),
-    objectsProgress: () => repair?.progress() ?? progressAt(cluster.node),
+    objectsProgress: () => progressAt(repair?.owner ?? cluster.node),
   } satisfies Partial<AdminHandlers>;
 }
 

@@ -87,7 +87,7 @@ export class ScrubSchedule {
 
   private start(run: number | null, work: (signal: AbortSignal) => Promise<unknown>): void {
     const { clock, log } = this.options;
-    const job = startJob('scrub', (signal) =>
+    const job = startJob('scrub', null, ({ signal }) =>
       work(signal).catch(async (error: unknown) => {
         if (!signal.aborted) log.warn({ run, error: String(error) }, 'the state of the scrub was not recorded');
         await pause(clock, ATTEMPT_PAUSE_MS, signal);
