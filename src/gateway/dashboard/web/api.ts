@@ -1,0 +1,60 @@
+/** The typed client of the admin API. */
+import type { Contract, OperationId, Output, StreamId } from '../../../api/admin.ts';
+import type { ClientInput } from '../../../api/operation.ts';
+import { ApiError, requestJson } from './http.ts';
+import { OPERATIONS } from './operations.ts';
+import { endSession, session, sessionHeaders } from './session.ts';
+import type { JobView } from './views.ts';
+
+export { ApiError };
+
+type JobId = { [Id in OperationId]: Contract[Id] extends { kind: 'job' } ? Id : never }[OperationId];
+
+/** The input may be omitted if the operation requires none. */
+type Arguments<Id extends OperationId, Input = ClientInput<Contract[Id]>> = object extends Input
+  ? [input?: Input, signal?: AbortSignal]
+  : [input: Input, signal?: AbortSignal];
+
+/** Calls an operation and waits for its result. Rejects with an `ApiError`. */
+export function api<Id extends Exclude<OperationId, StreamId>>(id: Id, ...[input, signal]: Arguments<Id>) {
+  return call(id, input ?? {}, {}, signal) as Promise<Output<Id>>;
+}
+
+/** Starts a job without waiting for its result. Its progress appears in the `jobs` signal. */
+export function startJob<Id extends JobId>(id: Id, ...[input, signal]: Arguments<Id>) {
+  return call(id, input ?? {}, { prefer: 'respond-async' }, signal) as Promise<JobView>;
+}
+
+async function call(
+  id: OperationId,
+  input: { query?: object; body?: unknown },
+  headers: Record<string, string>,
+  signal: AbortSignal | undefined,
+): Promise<unknown> {
+  const [method, template] = OPERATIONS[id].route.split(' ') as [string, string];
+  const path = template.replace(/:(\w+)/g, (_, name) => encodeSegment(String(Reflect.get(input, name))));
+  const query = Object.entries(input.query ?? {})
+    .flatMap(([name, values]) => [values].flat().map((value) => [name, value]))
+    .filter(([, value]) => value !== undefined && value !== false)
+    .map(([name, value]) => `${name}=${encodeURIComponent(String(value).toWellFormed())}`)
+    .join('&');
+  const secret = session.peek()?.secret ?? '';
+  try {
+    return await requestJson({
+      method,
+      path: query === '' ? path : `${path}?${query}`,
+      headers: { ...headers, ...sessionHeaders(secret) },
+      body: input.body,
+      signal,
+    });
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 401) endSession(secret);
+    throw error;
+  }
+}
+
+/** The browser resolves dot segments even if they are percent-encoded, which would address another route. */
+function encodeSegment(value: string): string {
+  if (value !== '.' && value !== '..' && value !== '') return encodeURIComponent(value.toWellFormed());
+  throw new ApiError('invalid-argument', `a browser cannot send the name '${value}' in a URL`, 'use the CLI');
+}

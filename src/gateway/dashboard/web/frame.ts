@@ -1,0 +1,110 @@
+/** What surrounds every page: the navigation, the session, and the state of the connection. */
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { formatClock } from './format.ts';
+import { ApiError } from './http.ts';
+import { PAGES, type PageEntry } from './pages.ts';
+import { matchPath, path } from './router.ts';
+import { can, session, signOut } from './session.ts';
+import { connection, lastCut } from './stream.ts';
+import { isDark, switchTheme } from './theme.ts';
+import {
+  Button,
+  Card,
+  clearToasts,
+  closeDialog,
+  DialogHost,
+  describeError,
+  Empty,
+  ErrorNotice,
+  html,
+  Icon,
+  Logo,
+  Name,
+  Notice,
+  Page,
+  Toasts,
+} from './ui.ts';
+
+const isAllowed = ({ needs }: PageEntry) => needs === undefined || can(needs);
+
+export function Frame() {
+  const main = useRef<HTMLElement>(null);
+  const isFirstPage = useRef(true);
+  useLayoutEffect(() => {
+    // A new page starts at its top, for the eye and for the keyboard. After a load, the skip link comes first.
+    if (!isFirstPage.current) main.current!.focus({ preventScroll: true });
+    isFirstPage.current = false;
+    scrollTo(0, 0);
+    return closeDialog;
+  }, [path.value]);
+  useLayoutEffect(() => clearToasts, []);
+  const skip = (event: Event) => {
+    event.preventDefault();
+    main.current!.focus();
+  };
+  return html`<div class="frame">
+    <header class="sidebar">
+      <a class="skip-link button primary" href="#main" onClick=${skip}>Skip to content</a>
+      <a class="brand" href="#/"><${Logo} />Archipelago</a>
+      <${Navigation} />
+      <${SessionBox} />
+    </header>
+    <main id="main" ref=${main} tabindex="-1" aria-label="Content">
+      <${ConnectionNotice} />
+      <${CurrentPage} key=${path.value} />
+      <${Toasts} />
+    </main>
+    <${DialogHost} />
+  </div>`;
+}
+
+function Navigation() {
+  const section = `/${path.value.split('/')[1]}`;
+  return html`<nav aria-label="Main">
+    ${PAGES.filter(isAllowed).map(
+      ({ path, link }) =>
+        link &&
+        html`<a href="#${path}" aria-current=${path === section ? 'page' : undefined}>
+          <${Icon} name=${link.icon} />${link.text}
+        </a>`,
+    )}
+  </nav>`;
+}
+
+function SessionBox() {
+  return html`<div class="session">
+    <p class="grow"><${Name} text=${session.value?.name ?? ''} /> <span class="role">${session.value?.role}</span></p>
+    <${Button} kind="quiet" icon=${isDark.value ? 'sun' : 'moon'} onClick=${switchTheme}
+      label="Switch to the ${isDark.value ? 'light' : 'dark'} theme" />
+    <${Button} kind="quiet" icon="leave" label="Sign out" onClick=${signOut} />
+  </div>`;
+}
+
+function ConnectionNotice() {
+  if (connection.value !== 'cut' || lastCut.value === null) return null;
+  const { sinceMs, error } = lastCut.value;
+  return html`<div class="connection" role="alert">
+    <${Notice} tone="warning">
+      <strong>Connection lost. Reconnecting…</strong>
+      ${sinceMs !== null && ` This page shows the state at ${formatClock(sinceMs)}.`}
+      ${error instanceof ApiError && ` ${describeError(error)}`}
+    <//>
+  </div>`;
+}
+
+function CurrentPage() {
+  const [error, retry] = useErrorBoundary((thrown) => reportError(thrown));
+  if (error) return html`<${Page} title="This page has failed"><${ErrorNotice} error=${error} retry=${retry} /><//>`;
+  for (const page of PAGES) {
+    const parameters = matchPath(page.path, path.value);
+    if (parameters === null) continue;
+    if (isAllowed(page)) return html`<${page.view} ...${parameters} />`;
+    return deadEnd('Not permitted', `The role ${session.value?.role} cannot open this page.`);
+  }
+  return deadEnd('Page not found', 'The dashboard has no page at this address.');
+}
+
+function deadEnd(title: string, reason: string) {
+  const action = html`<${Button} href="#/">Go to the overview<//>`;
+  return html`<${Page} title=${title}><${Card}><${Empty} icon="info" title=${reason} action=${action} /><//><//>`;
+}

@@ -1,0 +1,28 @@
+/** The bounded histories that a tab keeps: load samples and events. */
+
+export const HISTORY_MS = 10 * 60_000;
+const MAX_SAMPLES = 700;
+/** Samples arrive each second. A longer pause than this is drawn as a gap. */
+const MAX_PAUSE_MS = 4000;
+export const MAX_EVENTS = 500;
+
+/** A null value marks the start of a period without data. */
+export interface Sample<Value> {
+  timeMs: number;
+  value: Value | null;
+}
+
+export function addSample<Value>(samples: readonly Sample<Value>[], timeMs: number, value: Value | null) {
+  // The second condition keeps the order if the clock was set back.
+  const kept = samples.filter((sample) => sample.timeMs > timeMs - HISTORY_MS && sample.timeMs < timeMs);
+  const last = kept.at(-1);
+  if (last !== undefined && timeMs - last.timeMs > MAX_PAUSE_MS) kept.push({ timeMs: last.timeMs + 1, value: null });
+  kept.push({ timeMs, value });
+  return kept.slice(-MAX_SAMPLES);
+}
+
+/** Returns the newest events of both lists, newest first, each once. Ids are decimal numbers that grow. */
+export function mergeEvents<Event extends { id: string }>(known: readonly Event[], added: readonly Event[]): Event[] {
+  const byId = new Map([...added, ...known].map((event) => [event.id, event]));
+  return [...byId.values()].sort((a, b) => Number(BigInt(b.id) - BigInt(a.id))).slice(0, MAX_EVENTS);
+}

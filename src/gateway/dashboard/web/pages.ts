@@ -1,0 +1,19 @@
+/** The pages of the dashboard, in the order of the navigation. */
+import type { OperationId } from '../../../api/admin.ts';
+import type { IconName } from './components/icon.ts';
+import type { View } from './html.ts';
+import { OverviewPage } from './pages/overview.ts';
+
+export interface PageEntry {
+  /** A segment `:name` becomes a property of the view. */
+  path: string;
+  view(parameters: never): View;
+  /** The entry in the navigation, if the page has one. */
+  link?: { text: string; icon: IconName };
+  /** The page is only for roles that may call this operation. */
+  needs?: OperationId;
+}
+
+export const PAGES: readonly PageEntry[] = [
+  { path: '/', view: OverviewPage, link: { text: 'Overview', icon: 'overview' } },
+];

@@ -1,0 +1,83 @@
+/** The page for a browser without a session, and the redemption of a one-time link. */
+import { signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { ApiError } from '../http.ts';
+import { replaceFragment } from '../router.ts';
+import { hasSessionEnded, signIn } from '../session.ts';
+import { ErrorNotice, Field, html, Logo, Notice, Snippet, type View } from '../ui.ts';
+
+const isSigningIn = signal(false);
+const failure = signal<unknown>(null);
+
+/** A one-time link is being redeemed. A stored session may belong to an earlier run of the server. */
+export const isRedeeming = signal(false);
+
+async function attempt(credential: Parameters<typeof signIn>[0]): Promise<void> {
+  failure.value = null;
+  isSigningIn.value = true;
+  await signIn(credential).catch((error: unknown) => {
+    failure.value = error;
+  });
+  isSigningIn.value = false;
+}
+
+/** Signs in with the code in the URL, if there is one, and removes it from the address bar and the history. */
+export async function redeemLink(): Promise<void> {
+  const code = new URLSearchParams(location.hash.slice(1)).get('code');
+  if (code === null || location.hash.startsWith('#/')) return;
+  replaceFragment('/');
+  isRedeeming.value = true;
+  await attempt({ code });
+  isRedeeming.value = false;
+}
+
+function submit(event: SubmitEvent): void {
+  event.preventDefault();
+  if (isSigningIn.value) return;
+  const token = String(new FormData(event.target as HTMLFormElement).get('token')).trim();
+  // A header cannot carry other characters.
+  if (/^[ -~]+$/.test(token)) void attempt({ token });
+  else failure.value = new ApiError('invalid-argument', 'this is not a token', 'copy it again, with nothing around it');
+}
+
+export function SignInPage() {
+  useEffect(() => {
+    document.title = 'Sign in · Archipelago';
+    document.querySelector('input')?.focus();
+    return () => {
+      failure.value = null;
+    };
+  }, []);
+  const notice =
+    failure.value === null
+      ? hasSessionEnded.value && html`<${Notice}>Your session has ended. Sign in again to continue.<//>`
+      : html`<${ErrorNotice} error=${failure.value} />`;
+  const takesLinks = document.getElementById('app')!.dataset['signIn'] === 'link';
+  return html`<main class="sign-in">
+    <p class="brand"><${Logo} />Archipelago</p>
+    <${takesLinks ? LinkHelp : TokenForm}><h1>Sign in</h1>${notice}<//>
+  </main>`;
+}
+
+function LinkHelp({ children }: { children: View }) {
+  return html`<div class="card card-body stack">
+    ${children}
+    <p>Press Enter in the terminal that runs <code>archipelago dashboard</code>, and open the link that it prints.</p>
+    <p class="muted">Each link works once. If the command has ended, start it again:</p>
+    <${Snippet} label="dashboard command" text="archipelago dashboard" />
+  </div>`;
+}
+
+function TokenForm({ children }: { children: View }) {
+  return html`<form class="card card-body stack" onSubmit=${submit}>
+      ${children}
+      <${Field} label="Token" name="token" type="password" required maxlength="4096" />
+      <button class="button primary" aria-disabled=${isSigningIn.value || undefined}>Sign in</button>
+    </form>
+    <div class="stack sign-in-help">
+      <p class="muted">No token? On a host of the cluster, this command opens the dashboard without one:</p>
+      <${Snippet} label="dashboard command" text="archipelago dashboard" />
+      <p class="muted">Or an admin creates one for you:</p>
+      <${Snippet} label="token command" text="archipelago token create NAME --role reader" />
+    </div>`;
+}
