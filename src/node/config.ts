@@ -212,6 +212,15 @@ const scrubSchema = z.strictObject({
     .describe('The rate limit for the reads of a scrub. Each read counts as at least 64 KiB'),
 });
 
+const metricsSchema = z.strictObject({
+  maxVolumes: z
+    .int()
+    .min(0)
+    .max(1_000)
+    .default(100)
+    .describe('The number of volumes for which this node exports their own series. The others are summed'),
+});
+
 export const memberSchema = z.strictObject({
   name: nodeName.describe("The member's node name"),
   peerId: z.string().min(1).describe('Its libp2p peer id'),
@@ -247,6 +256,7 @@ export const nodeFileSchema = z.strictObject({
   volume: volumeSchema.prefault({}),
   gc: gcSchema.prefault({}),
   scrub: scrubSchema.prefault({}),
+  metrics: metricsSchema.prefault({}),
   bootstrap: membersSchema
     .optional()
     .describe(

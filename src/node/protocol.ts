@@ -30,6 +30,7 @@ import type {
   LoadReport,
   RemovedVolume,
   Resize,
+  SeriesReport,
   VolumeStats,
 } from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
@@ -203,6 +204,7 @@ const PROCESS_METHODS = {
   avoidIndex: method<None>(ESSENTIAL),
   owned: method<None, { id: VolumeId; clients: number }[]>(ESSENTIAL),
   figures: method<None, DataStatistics>(QUERY),
+  volumeSeries: method<{ limit: number }, SeriesReport>(QUERY),
   /** With `keep`, attached clients continue at the next data process. */
   stopClients: method<{ keep: boolean }>(ESSENTIAL),
   close: method<None>(ESSENTIAL),

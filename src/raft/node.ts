@@ -230,6 +230,8 @@ export class RaftNode {
       return Promise.reject(error);
     }
     const result = this.proposals.add(command, options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    const { onProposalEnded } = this.options;
+    if (onProposalEnded) result.then(() => onProposalEnded(null), onProposalEnded);
     // The next pump submits it, so commands of the same event loop iteration share a batch.
     this.proposalsQueued = true;
     this.schedulePump();

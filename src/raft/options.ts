@@ -1,5 +1,5 @@
 /** Options and status types of `RaftNode`. */
-import type { Clock, Log, Prng } from '../base/index.ts';
+import type { ArchipelagoError, Clock, Log, Prng } from '../base/index.ts';
 import type { CoreOptions, NodeId, Role } from './core/types.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { RaftStorage } from './storage/storage.ts';
@@ -97,6 +97,8 @@ export interface RaftOptions {
   readonly onTermStarted?: (index: number, term: number, leader: NodeId | null) => void;
   /** Called with the latency of each synced write of entries or a vote. Must not throw. */
   readonly onSynced?: (elapsedMs: number) => void;
+  /** Called when a proposal of this member ends, with null if it was applied. Must not throw. */
+  readonly onProposalEnded?: (error: ArchipelagoError | null) => void;
   /**
    * Called once after a disk failure or a violated invariant. The member's state can no longer be trusted, and the
    * process should exit.

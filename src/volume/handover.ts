@@ -99,6 +99,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       await volume.whenAdmitting(SETTLE_TIMEOUT_MS);
       steps.ended('admitted');
       const pauseMs = steps.sinceMs('prepared');
+      context.meter?.handedOver(pauseMs);
       context.log.info(
         { volume: record.id, to: to.name, epoch: record.epoch, unsynced: sender.told, ...steps.tookMs },
         'handed over',

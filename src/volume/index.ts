@@ -17,7 +17,9 @@ export {
 export { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 export type { HandOverResult } from './handover.ts';
 export { NodeLease, OwnershipLease } from './lease.ts';
+export { BYTES, ELAPSED_MS, FAILED, REQUESTS } from './load/counters.ts';
 export { type LoadOrder, LoadSum, weightOf } from './load/rates.ts';
+export type { SeriesReport } from './load/series.ts';
 export { LOAD_WINDOW_MS, type LoadPending, type LoadQuery, type LoadReport } from './load/windows.ts';
 export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';

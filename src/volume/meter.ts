@@ -28,6 +28,8 @@ export interface IoStatistics {
   readonly oldestMs: number;
   /** Store latency only. A flush here includes all work that makes a client's flush durable. */
   readonly store: readonly TimingStatistics[];
+  /** How long I/O was paused by each handover from this process. */
+  readonly handoverPauses: TimingStatistics;
 }
 
 /** The start time that marks a free slot. */
@@ -38,6 +40,7 @@ export class IoMeter {
   private readonly clock: Clock;
   private readonly io = new Timings(IO_NAMES.length);
   private readonly store = new Timings(IO_NAMES.length);
+  private readonly handoverPauses = new Timings(1);
   private readonly bytes = new Float64Array(IO_NAMES.length);
   private readonly failures = new Float64Array(IO_NAMES.length * FAILURES.length);
   /** The submission time of each I/O in flight, by slot. The array grows to the peak number in flight. */
@@ -90,6 +93,10 @@ export class IoMeter {
     this.store.add(kind, this.clock.nowMs() - beganMs);
   }
 
+  handedOver(pauseMs: number): void {
+    this.handoverPauses.add(0, pauseMs);
+  }
+
   statistics(): IoStatistics {
     const oldest = this.beganMs.reduce((oldestMs, beganMs) => Math.min(oldestMs, beganMs), FREE);
     return {
@@ -101,6 +108,7 @@ export class IoMeter {
       waiting: this.beganMs.length - this.freeSlots,
       oldestMs: oldest === FREE ? 0 : this.clock.nowMs() - oldest,
       store: this.store.statistics(),
+      handoverPauses: this.handoverPauses.statistics()[0]!,
     };
   }
 

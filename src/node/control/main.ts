@@ -267,6 +267,7 @@ class ControlProcess {
       },
       onLoaded: (index) => node.events.recorder.loaded(index),
       onTermStarted: (index, term, leader) => node.events.recorder.termStarted(index, term, leader),
+      onProposalEnded: (error) => node.counts.proposalEnded(error),
       onSynced: (elapsedMs) => {
         node.counts.syncs.add(0, elapsedMs);
         node.diagnostics.logSynced(elapsedMs);
@@ -382,6 +383,7 @@ class ControlProcess {
       isReady: () => this.ready,
       store: () => this.store(),
       dataStatistics: () => child.request('figures', {}),
+      volumeSeries: () => child.request('volumeSeries', { limit: this.config.metrics.maxVolumes }),
       gatewayStatistics: () => this.objectGateway.statistics(),
     });
   }

@@ -118,6 +118,7 @@ export function serviceMethods(
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
     load: (query) => data().volumes.loads.windows.report(query),
+    volumeSeries: ({ limit }) => data().volumes.loads.series.scrape(limit),
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),
     collect: (cycle) => data().index.call('collect', cycle),
     stopCollecting: () => data().index.stopCollecting(),

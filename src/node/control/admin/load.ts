@@ -3,7 +3,7 @@ import type { LoadView, Output, VolumeRates } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { DEFAULT_LOAD_VOLUMES, MAX_LOAD_VOLUMES } from '../../../api/load.ts';
 import { pause, type VolumeId } from '../../../base/index.ts';
-import type { VolumeRecord } from '../../../registry/index.ts';
+import { isHidden, type VolumeRecord } from '../../../registry/index.ts';
 import {
   LOAD_WINDOW_MS,
   type LoadOrder,
@@ -61,7 +61,8 @@ class ClusterLoad {
     const ranked = [...sumByVolume(reports)].flatMap(([id, volume]) => {
       // Names and owners are current, and a volume that was removed during the window is left out.
       const record = this.cluster.registry.byId(id);
-      return record === null ? [] : { record, volume, weight: weightOf(volume.sum.totals, order) };
+      if (record === null || isHidden(record.name)) return [];
+      return { record, volume, weight: weightOf(volume.sum.totals, order) };
     });
     ranked.sort((a, b) => b.weight - a.weight || (a.record.name < b.record.name ? -1 : 1));
     return {

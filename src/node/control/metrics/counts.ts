@@ -1,5 +1,5 @@
 /** The event counters of the control process, for `/metrics`. */
-import { Timings } from '../../../base/index.ts';
+import { type ArchipelagoError, Timings } from '../../../base/index.ts';
 import type { RegistryChange } from '../../../registry/index.ts';
 
 export class ControlCounts {
@@ -9,6 +9,8 @@ export class ControlCounts {
   takeovers = 0;
   /** The fsync latency of the Raft log. */
   readonly syncs = new Timings(1);
+  /** The proposals of this node that have ended, by result. */
+  readonly proposals = { applied: 0, unavailable: 0, timeout: 0 };
   private readonly node: string;
 
   constructor(node: string) {
@@ -17,6 +19,11 @@ export class ControlCounts {
 
   leaderChanged(leader: string | null): void {
     if (leader !== null) this.leaderChanges++;
+  }
+
+  proposalEnded(error: ArchipelagoError | null): void {
+    if (error === null) this.proposals.applied++;
+    else this.proposals[error.code === 'timeout' ? 'timeout' : 'unavailable']++;
   }
 
   registryChanged(change: RegistryChange): void {

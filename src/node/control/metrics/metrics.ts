@@ -7,7 +7,7 @@ import type { AccountView } from '../../../api/admin.ts';
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
-import { FAILURES, IO_NAMES } from '../../../volume/index.ts';
+import { FAILURES, IO_NAMES, type SeriesReport } from '../../../volume/index.ts';
 import type { GatewayStatistics } from '../../objects/methods.ts';
 import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
@@ -18,6 +18,7 @@ import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
 import { scrubMetrics } from './scrub.ts';
+import { volumeMetrics } from './volumes.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
 const RESPONSE_TIMEOUT_MS = 1000;
@@ -32,7 +33,7 @@ export interface MetricSources {
   readonly version: string;
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<Registry, 'collection' | 'nodes' | 'scrub' | 'table' | 'volumes'>;
+  readonly registry: Pick<Registry, 'byId' | 'collection' | 'nodes' | 'scrub' | 'table' | 'volumes'>;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
@@ -44,6 +45,7 @@ export interface MetricSources {
   readonly store: () => Promise<NodeStatus['store']>;
   /** Fetches the statistics of the data process. */
   readonly dataStatistics: () => Promise<DataStatistics>;
+  readonly volumeSeries: () => Promise<SeriesReport>;
   /** Fetches the statistics of the object gateway. Returns null if this node runs none. */
   readonly gatewayStatistics: () => Promise<GatewayStatistics> | null;
 }
@@ -52,7 +54,7 @@ export interface MetricSources {
 interface RemoteValues {
   readonly store: NodeStatus['store'];
   /** Null if the data process did not respond in time. */
-  readonly data: DataStatistics | null;
+  readonly data: (DataStatistics & { readonly series: SeriesReport }) | null;
   /** The round-trip time to each node, or the timeout if it did not respond. */
   readonly roundTrips: readonly (readonly [node: string, elapsedMs: number])[];
   readonly accounts: readonly AccountView[];
@@ -88,7 +90,7 @@ export class NodeMetrics {
       ...this.ofNode(remote),
       ...this.ofRaft(),
       ...this.ofLinks(remote),
-      ...(data === null ? [] : ofIo(data)),
+      ...(data === null ? [] : [...ofIo(data), ...volumeMetrics(data.series, this.sources.registry)]),
       ...ofStore(remote),
       this.lostWrites(),
       ...gateway,
@@ -99,7 +101,7 @@ export class NodeMetrics {
   }
 
   private async fetchRemote(): Promise<RemoteValues> {
-    const { clock, links, node, store, dataStatistics, registry } = this.sources;
+    const { clock, links, node, store, dataStatistics, volumeSeries, registry } = this.sources;
     const others = links.memberNames().filter((name) => name !== node && links.isConnected(name));
     const roundTrip = async (name: string) => {
       const requestedMs = clock.nowMs();
@@ -107,9 +109,9 @@ export class NodeMetrics {
       await links.call(name, 'drainState', {}, RESPONSE_TIMEOUT_MS).catch(() => undefined);
       return [name, clock.nowMs() - requestedMs] as const;
     };
-    let data: DataStatistics | null = null;
-    const fetching = dataStatistics().then((statistics) => {
-      data = statistics;
+    let data: RemoteValues['data'] = null;
+    const fetching = Promise.all([dataStatistics(), volumeSeries()]).then(([statistics, series]) => {
+      data = { ...statistics, series };
     });
     const [space, roundTrips, accounts] = await Promise.all([
       store(),
@@ -139,8 +141,22 @@ export class NodeMetrics {
         'Volumes that this node took over from an owner that had not released them.',
         counts.takeovers,
       ),
-      ...(data === null ? [] : [gauge('nbd_clients', 'Attached NBD clients.', data.clients)]),
+      gauge('unclean_volumes', 'Volumes whose last owner failed, and that no node has taken over.', this.unclean()),
+      ...(data === null
+        ? []
+        : [
+            histogram('handover_pause_seconds', 'How long I/O was paused by handovers from this node.', [
+              { statistics: data.handoverPauses },
+            ]),
+            gauge('nbd_clients', 'Attached NBD clients.', data.clients),
+          ]),
     ];
+  }
+
+  private unclean(): number {
+    let count = 0;
+    for (const { owner, clean } of this.sources.registry.volumes()) if (owner === null && !clean) count++;
+    return count;
   }
 
   private ofRaft(): MetricFamily[] {
@@ -160,6 +176,11 @@ export class NodeMetrics {
       gauge('raft_term', 'The current Raft term.', term),
       counter('raft_leader_changes_total', 'Leader changes that this node has seen.', counts.leaderChanges),
       gauge('raft_applied_index', 'The index of the last Raft log entry that this node has applied.', appliedIndex),
+      counter(
+        'raft_proposals_total',
+        'Registry commands that this node has proposed.',
+        Object.entries(counts.proposals).map(([result, value]) => ({ value, labels: { result } })),
+      ),
       histogram('raft_log_sync_seconds', 'The fsync latency of the Raft log.', [
         { labels: {}, statistics: counts.syncs.statistics()[0]! },
       ]),

@@ -18,6 +18,8 @@ async function silence(_node: string, _method: string, _parameters: unknown, tim
   throw new ArchipelagoError('timeout', 'no answer');
 }
 
+const never = () => new Promise<never>(() => undefined);
+
 function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {}): NodeMetrics {
   const { registry } = story;
   return new NodeMetrics({
@@ -45,6 +47,7 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
     isReady: () => true,
     store: async () => ({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null, copyBehindMs: 0 }),
     dataStatistics: () => Promise.reject(new Error('no data process')),
+    volumeSeries: () => Promise.reject(new Error('no data process')),
     gatewayStatistics: () => null,
     ...sources,
   });
@@ -101,7 +104,7 @@ it("reports the registry's current GC statistics at each scrape", async () => {
 });
 
 it('completes although the data process and a peer are unresponsive', async () => {
-  const metrics = nodeMetrics(new RegistryHarness(), { dataStatistics: () => new Promise(() => undefined) });
+  const metrics = nodeMetrics(new RegistryHarness(), { dataStatistics: never, volumeSeries: never });
   const told = await values(metrics, 'archipelago_');
   expect(told).toMatchObject({
     data_process_up: 0,
@@ -111,14 +114,15 @@ it('completes although the data process and a peer are unresponsive', async () =
     'link_up{peer="c",process="control"}': 0,
   });
   expect(told['link_rtt_seconds{peer="b"}']).toBeGreaterThan(0.9);
-  expect(Object.keys(told).filter((name) => /^(io|nbd)_/.test(name))).toEqual([]);
+  expect(Object.keys(told).filter((name) => /^(io|nbd|volume|handover)_/.test(name))).toEqual([]);
 });
 
-it('counts takeovers and liveness epochs', async () => {
+it('counts takeovers, unclean volumes and liveness epochs', async () => {
   const story = new RegistryHarness();
   const counts = new ControlCounts('b');
   story.registry.onChange((change) => counts.registryChanged(change));
-  const metrics = nodeMetrics(story, { counts });
+  const links = { memberNames: () => [], isConnected: () => false, call: silence };
+  const metrics = nodeMetrics(story, { counts, links });
   story.startNode('a');
   story.startNode('b');
   const { id } = story.create('disk');
@@ -127,10 +131,13 @@ it('counts takeovers and liveness epochs', async () => {
   story.acquire(id, 'b');
   expect(counts.takeovers).toBe(0);
   story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
+  story.create('unused');
+  expect(await values(metrics, 'archipelago_')).toMatchObject({ unclean_volumes: 1 });
   story.acquire(id, 'b');
   story.startNode('a');
   expect(await values(metrics, 'archipelago_')).toMatchObject({
     takeovers_total: 1,
+    unclean_volumes: 0,
     'node_lives_total{node="a"}': 2,
     'node_lives_total{node="b"}': 1,
   });
