@@ -13,6 +13,7 @@ import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
 import { scrubOperations } from './scrub.ts';
+import { usageOperations } from './usage.ts';
 import { lockOperations, transferOperations, volumeOperations } from './volumes.ts';
 
 export type * from './accounts.ts';
@@ -24,12 +25,14 @@ export type * from './jobs.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
 export type * from './scrub.ts';
+export type * from './usage.ts';
 export type * from './volumes.ts';
 
 export const OPERATIONS = {
   ...volumeOperations,
   ...lockOperations,
   ...transferOperations,
+  ...usageOperations,
   ...gcOperations,
   ...objectIndexOperations,
   ...scrubOperations,

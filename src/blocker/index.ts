@@ -10,6 +10,7 @@ export { ObjectNames } from './object-names.ts';
 export { type PoolReport, RadosInspector } from './rados/inspect.ts';
 export { findKeyring } from './rados/keyring.ts';
 export { openRadosStore, type RadosStoreOptions } from './rados/store.ts';
+export type { SpaceMeter } from './space-meter.ts';
 export type {
   BlockObject,
   BlockStore,

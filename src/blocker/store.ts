@@ -21,6 +21,7 @@
  */
 import type { ArchipelagoError, Epoch, Generation, VolumeId } from '../base/index.ts';
 import type { BackupParts } from './backup-parts.ts';
+import type { SpaceMeter } from './space-meter.ts';
 import type { UploadGate } from './upload-gate.ts';
 
 /**
@@ -302,6 +303,8 @@ export interface BlockStore {
   readonly uploads?: UploadGate;
   /** Absent if the driver needs no reserve for metadata. */
   readonly indexReserve?: IndexReserve;
+  /** Absent if no other process can open the store. */
+  readonly meter?: SpaceMeter;
   /**
    * Makes this node the only one that may modify a volume's log, and returns the log's content. The new owner never
    * uses anything that a lower epoch can still write: changes made to the log under a lower epoch after this call has

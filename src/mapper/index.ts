@@ -24,3 +24,5 @@ export { type LostPage, PrunedTable, type PruneOptions } from './table/pruned-ta
 export { type SalvagedLog, salvageLog, sortChanges, type TableState } from './table/salvaged-log.ts';
 export { StoredTable } from './table/stored-table.ts';
 export type { Table } from './table/types.ts';
+export type { RegistryState, ScanProgress } from './usage/marking.ts';
+export { type GroupSpace, type SpaceReport, scanSpace, type VolumeSpace } from './usage/scan.ts';

@@ -2,7 +2,7 @@
  * The state machine that Raft replicates: volumes, snapshots, nodes and ownership. The same entries in the same order
  * produce byte-identical state on every node. Nothing here uses a clock or randomness.
  */
-import { ArchipelagoError, assert, type VolumeId, volumeIdIn } from '../base/index.ts';
+import { ArchipelagoError, assert, type Generation, type VolumeId, volumeIdIn } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
 import { type AppliedCommand, previousRecords } from './applied.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
@@ -94,6 +94,11 @@ export class Registry implements StateMachine {
   /** All lower ids are allocated or belong to an earlier incarnation. */
   get nextVolumeId(): VolumeId {
     return this.state.nextNumbers().nextVolumeId;
+  }
+
+  /** All lower generations are allocated or belong to an earlier incarnation. */
+  get nextGeneration(): Generation {
+    return this.state.nextNumbers().nextGeneration;
   }
 
   isUrgent(command: Uint8Array): boolean {

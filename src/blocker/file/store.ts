@@ -16,6 +16,7 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import { pageMissing, storeClosed } from '../errors.ts';
+import type { SpaceMeter } from '../space-meter.ts';
 import type {
   BlockObject,
   BlockStore,
@@ -48,6 +49,7 @@ import { usingReserve } from './reserve-files.ts';
 import { readLogDurably } from './settling.ts';
 import { onServer } from './shared-files.ts';
 import { type SmallReads, TimedReads } from './small-reads.ts';
+import { fileSpaceMeter } from './space-meter.ts';
 import { StallBackoff } from './stall-backoff.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
@@ -200,6 +202,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   readonly kind = 'file';
   readonly uploads?: UploadGate;
   readonly indexReserve?: IndexReserve;
+  readonly meter: SpaceMeter;
   private readonly parts: FileStoreParts;
   private readonly thread: LogThread | null;
   private readonly readers: ImmutableObjects;
@@ -220,6 +223,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     this.readers = new ImmutableObjects(parts);
     this.wholeBlocks = new WholeBlocks(parts);
     this.pageReads = new PageReads(parts);
+    this.meter = fileSpaceMeter(parts);
     const { reserve, clock } = parts;
     if (reserve === null) return;
     this.uploads = new UploadGate({ measure: () => reserve.space(), lagMs: 0, clock });

@@ -93,6 +93,8 @@ export interface NativeBinding {
   readAttribute(cluster: NativeCluster, slot: number, volume: number, attribute: number, into: Uint8Array): void;
   /** Completes with the size in bytes. */
   stat(cluster: NativeCluster, slot: number, kind: number, first: number, second: number): void;
+  /** Completes with the size without holes, or with EOPNOTSUPP if the pool or librados cannot report it. */
+  sumExtents(cluster: NativeCluster, slot: number, kind: number, first: number, second: number): void;
   /**
    * Completes with the number of names in the slot's text, one per line. `listing` is an id that the caller chooses. A
    * listing starts with its first call, and ends with a short batch or when `limit` is 0.

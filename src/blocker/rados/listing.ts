@@ -4,7 +4,8 @@ import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ObjectName, RemovalResult } from '../store.ts';
 import { BLOCK, BLOCKS_POOL, MAPS_POOL, PAGE } from './binding.ts';
 import type { RadosClient } from './client.ts';
-import { MISSING, radosError } from './errors.ts';
+import { radosError } from './errors.ts';
+import { storedBytes } from './space-meter.ts';
 import { removeObject } from './volume-log.ts';
 
 /** The number of concurrent removals. */
@@ -62,7 +63,6 @@ export async function* batchesOf(client: RadosClient, pool: number): AsyncGenera
   }
 }
 
-/** Reports the logical size of each object as the freed space, because RADOS does not report the allocated size. */
 export async function removeNames(
   client: RadosClient,
   kind: CollectedKind,
@@ -72,14 +72,10 @@ export async function removeNames(
   let count = 0;
   let bytes = 0;
   const removeOne = async ({ generation, index }: ObjectName): Promise<void> => {
-    const { result } = await client.call((cluster, slot, binding) =>
-      binding.stat(cluster, slot, type, generation, index),
-    );
-    if (result === MISSING) return;
-    if (result < 0) throw radosError(result, `looking up ${kind} ${generation}/${index}`);
-    if (!(await removeObject(client, type, generation, index))) return;
+    const stored = await storedBytes(client, type, generation, index);
+    if (stored === null || !(await removeObject(client, type, generation, index))) return;
     count++;
-    bytes += result;
+    bytes += stored;
   };
   for (let at = 0; at < names.length; at += PARALLEL) await Promise.all(names.slice(at, at + PARALLEL).map(removeOne));
   return { count, bytes };

@@ -7,6 +7,7 @@ import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.t
 import type { BackupParts } from '../backup-parts.ts';
 import { pageMissing } from '../errors.ts';
 import { ObjectCache } from '../object-cache.ts';
+import type { SpaceMeter } from '../space-meter.ts';
 import type {
   BlockObject,
   CollectedKind,
@@ -26,6 +27,7 @@ import { listLogs, listNames, removeNames } from './listing.ts';
 import { immutableObject, writeBlock } from './objects.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
+import { radosSpaceMeter } from './space-meter.ts';
 import { readStatusRecord, writeStatusRecord } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
 import { readHeader, readLog, readObject, removeLog, sealAndReadLog } from './volume-log.ts';
@@ -60,6 +62,7 @@ class RadosStore implements NodeStore {
   readonly kind = 'rados';
   readonly backups: BackupParts;
   readonly uploads: UploadGate;
+  readonly meter: SpaceMeter;
   private readonly space: () => Promise<PoolSpace>;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
@@ -77,6 +80,7 @@ class RadosStore implements NodeStore {
     this.client = client;
     this.superblocks = superblocks;
     this.backups = backupPartsIn(client);
+    this.meter = radosSpaceMeter(client, (volume) => this.readLog(volume));
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
     this.space = () => poolSpace(client, mapsPool, blocksPool);
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });

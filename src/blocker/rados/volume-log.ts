@@ -158,7 +158,7 @@ function mutateLog(
 }
 
 /** Returns the segments listed in a volume's header. The result is empty if there is no header or no list. */
-async function readList(client: RadosClient, volume: VolumeId): Promise<number[]> {
+export async function readList(client: RadosClient, volume: VolumeId): Promise<number[]> {
   const bytes = new Uint8Array(4 * MAX_SEGMENTS);
   const length = (await readAttribute(client, volume, SEGMENTS_ATTRIBUTE, bytes)) ?? 0;
   const view = viewOf(bytes);

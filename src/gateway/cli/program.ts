@@ -22,6 +22,7 @@ import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addShareCommands } from './share.ts';
 import { addSyncCommand } from './sync.ts';
 import { addTransferCommands } from './transfer-commands.ts';
+import { addUsageCommand } from './usage.ts';
 import { addVolumeCommands } from './volume.ts';
 
 export interface CliContext {
@@ -78,6 +79,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   const volume = addGroup(program, 'volume', 'Manage volumes, snapshots and clones');
   addVolumeCommands(volume, session);
   addTransferCommands(volume, session);
+  addUsageCommand(volume, session);
   addDiffCommand(volume, session);
   addHashCommand(volume, session);
   addMappingCommands(volume, session);

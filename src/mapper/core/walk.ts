@@ -57,7 +57,7 @@ export class PageWalk {
     if (page.level === null) expectRoot(page, decoded);
     else expectPosition(page, decoded, page.level, page.first);
     if (decoded instanceof Leaf) {
-      this.visitLeaf(decoded);
+      visitLeaf(decoded, (generation, index, block) => this.visitor.object(generation, index, block));
       return;
     }
     for (const [slot, child] of decoded.children.entries())
@@ -80,18 +80,18 @@ export class PageWalk {
     this.visitor.page(ref);
     this.waiting.push({ ...ref, level, first });
   }
+}
 
-  private visitLeaf(leaf: Leaf): void {
-    for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
-      const block = leaf.first + slot;
-      const value = leaf.get(slot);
-      if (value !== PARTIAL) {
-        this.visitor.object(value as Generation, leaf.objectIndex(slot), block);
-        continue;
-      }
-      const { generation, base, baseIndex } = leaf.partial(slot);
-      this.visitor.object(generation, block, block);
-      if (base !== 0) this.visitor.object(base, baseIndex, block);
+export function visitLeaf(leaf: Leaf, visit: WalkVisitor['object']): void {
+  for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
+    const block = leaf.first + slot;
+    const value = leaf.get(slot);
+    if (value !== PARTIAL) {
+      visit(value as Generation, leaf.objectIndex(slot), block);
+      continue;
     }
+    const { generation, base, baseIndex } = leaf.partial(slot);
+    visit(generation, block, block);
+    if (base !== 0) visit(base, baseIndex, block);
   }
 }

@@ -1,10 +1,10 @@
 /**
- * The scrub process runs one scrub, or hashes one snapshot. It reads the store directly and at a low priority, away
- * from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
+ * The scrub process runs one scrub or one space scan, or hashes one snapshot. It reads the store directly and at a low
+ * priority, away from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
  */
 import { join } from 'node:path';
 import { checkFileStore } from '../../blocker/index.ts';
-import { PageCache } from '../../mapper/index.ts';
+import { PageCache, type ScanProgress } from '../../mapper/index.ts';
 import {
   BLOCK_BYTES,
   HashmapPages,
@@ -22,6 +22,7 @@ import { IndexClient } from '../objects/index-client.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import { openStore } from '../open-store.ts';
 import { SCRUB_PARENT, type ScrubParentMethods, type ScrubProcessMethods } from './methods.ts';
+import { runSpaceScan } from './space-scan.ts';
 
 const NOTICE_MS = 250;
 
@@ -62,8 +63,13 @@ const handlers: Handlers<ScrubProcessMethods> = {
     }
     return { hash: merkle.digest(), isStored: usesIndex && pages.unstoredPages === 0 };
   },
+  async scanSpace(parameters) {
+    const { blockStore: store } = await open(parameters.config);
+    const report = throttled((progress: ScanProgress) => channel.notify('scanned', progress));
+    return runSpaceScan(parameters, { store, clock, request: channel.request, report });
+  },
 };
-const channel = new Channel<ScrubProcessMethods, ScrubParentMethods>(process, handlers, SCRUB_PARENT, clock);
+const channel: Channel<ScrubProcessMethods, ScrubParentMethods> = new Channel(process, handlers, SCRUB_PARENT, clock);
 
 lowerCpuPriority();
 

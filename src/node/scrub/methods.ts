@@ -1,8 +1,10 @@
 /** The RPC methods between a scrub process and the control process that has started it. */
 import type { VolumeId } from '../../base/index.ts';
+import type { StoreStatus } from '../../blocker/index.ts';
+import type { GroupSpace, RegistryState, ScanProgress, SpaceReport, VolumeSpace } from '../../mapper/index.ts';
 import type { SnapshotMap } from '../../objects/index.ts';
 import type { ScrubProgress, VolumeRecord } from '../../registry/index.ts';
-import { method } from '../../rpc/index.ts';
+import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { ESSENTIAL } from '../protocol.ts';
 
@@ -13,6 +15,14 @@ export interface SnapshotHash {
   readonly isStored: boolean;
 }
 
+/** The records or results of a space scan in one message. */
+export const SCAN_BATCH = 500;
+
+export interface ScanSummary extends Pick<SpaceReport, 'store' | 'isConsistent'> {
+  /** Null unless the scan covers the store. */
+  readonly status: StoreStatus | null;
+}
+
 /** A process serves one call. */
 export const SCRUB_PROCESS = {
   name: 'the scrub process',
@@ -20,6 +30,10 @@ export const SCRUB_PROCESS = {
     scrub: method<{ config: NodeConfig; from: ScrubProgress; hasIndex: boolean }, ScrubProgress['findings']>(ESSENTIAL),
     /** Without `usesIndex`, all hashes are computed and none is stored. */
     hash: method<{ config: NodeConfig; map: SnapshotMap; usesIndex: boolean }, SnapshotHash>(ESSENTIAL),
+    /** The volumes and groups precede the response, as calls of `measuredVolumes` and `measuredGroups`. */
+    scanSpace: method<{ config: NodeConfig; labelKeys: readonly string[]; coversStore: boolean }, ScanSummary>(
+      ESSENTIAL,
+    ),
   },
 };
 
@@ -28,9 +42,15 @@ export const SCRUB_PARENT = {
   methods: {
     /** See `ScrubOptions.volumes`. */
     volumes: method<{ from: VolumeId }, VolumeRecord[]>(ESSENTIAL),
-    /** These two are notices. They also show that the process is not stalled. */
+    /** Captures all records at one registry index, for `capturedRecords`. */
+    captureRegistry: method<None, Omit<RegistryState, 'records'> & { count: number }>(ESSENTIAL),
+    capturedRecords: method<{ from: number }, VolumeRecord[]>(ESSENTIAL),
+    measuredVolumes: method<VolumeSpace[]>(ESSENTIAL),
+    measuredGroups: method<{ key: string; batch: GroupSpace[] }>(ESSENTIAL),
+    /** These three are notices. They also show that the process is not stalled. */
     scrubbed: method<ScrubProgress>(ESSENTIAL),
     hashed: method<{ offset: number }>(ESSENTIAL),
+    scanned: method<ScanProgress>(ESSENTIAL),
   },
 };
 

@@ -5,6 +5,7 @@
 // operation, {slot, result} goes into a queue, and one wake-up of the main thread hands over all that has gathered by then. JavaScript runs
 // on no other thread. Whatever blocks runs on one of three threads of the cluster's own and completes through the same queue: one is for what
 // the OSDs have to answer (listing), one for connecting, looking up pools and shutting down, and one for commands to the monitors.
+// Extent maps have no asynchronous call, and use further threads, which start with the first request.
 //
 // Memory: what is written is copied by librados at submission. What is read goes straight into the caller's memory, which JavaScript keeps
 // alive, and does not move or detach, until the slot has completed; there is no time-out that would free it earlier.
@@ -18,6 +19,7 @@
 #include <cstring>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -27,6 +29,25 @@
 #include <vector>
 
 #include "node_api_subset.h"
+
+// Only the C++ interface of librados reports the extents of an object without reading its data. The same library exports it, but its header
+// is in another package. The symbols are weak, so that the binding also loads with a library that lacks them.
+namespace librados {
+inline namespace v14_2_0 {
+class IoCtx {
+ public:
+  __attribute__((weak, visibility("default"))) IoCtx();
+  __attribute__((weak, visibility("default"))) ~IoCtx();
+  __attribute__((weak, visibility("default"))) static void from_rados_ioctx_t(rados_ioctx_t pool, IoCtx& into);
+  __attribute__((weak, visibility("default"))) int mapext(const std::string& name, uint64_t offset, size_t length,
+                                                          std::map<uint64_t, uint64_t>& extents);
+
+ private:
+  // The library stores one pointer here. The rest is a margin.
+  void* state[8];
+};
+}  // namespace v14_2_0
+}  // namespace librados
 
 namespace {
 
@@ -55,6 +76,8 @@ constexpr const char* EPOCH_ATTRIBUTE = "epoch";
 constexpr const char* SEGMENTS_ATTRIBUTE = "segments";
 constexpr size_t NAME_BYTES = 48;
 constexpr int32_t POOL_IS_GONE = -ENXIO;
+constexpr size_t MAX_OBJECT_BYTES = 64 << 20;
+constexpr size_t MEASURING_THREADS = 8;
 
 struct Completed {
   uint32_t slot;
@@ -134,6 +157,8 @@ struct Cluster {
   Worker listing;
   Worker asking;
   Worker commanding;
+  // Empty until the first `sumExtents`.
+  std::deque<Worker> measuring;
   // Filled on a worker's thread before the slot completes, taken on the main thread after.
   std::deque<std::pair<uint32_t, std::string>> texts;
   // Only `listing` touches it, and `close` after that has nothing to do any more.
@@ -283,6 +308,12 @@ void epoch_bytes(uint64_t epoch, char* into) {
   for (int at = 0; at < 8; at++) into[at] = static_cast<char>(epoch >> (56 - 8 * at));
 }
 
+// Returns the result of an operation that librados has failed with ENOENT.
+int32_t missing_in(Cluster* cluster, rados_ioctx_t pool) {
+  char name[256];
+  return rados_pool_reverse_lookup(cluster->rados, rados_ioctx_get_id(pool), name, sizeof name) == -ENOENT ? POOL_IS_GONE : -ENOENT;
+}
+
 void completed_by_rados(rados_completion_t completion, void* argument) {
   auto* operation = static_cast<Operation*>(argument);
   int32_t result = rados_aio_get_return_value(completion);
@@ -295,11 +326,7 @@ void completed_by_rados(rados_completion_t completion, void* argument) {
   // JavaScript may give the slot to another operation as soon as this is called.
   if (result != -ENOENT) return cluster->complete(slot, result);
   // Of an object that is missing, and of a pool that is: two things that must not be taken for each other. Rare enough to look each time.
-  cluster->asking.later([=] {
-    char name[256];
-    const int found = rados_pool_reverse_lookup(cluster->rados, rados_ioctx_get_id(pool), name, sizeof name);
-    cluster->complete(slot, found == -ENOENT ? POOL_IS_GONE : -ENOENT);
-  });
+  cluster->asking.later([=] { cluster->complete(slot, missing_in(cluster, pool)); });
 }
 
 Operation* take_operation(Cluster* cluster, uint32_t slot, rados_ioctx_t pool) {
@@ -470,6 +497,40 @@ napi_value stat(napi_env env, napi_callback_info info) {
   Operation* operation = take_operation(cluster, slot, pool);
   operation->stat = true;
   submitted(operation, rados_aio_stat(pool, name, operation->completion, &operation->stat_size, &operation->stat_time));
+  return nullptr;
+}
+
+int32_t sum_extents_now(rados_ioctx_t pool, const std::string& name) {
+  // Without `volatile`, the compiler assumes that a member function exists.
+  const volatile auto map_extents = &librados::IoCtx::mapext;
+  if (map_extents == nullptr || &librados::IoCtx::from_rados_ioctx_t == nullptr) return -EOPNOTSUPP;
+  librados::IoCtx context;
+  librados::IoCtx::from_rados_ioctx_t(pool, context);
+  std::map<uint64_t, uint64_t> extents;
+  const int result = context.mapext(name, 0, MAX_OBJECT_BYTES, extents);
+  if (result < 0) return result;
+  uint64_t bytes = 0;
+  for (const auto& extent : extents) bytes += extent.second;
+  return static_cast<int32_t>(bytes);
+}
+
+// sumExtents(cluster, slot, kind, first, second): completes with the object's size without holes
+napi_value sum_extents(napi_env env, napi_callback_info info) {
+  Arguments arguments(env, info);
+  Cluster* cluster = arguments.cluster();
+  const uint32_t slot = arguments.slot(cluster);
+  const uint32_t kind = arguments.u32(2);
+  const uint64_t first = arguments.u64(3);
+  const uint64_t second = arguments.u64(4);
+  char name[NAME_BYTES];
+  REQUIRE(env, arguments.valid && make_name(name, kind, first, second), "sumExtents: wrong arguments");
+  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
+  REQUIRE(env, pool != nullptr, "sumExtents: not connected");
+  while (cluster->measuring.size() < MEASURING_THREADS) cluster->measuring.emplace_back().start();
+  cluster->measuring[slot % MEASURING_THREADS].later([cluster, slot, pool, object = std::string(name)] {
+    const int32_t result = sum_extents_now(pool, object);
+    cluster->complete(slot, result == -ENOENT ? missing_in(cluster, pool) : result);
+  });
   return nullptr;
 }
 
@@ -758,6 +819,7 @@ napi_value dispose(napi_env env, napi_callback_info info) {
   cluster->listing.end();
   cluster->asking.end();
   cluster->commanding.end();
+  for (auto& worker : cluster->measuring) worker.end();
   napi_remove_env_cleanup_hook(env, environment_ends, cluster);
   napi_release_threadsafe_function(cluster->wake, napi_tsfn_abort);
   napi_delete_reference(env, cluster->results_ref);
@@ -774,6 +836,7 @@ napi_value initialize(napi_env env, napi_value exports) {
       {"read", nullptr, read, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"readAttribute", nullptr, read_attribute, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"stat", nullptr, stat, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
+      {"sumExtents", nullptr, sum_extents, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"list", nullptr, list, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"monitorCommand", nullptr, monitor_command, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"takeText", nullptr, take_text, nullptr, nullptr, nullptr, napi_enumerable, nullptr},

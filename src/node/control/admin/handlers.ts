@@ -14,6 +14,7 @@ import { jobHandlers } from './jobs.ts';
 import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
 import { scrubHandlers } from './scrub.ts';
+import { usageHandlers } from './usage.ts';
 import { volumeHandlers } from './volumes.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions {
@@ -31,6 +32,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginImport: ({ body }) => imports.begin(body),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
+    ...usageHandlers(cluster, options.config),
     ...gcHandlers(cluster, options),
     ...jobHandlers(cluster),
     ...indexHandlers(cluster),

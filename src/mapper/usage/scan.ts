@@ -1,0 +1,149 @@
+/**
+ * A space scan: measures what each volume and snapshot, and each group of them, uses alone and what it shares. It only
+ * reads the store. If the store's items do not fit into memory, each of several passes covers a share of them.
+ */
+import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
+import { logOf } from '../../registry/generations.ts';
+import { isHidden, type VolumeRecord } from '../../registry/index.ts';
+import { Inventory, InventoryOverflow, type StoreShare } from './inventory.ts';
+import { type Footprint, Marking, type MarkingOptions } from './marking.ts';
+import { type SpaceUsage, tally } from './tally.ts';
+
+const MAX_PASSES = 1024;
+
+export interface SpaceScanOptions extends MarkingOptions {
+  /** The label keys by whose values volumes and snapshots are grouped. */
+  readonly labelKeys: readonly string[];
+  readonly memoryBytes: number;
+}
+
+export interface VolumeSpace extends SpaceUsage {
+  readonly id: VolumeId;
+  readonly logId: VolumeId;
+  /** True for the object index and the snapshots that it keeps. Their figures are 0. */
+  readonly isHidden: boolean;
+  /** Why the map cannot be read. The figures are too low then. */
+  problem: string | null;
+}
+
+export interface GroupSpace extends SpaceUsage {
+  /** Null for the volumes without the label. */
+  readonly value: string | null;
+  volumes: number;
+  /** A member whose map cannot be read. */
+  unreadableId: VolumeId | null;
+}
+
+/** Without `coversStore`, the last two figures are incomplete. */
+export interface StoreSpace extends SpaceUsage {
+  objectBytes: number;
+  unreferencedBytes: number;
+}
+
+/** The lists are sorted by exclusive bytes, then by shared bytes, in descending order. */
+export interface SpaceReport {
+  readonly volumes: VolumeSpace[];
+  /** In the order of `labelKeys`. */
+  readonly groups: GroupSpace[][];
+  readonly store: StoreSpace;
+  /** False if the passes found different volumes. The figures then mix several states of the cluster. */
+  readonly isConsistent: boolean;
+}
+
+export async function scanSpace(options: SpaceScanOptions): Promise<SpaceReport> {
+  const totals = new Totals(options.labelKeys);
+  const shares: StoreShare[] = [{ divisor: 1, remainder: 0 }];
+  for (let share = shares.pop(); share !== undefined; share = shares.pop()) {
+    const inventory = new Inventory(share, options.memoryBytes);
+    try {
+      const footprints = await new Marking(options, inventory).run();
+      const report = (done: number, total: number) => options.report({ done, total, unit: 'blocks' });
+      totals.add(footprints, await inventory.measure(options.meter, report));
+    } catch (error) {
+      if (!(error instanceof InventoryOverflow)) throw error;
+      shares.push(...halvesOf(share));
+    }
+  }
+  return totals.report();
+}
+
+function halvesOf({ divisor, remainder }: StoreShare): StoreShare[] {
+  if (divisor < MAX_PASSES)
+    return [remainder, remainder + divisor].map((each) => ({ divisor: 2 * divisor, remainder: each }));
+  throw new ArchipelagoError('no-space', 'the maps are too large for the memory of a space scan', {
+    hint: 'raise gc.memoryBytes in node.toml',
+  });
+}
+
+/** The sums over all passes. */
+class Totals {
+  private readonly volumes = new Map<VolumeId, VolumeSpace>();
+  private readonly groupings: Map<string, Map<string | null, GroupSpace>>;
+  private readonly store: StoreSpace = { exclusiveBytes: 0, sharedBytes: 0, objectBytes: 0, unreferencedBytes: 0 };
+  private isFirstPass = true;
+  private isConsistent = true;
+
+  constructor(labelKeys: readonly string[]) {
+    this.groupings = new Map(labelKeys.map((key) => [key, new Map()]));
+  }
+
+  add(footprints: readonly Footprint[], sizes: Float64Array): void {
+    const visible = footprints.filter(({ record }) => !isHidden(record.name));
+    const ofObjects = footprints.flatMap(({ record, sets }) => (isHidden(record.name) ? sets : []));
+    this.addRecords(footprints);
+    const { groups, sharedBytes, unusedBytes } = tally([...visible.map(({ sets }) => sets), ofObjects], sizes);
+    for (const [place, { record }] of visible.entries()) {
+      addUsage(this.volumes.get(logOf(record))!, groups[place]!);
+      this.store.exclusiveBytes += groups[place]!.exclusiveBytes;
+    }
+    this.store.sharedBytes += sharedBytes;
+    this.store.objectBytes += groups.at(-1)!.exclusiveBytes;
+    this.store.unreferencedBytes += unusedBytes;
+    for (const [key, totals] of this.groupings) {
+      const members = [...Map.groupBy(visible, ({ record }) => labelOf(record, key))];
+      const usages = tally([...members.map(([, each]) => each.flatMap(({ sets }) => sets)), ofObjects], sizes).groups;
+      for (const [place, [value, each]] of members.entries()) {
+        const total = totals.get(value) ?? { value, volumes: 0, exclusiveBytes: 0, sharedBytes: 0, unreadableId: null };
+        totals.set(value, total);
+        addUsage(total, usages[place]!);
+        total.volumes = each.length;
+        total.unreadableId ??= each.find(({ problem }) => problem !== null)?.record.id ?? null;
+      }
+    }
+  }
+
+  private addRecords(footprints: readonly Footprint[]): void {
+    const { volumes } = this;
+    const isSame = footprints.length === volumes.size && footprints.every(({ record }) => volumes.has(logOf(record)));
+    this.isConsistent &&= this.isFirstPass || isSame;
+    this.isFirstPass = false;
+    for (const { record, problem } of footprints) {
+      const [id, logId] = [record.id, logOf(record)];
+      const empty = { id, logId, isHidden: isHidden(record.name), exclusiveBytes: 0, sharedBytes: 0, problem };
+      const volume = volumes.get(logId) ?? empty;
+      volume.problem ??= problem;
+      volumes.set(logId, volume);
+    }
+  }
+
+  report(): SpaceReport {
+    const { store, isConsistent } = this;
+    const groups = [...this.groupings.values()].map((totals) => [...totals.values()].sort(largestFirst));
+    const volumes = [...this.volumes.values()].sort((a, b) => largestFirst(a, b) || a.id - b.id);
+    return { volumes, groups, store, isConsistent };
+  }
+}
+
+/** A key may be the name of a property of `Object.prototype`. */
+function labelOf({ labels }: VolumeRecord, key: string): string | null {
+  return Object.hasOwn(labels, key) ? labels[key]! : null;
+}
+
+function addUsage(total: SpaceUsage, { exclusiveBytes, sharedBytes }: SpaceUsage): void {
+  total.exclusiveBytes += exclusiveBytes;
+  total.sharedBytes += sharedBytes;
+}
+
+function largestFirst(a: SpaceUsage, b: SpaceUsage): number {
+  return b.exclusiveBytes - a.exclusiveBytes || b.sharedBytes - a.sharedBytes;
+}
