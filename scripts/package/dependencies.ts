@@ -22,7 +22,7 @@ const PLATFORM = `${process.platform}-${process.arch}`;
 export const NODE_BINARY = `node_modules/node-${PLATFORM}/bin/node`;
 
 const LICENSE_FILE = /^(licen[cs]e|copying|notice)/i;
-const RUNTIME_FILE = /\.([cm]?js|json|proto|wasm|node)$/;
+const RUNTIME_FILE = /\.([cm]?js|css|json|proto|wasm|node)$/;
 const DEVELOPMENT_DIRECTORY = /^(tests?|docs?|examples?|benchmarks?|coverage|include|share)$/;
 
 const allows = (list: string | string[] | undefined, value: string) =>

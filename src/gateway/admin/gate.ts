@@ -2,6 +2,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { hasRole, type Principal, type Role, SOCKET_CLIENT } from '../../api/roles.ts';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
+import { hasSessionHeader, type Sessions } from '../dashboard/sessions.ts';
 import type { Authenticator } from './authenticator.ts';
 
 declare module 'fastify' {
@@ -17,6 +18,7 @@ const MAX_COUNTED_ADDRESSES = 1024;
 export interface GateOptions {
   readonly log: Log;
   readonly authenticator: Authenticator;
+  readonly sessions: Sessions;
   /** Returns true for a request on the admin socket. */
   isLocal(request: FastifyRequest): boolean;
   /** Called for a request on TCP once its caller is authenticated. */
@@ -55,6 +57,8 @@ export class Gate {
   private async identify(request: FastifyRequest, reply: FastifyReply): Promise<Principal> {
     if (this.options.isLocal(request)) return SOCKET_CLIENT;
     const token = /^bearer +(.+)$/i.exec(request.headers.authorization ?? '')?.[1];
+    if (token === undefined && hasSessionHeader(request.headers))
+      return this.options.sessions.authenticate(request.headers, reply.raw);
     const principal = token === undefined ? null : await this.options.authenticator.authenticate(token);
     if (principal !== null) return principal;
     this.logRefusal(request);

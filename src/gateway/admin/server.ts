@@ -1,13 +1,16 @@
 /** The admin HTTP server: the routes of the contract, error responses, the audit log, probes and metrics. */
 
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { OPERATIONS } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, abbreviate, isLoopback, type Log } from '../../base/index.ts';
+import { ArchipelagoError, abbreviate, type Clock, isLoopback, type Log } from '../../base/index.ts';
+import { setProtectiveHeaders } from '../dashboard/responses.ts';
+import { Sessions } from '../dashboard/sessions.ts';
 import { listenOnTcp, listenOnUnix, type TcpListen, type TcpListener } from '../sockets/listeners.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
 import type { Authenticator } from './authenticator.ts';
+import { addDashboardRoutes } from './dashboard-routes.ts';
 import { Gate } from './gate.ts';
 import type { JobTable } from './job-table.ts';
 
@@ -30,6 +33,7 @@ export interface HttpServerOptions {
   metrics: { contentType: string; metrics(): Promise<string> };
   /** Returns true if this node has a lease. */
   isReady(): boolean;
+  clock: Clock;
   log: Log;
   version: string;
 }
@@ -54,7 +58,9 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   const dispatcher = new Dispatcher(options.handlers, options.jobs, options.log);
   const localRequests = new WeakSet<IncomingMessage>();
   let tcp: TcpListener | null = null;
+  const sessions = new Sessions(options.clock);
   const gate = new Gate({
+    sessions,
     log: options.log,
     authenticator: options.authenticator,
     isLocal: (request) => localRequests.has(request.raw),
@@ -88,11 +94,13 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   const document = openApiDocument(ROUTES, options.version);
   app.get('/v1/openapi.json', { config: { role: 'reader' } }, () => document);
   addProbes(app, options);
+  addDashboardRoutes(app, sessions, (request) => gate.principalOf(request));
   await app.ready();
 
   const servers: Server[] = [];
   const close = () => {
     options.jobs.stopAll();
+    sessions.endAll();
     return closeAll(app, servers);
   };
   try {
@@ -102,7 +110,11 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
         app.routing(request, response);
       }),
     );
-    tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, app.routing, options.log);
+    const serveTcp: RequestListener = (request, response) => {
+      setProtectiveHeaders(response);
+      app.routing(request, response);
+    };
+    tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, serveTcp, options.log);
     if (tcp !== null) servers.push(tcp.server);
     if (options.tcp !== null && !options.tcp.tls && !isLoopback(options.tcp.host)) {
       const { host, port } = options.tcp;

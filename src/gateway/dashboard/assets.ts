@@ -1,15 +1,15 @@
 /** Serves the page and its assets. They contain nothing about the cluster, and need no credential. */
 import { once } from 'node:events';
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { Worker } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Bundle } from './bundle.ts';
 import type { SignInMethod } from './page.ts';
 import { pathOf } from './responses.ts';
 
-export function isAssetRequest(request: IncomingMessage): boolean {
-  const path = pathOf(request);
-  return (request.method === 'GET' || request.method === 'HEAD') && (path === '/' || path.startsWith('/assets/'));
+export interface AssetResponse {
+  readonly headers: Readonly<Record<string, string | number>>;
+  readonly body: Uint8Array;
 }
 
 export class AssetServer {
@@ -21,27 +21,24 @@ export class AssetServer {
   }
 
   /** A request path is only ever a key of the bundle, and never reaches the file system. */
-  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async find(request: IncomingMessage): Promise<AssetResponse> {
     const { page, assets } = await this.load();
     const path = pathOf(request);
     if (path === '/') {
       const headers = { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': page.policy };
-      response.writeHead(200, { ...headers, 'content-length': Buffer.byteLength(page.html) }).end(page.html);
-      return;
+      return withLength(headers, Buffer.from(page.html));
     }
     const asset = assets.get(path);
     if (asset === undefined)
       throw new ArchipelagoError('not-found', 'the dashboard has no such file', { hint: 'reload the page' });
-    const isCompressed = acceptsGzip(request.headers['accept-encoding'] ?? '');
-    const body = isCompressed ? asset.gzipped : asset.plain;
-    response.writeHead(200, {
+    const headers = {
       'content-type': asset.type,
-      'content-length': body.length,
-      ...(isCompressed && { 'content-encoding': 'gzip' }),
       'cache-control': 'public, max-age=31536000, immutable',
       vary: 'accept-encoding',
-    });
-    response.end(body);
+    };
+    return acceptsGzip(request.headers['accept-encoding'] ?? '')
+      ? withLength({ ...headers, 'content-encoding': 'gzip' }, asset.gzipped)
+      : withLength(headers, asset.plain);
   }
 
   /** Builds the bundle on first use. After a failure, the next call tries again. */
@@ -62,6 +59,10 @@ async function buildInThread(signInMethod: SignInMethod): Promise<Bundle> {
   });
   const [bundle] = await once(worker, 'message');
   return bundle;
+}
+
+function withLength(headers: AssetResponse['headers'], body: Uint8Array): AssetResponse {
+  return { headers: { ...headers, 'content-length': body.length }, body };
 }
 
 function acceptsGzip(header: string): boolean {

@@ -1,82 +1,117 @@
-/** The browser sessions of one listener. They are kept in memory, and end with the process. */
+/**
+ * The browser sessions of one listener. They are kept in memory, and end with the process. The secret travels in a
+ * header. A cookie would also reach the object gateway on another port of the same host, which serves users' HTML.
+ */
+import type { IncomingHttpHeaders } from 'node:http';
+import type { Writable } from 'node:stream';
+import type { Principal } from '../../api/roles.ts';
+import type { SessionView } from '../../api/sessions.ts';
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
+import { requireSameOrigin } from './origin.ts';
+import { Unauthenticated } from './responses.ts';
 import { createSecret, digestOf } from './secrets.ts';
 
+const SESSION_HEADER = 'x-archipelago-session';
 export const SESSION_LIFETIME_MS = 24 * 3_600_000;
 /** A further sign-in ends the caller's oldest session, and never one of another caller. */
 export const MAX_SESSIONS_PER_CALLER = 64;
-export const MAX_SESSIONS = 4096;
+export const MAX_SESSIONS = 2048;
 
-export interface Caller {
-  readonly name: string;
-  readonly role: string;
-  /** When the caller's token expires, in ISO 8601. */
-  readonly expiresAt: string | null;
-}
-
-export interface Session<C extends Caller> {
+interface Session {
   readonly key: string;
-  readonly caller: C;
+  readonly principal: Principal;
   /** The Host header of the sign-in. The session is valid under no other name. */
   readonly host: string;
-  readonly expiresAtMs: number;
   /** Responses in flight, such as event streams. They are destroyed when the session ends. */
-  readonly responses: Set<{ destroy(): void }>;
+  readonly responses: Set<Writable>;
   readonly expiry: Timer;
 }
 
-export class Sessions<C extends Caller> {
-  readonly #clock: Clock;
-  readonly #isValid: (caller: C) => boolean;
-  /** In the order of their creation. */
-  readonly #sessions = new Map<string, Session<C>>();
+export function hasSessionHeader(headers: IncomingHttpHeaders): boolean {
+  return SESSION_HEADER in headers;
+}
 
-  /** `isValid` returns false once the caller's token has been revoked. */
-  constructor(clock: Clock, isValid: (caller: C) => boolean) {
+export class Sessions {
+  readonly #clock: Clock;
+  /** By the digest of the secret, oldest first. */
+  readonly #sessions = new Map<string, Session>();
+
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#isValid = isValid;
   }
 
-  create(caller: C, host: string): { secret: string; session: Session<C> } {
-    this.#makeRoom(caller);
+  /** The session has the caller's role, and is valid only as long as the caller's credential. */
+  create(caller: Principal, headers: IncomingHttpHeaders): SessionView {
+    requireSameOrigin(headers);
+    this.#evictFor(caller);
     const nowMs = this.#clock.wallMs();
     const tokenEndMs = caller.expiresAt === null ? Number.POSITIVE_INFINITY : Date.parse(caller.expiresAt);
-    const expiresAtMs = Math.min(nowMs + SESSION_LIFETIME_MS, tokenEndMs);
+    const endMs = Math.min(nowMs + SESSION_LIFETIME_MS, tokenEndMs);
+    const expiresAt = new Date(endMs).toISOString();
     const secret = createSecret();
-    const expiry = this.#clock.setTimer(Math.max(0, expiresAtMs - nowMs), () => this.end(session));
-    const session: Session<C> = { key: digestOf(secret), caller, host, expiresAtMs, responses: new Set(), expiry };
-    this.#sessions.set(session.key, session);
-    return { secret, session };
-  }
-
-  /** Returns null if the session is unknown or has ended. */
-  find(secret: string): Session<C> | null {
-    const session = this.#sessions.get(digestOf(secret));
-    if (session === undefined) return null;
+    const key = digestOf(secret);
     // Timers do not run while a laptop sleeps, so the wall clock is checked too.
-    if (this.#clock.wallMs() < session.expiresAtMs && this.#isValid(session.caller)) return session;
-    this.end(session);
-    return null;
+    const isValid = () => this.#sessions.has(key) && this.#clock.wallMs() < endMs && caller.isValid();
+    const session: Session = {
+      key,
+      principal: { ...caller, via: 'session', expiresAt, isValid },
+      host: hostOf(headers),
+      responses: new Set(),
+      expiry: this.#clock.setTimer(Math.max(0, endMs - nowMs), () => this.#end(session)),
+    };
+    this.#sessions.set(key, session);
+    return { secret, name: caller.name, role: caller.role, expiresAt };
   }
 
-  end(session: Session<C>): void {
+  /** Returns the principal of a request's session, or throws. The end of the session destroys `response`. */
+  authenticate(headers: IncomingHttpHeaders, response: Writable): Principal {
+    const { principal, responses } = this.#find(headers);
+    if (!response.destroyed) responses.add(response.once('close', () => responses.delete(response)));
+    return principal;
+  }
+
+  /** Ends the session of a request, but not that request's own response. */
+  signOut(headers: IncomingHttpHeaders, response: Writable): void {
+    const session = this.#find(headers);
+    session.responses.delete(response);
+    this.#end(session);
+  }
+
+  endAll(): void {
+    for (const session of this.#sessions.values()) this.#end(session);
+  }
+
+  #find(headers: IncomingHttpHeaders): Session {
+    requireSameOrigin(headers);
+    const session = this.#sessions.get(digestOf(String(headers[SESSION_HEADER] ?? '')));
+    if (!session?.principal.isValid()) {
+      if (session !== undefined) this.#end(session);
+      throw new Unauthenticated('the session has ended', 'sign in again');
+    }
+    if (session.host === hostOf(headers)) return session;
+    throw new ArchipelagoError('forbidden', 'the session was created under another host name', {
+      hint: 'sign in again under this name',
+    });
+  }
+
+  #end(session: Session): void {
     this.#sessions.delete(session.key);
     session.expiry.cancel();
     for (const response of session.responses) response.destroy();
   }
 
-  endAll(): void {
-    for (const session of this.#sessions.values()) this.end(session);
-  }
-
-  #makeRoom({ name }: C): void {
-    const own = [...this.#sessions.values()].filter(({ caller }) => caller.name === name);
-    if (own.length >= MAX_SESSIONS_PER_CALLER) this.end(own[0]!);
+  #evictFor({ name }: Principal): void {
+    const own = [...this.#sessions.values()].filter(({ principal }) => principal.name === name);
+    if (own.length >= MAX_SESSIONS_PER_CALLER) this.#end(own[0]!);
     if (this.#sessions.size < MAX_SESSIONS) return;
-    for (const session of this.#sessions.values()) if (!this.#isValid(session.caller)) this.end(session);
+    for (const session of this.#sessions.values()) if (!session.principal.isValid()) this.#end(session);
     if (this.#sessions.size < MAX_SESSIONS) return;
     throw new ArchipelagoError('unavailable', `this node has ${MAX_SESSIONS} dashboard sessions, which is its limit`, {
       hint: 'sign in at another node, or revoke unused tokens',
     });
   }
+}
+
+function hostOf({ host = '' }: IncomingHttpHeaders): string {
+  return host.toLowerCase();
 }

@@ -363,6 +363,7 @@ class ControlProcess {
       authenticator,
       metrics,
       isReady: () => this.ready,
+      clock: systemClock,
       log,
       version: VERSION,
     });

@@ -86,6 +86,7 @@ function describeUp(
     '',
     'Next steps:',
     ...(isDefault ? [] : [`  export ARCHIPELAGO_SOCKET=${quoted(cluster.nodes[0]!.adminSocket)}`]),
+    `  ${program} dashboard`,
     `  ${program} cluster status`,
     `  ${program} volume ls`,
     `  qemu-img info "$(${program} volume uri ${FIRST_VOLUME.name})"`,

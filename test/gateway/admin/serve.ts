@@ -70,6 +70,7 @@ export async function serve(options: ServeOptions = {}): Promise<Served> {
     }),
     metrics: { contentType: 'text/plain; version=0.0.4', metrics: async () => 'archipelago_up 1\n' },
     isReady: () => served.ready,
+    clock: systemClock,
     log: silentLog,
     version: '1.2.3',
     ...options,
