@@ -3,6 +3,7 @@ import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from 'node:h
 import { ArchipelagoError, assert, type Clock, type ErrorBody } from '../base/index.ts';
 import { type Contract, OPERATIONS, type OperationId, type Output, type StreamId } from './admin.ts';
 import { type Endpoint, socketEndpoint } from './endpoint.ts';
+import { onAbort } from './job.ts';
 import type { ClientInput, Operation } from './operation.ts';
 
 export type HttpMethod = 'GET' | 'POST' | 'DELETE';
@@ -112,6 +113,20 @@ export class AdminClient {
       request.destroy();
     };
     return { value: JSON.parse(line), lost: lost.signal, close };
+  }
+
+  /** Yields the text of the event stream until the node ends it. `follow-events.ts` parses it, and resumes. */
+  async *readEvents(after: string, signal: AbortSignal): AsyncGenerator<string> {
+    const request = this.#start(encodeRequest(OPERATIONS.followEvents, { query: { after } }));
+    onAbort(signal, () => request.destroy());
+    const response = await this.#guard(request, responseTo(request));
+    if (response.statusCode === 404) throw olderNode();
+    if (response.statusCode !== 200) decode(response, await this.#guard(request, readAll(response)), this.address);
+    try {
+      yield* response.setEncoding('utf8');
+    } catch (error) {
+      throw connectionError(error as Error, this.#endpoint, request.method);
+    }
   }
 
   /** Returns the parsed body of the response, or rejects with the node's error. */

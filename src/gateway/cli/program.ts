@@ -10,6 +10,7 @@ import { addCsiCommand } from './csi.ts';
 import { addDashboardCommand } from './dashboard.ts';
 import { addDiffCommand } from './diff.ts';
 import { addDoctorCommand } from './doctor.ts';
+import { addEventsCommand } from './events.ts';
 import { addGanetiCommands } from './ganeti.ts';
 import { addGcCommands } from './gc.ts';
 import { addGroup, type CliSession, jsonOption, nodeOptions } from './leaf.ts';
@@ -90,6 +91,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addRotateSecretCommand(cluster, session);
   addDashboardCommand(program, session);
   addDoctorCommand(program, session, handlers.doctor);
+  addEventsCommand(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);

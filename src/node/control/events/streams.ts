@@ -17,6 +17,8 @@ const MAX_STREAMS = 128;
 /** The interval at which the feeds, the quorum and the credentials are checked. */
 const TICK_MS = 1000;
 const KEEP_ALIVE_MS = 15_000;
+/** A client that shows live views must notice a dead connection sooner. */
+const FEED_KEEP_ALIVE_MS = 2000;
 /** A client that reads nothing for this long, although data is waiting, is disconnected. */
 const STALL_MS = 30_000;
 
@@ -35,7 +37,8 @@ interface Client {
   readonly feeds: { readonly name: FeedName; readonly feed: Feed; sent: Feed['latest'] }[];
   readonly isCaughtUp: () => boolean;
   isStale: boolean;
-  keepAliveAtMs: number;
+  /** The time of the last keep-alive message. */
+  keptAliveMs: number;
   /** Ends the client's wait for a change. */
   wake(): void;
 }
@@ -94,11 +97,11 @@ export class EventStreams {
       included.includes(name) ? { name, feed, sent: null } : [],
     );
     for (const { feed } of feeds) feed.join();
-    const keepAliveAtMs = clock.nowMs() + KEEP_ALIVE_MS;
+    const keptAliveMs = clock.nowMs();
     // No check has run while there was no client.
     if (this.clients.size === 0) this.quorum.isStale = false;
     const isCaughtUp = this.quorum.check();
-    const client = { principal, cursor, feeds, isCaughtUp, isStale: false, keepAliveAtMs, wake() {} };
+    const client = { principal, cursor, feeds, isCaughtUp, isStale: false, keptAliveMs, wake() {} };
     this.clients.add(client);
     this.timer ??= clock.setTimer(TICK_MS, this.tick);
     return client;
@@ -123,8 +126,9 @@ export class EventStreams {
   /** Returns the client's next messages, an empty list for a keep-alive comment, or null if nothing is due. */
   private take(client: Client): StreamMessage[] | null {
     const nowMs = this.options.clock.nowMs();
+    const keepAliveMs = client.feeds.length > 0 ? FEED_KEEP_ALIVE_MS : KEEP_ALIVE_MS;
     // The next tick would be too late.
-    const isKeepAliveDue = nowMs > client.keepAliveAtMs - TICK_MS;
+    const isKeepAliveDue = nowMs + TICK_MS > client.keptAliveMs + keepAliveMs;
     const messages = this.options.recorder().isFilling ? [] : client.cursor.take(client.isCaughtUp());
     const { isStale } = this.quorum;
     if (isStale !== client.isStale || (isStale && isKeepAliveDue)) messages.unshift(this.quorumNotice(isStale));
@@ -135,14 +139,14 @@ export class EventStreams {
       included.sent = feed.latest;
       messages.push({ name, data: feed.viewFor(feed.latest.value, client.principal) });
     }
-    if (isKeepAliveDue) client.keepAliveAtMs = nowMs + KEEP_ALIVE_MS;
+    if (isKeepAliveDue) client.keptAliveMs = nowMs;
     return messages.length > 0 || isKeepAliveDue ? messages : null;
   }
 
   private quorumNotice(isStale: boolean): StreamMessage {
     const { node } = this.options;
     const message = isStale
-      ? `Node ${node} cannot reach a quorum, so it may be missing events: resume on another node`
+      ? `Node ${node} cannot reach a quorum, so it may be missing events`
       : `Node ${node} has a quorum again`;
     return { name: isStale ? 'stale' : 'live', data: { message } satisfies StreamNotice };
   }

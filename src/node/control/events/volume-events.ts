@@ -47,11 +47,16 @@ const created = (how: string) =>
 const cloned = onVolume(({ volume: { name, originId, sizeBytes: size }, registry }) => {
   const origin = registry.byId(originId!)!;
   // A hidden snapshot backs a stored object.
-  if (!isVisible(origin))
-    return { type: 'volume.cloned', message: `Volume ${name} was cloned from an object`, details: { size } };
-  const message = `Volume ${name} was cloned from ${origin.name}`;
-  return { type: 'volume.cloned', message, volumes: [origin], details: { size } };
+  const volumes = isVisible(origin) ? [origin] : [];
+  const message = `Volume ${name} was cloned from ${volumes[0]?.name ?? 'an object'}`;
+  return { type: 'volume.cloned', message, volumes, details: { size } };
 });
+
+const clonedFromObject = onVolume(({ volume: { name, image, sizeBytes: size } }) => ({
+  type: 'volume.cloned',
+  message: `Volume ${name} was cloned from ${image === undefined ? 'an object' : `object ${image}`}`,
+  details: { size },
+}));
 
 const labelled = onVolume(({ volume, previous }) => {
   const [before, after] = [new Map(Object.entries(previous.labels)), new Map(Object.entries(volume.labels))];
@@ -107,11 +112,8 @@ export const VOLUME_EVENTS = {
   finishImport: created('imported'),
   clone: cloned,
   cloneForAccount: cloned,
-  cloneFile: onVolume(({ volume: { name, sizeBytes: size } }) => ({
-    type: 'volume.cloned',
-    message: `Volume ${name} was cloned from an object`,
-    details: { size },
-  })),
+  cloneFile: clonedFromObject,
+  cloneImage: clonedFromObject,
   snapshot: onVolume<'snapshot'>(({ volume, command, registry }) => {
     const source = registry.byId(command.id)!;
     const message = `Snapshot ${volume.name} was taken of ${source.name}`;
