@@ -78,7 +78,7 @@ daemonTest('every client sees each change once and in order, across the death of
   ];
   const cli = followByCli(cluster, '--after', start);
   const cliAtLeader = followByCli(cluster, '--after', start, '--node', leader);
-  await cluster.createVolume('first', '1M');
+  await cluster.createVolume('early', '1M');
   await eventually('both commands follow', () => cli.events.length > 0 && cliAtLeader.events.length > 0);
 
   const writers = startWriters(cluster);
@@ -108,7 +108,7 @@ daemonTest('every client sees each change once and in order, across the death of
   const created = createdNames(events);
   for (const names of writers.acknowledged) expect(created.filter((name) => names.includes(name))).toEqual(names);
   const existing = await cluster.json<{ name: string }[]>('volume', 'ls');
-  expect(['disk', ...created].sort()).toEqual(existing.map(({ name }) => name).sort());
+  expect(['first', 'disk', ...created].sort()).toEqual(existing.map(({ name }) => name).sort());
   expect(staying.messages).toEqual(
     expect.arrayContaining([
       expect.stringMatching(new RegExp(`^(${first}|${second}) became the leader in term \\d+$`)),
