@@ -177,6 +177,7 @@ describe('completion', () => {
         'node',
         'dashboard',
         'doctor',
+        'events',
         'gc',
         'scrub',
         'account',
