@@ -48,6 +48,17 @@ const clusterView = (z: Zod) =>
     }),
   });
 
+export type SummaryView = Infer<typeof summaryView>;
+const summaryView = (z: Zod) =>
+  z.object({
+    volumes: z.number(),
+    snapshots: z.number(),
+    provisionedBytes: z.number().describe('the sum of the sizes of all volumes, without snapshots'),
+    doubtful: z.number().describe('volumes and snapshots that are not served until an admin accepts them'),
+    lostWritesAt: timestamp(z).nullable().describe("when the store's disk was last found to have lost writes"),
+    gcSuspended: z.boolean().describe('the cluster was recovered, and `gc adopt` has not run yet'),
+  });
+
 export type BackupView = Infer<typeof backupView>;
 const backupView = (z: Zod) =>
   z.object({
@@ -72,6 +83,12 @@ export const clusterOperations = {
     summary: 'Show the cluster status from the view of this node; needs no quorum',
     role: 'reader',
     response: clusterView,
+  },
+  clusterSummary: {
+    route: 'GET /v1/cluster/summary',
+    summary: 'Show totals over all volumes from the view of this node; needs no quorum',
+    role: 'reader',
+    response: summaryView,
   },
   identity: {
     route: 'GET /v1/node',

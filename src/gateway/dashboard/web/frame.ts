@@ -1,11 +1,12 @@
 /** What surrounds every page: the navigation, the session, and the state of the connection. */
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { formatClock } from './format.ts';
+import { assessHealth } from './health.ts';
 import { ApiError } from './http.ts';
 import { PAGES, type PageEntry } from './pages.ts';
 import { matchPath, path } from './router.ts';
 import { can, session, signOut } from './session.ts';
-import { connection, lastCut } from './stream.ts';
+import { cluster, connection, isLagging, lastCut } from './stream.ts';
 import { isDark, switchTheme } from './theme.ts';
 import {
   Button,
@@ -51,6 +52,7 @@ export function Frame() {
     </header>
     <main id="main" ref=${main} tabindex="-1" aria-label="Content">
       <${ConnectionNotice} />
+      ${path.value !== '/' && html`<${OutageNotice} />`}
       <${CurrentPage} key=${path.value} />
       <${Toasts} />
     </main>
@@ -89,6 +91,16 @@ function ConnectionNotice() {
       ${sinceMs !== null && ` This page shows the state at ${formatClock(sinceMs)}.`}
       ${error instanceof ApiError && ` ${describeError(error)}`}
     <//>
+  </div>`;
+}
+
+/** Explains on other pages why their requests fail or wait. */
+function OutageNotice() {
+  const state = { connection: connection.value, isLagging: isLagging.value, cluster: cluster.value };
+  const [{ tone, title, detail }] = assessHealth({ ...state, scrub: null, summary: null, nowMs: 0 });
+  if (tone !== 'danger') return null;
+  return html`<div class="outage">
+    <${Notice} tone="danger"><strong>${title}:</strong> ${detail} <a href="#/">Show the next step</a><//>
   </div>`;
 }
 

@@ -1,13 +1,17 @@
 /** Runs one request at a time, and turns a burst of demands into few requests. It needs no browser. */
 
-/** The pause between the end of a request and the start of the next one that an event demands. */
+/** The shortest pause between the end of a request and the start of the next one that an event demands. */
 export const PAUSE_MS = 500;
+/** The pause after a slow request is this multiple of its duration, so that a page cannot keep a node busy. */
+const PAUSE_FACTOR = 10;
+const MAX_PAUSE_MS = 3000;
 export const RETRY_MS = 5000;
 
 export interface RefresherOptions<Data> {
   fetch(signal: AbortSignal): Promise<Data>;
   onData(data: Data): void;
   onError(error: unknown): void;
+  nowMs(): number;
   setTimer(delayMs: number, callback: () => void): () => void;
   /** While this returns false, no request starts. The owner must call `demand` when that ends. */
   isActive(): boolean;
@@ -40,6 +44,7 @@ export class Refresher<Data> {
     const request = new AbortController();
     this.#request = request;
     this.#isDemanded = false;
+    const startMs = this.#options.nowMs();
     let nextMs = this.#options.everyMs;
     try {
       const data = await this.#options.fetch(request.signal);
@@ -50,7 +55,7 @@ export class Refresher<Data> {
       this.#options.onError(error);
       if (!isFinal(error)) nextMs = RETRY_MS;
     }
-    if (!request.signal.aborted) this.#pause(nextMs);
+    if (!request.signal.aborted) this.#pause(this.#options.nowMs() - startMs, nextMs);
   }
 
   stop(): void {
@@ -58,14 +63,15 @@ export class Refresher<Data> {
     this.#cancel();
   }
 
-  #pause(nextMs: number | undefined): void {
+  #pause(durationMs: number, nextMs: number | undefined): void {
+    const pauseMs = Math.min(MAX_PAUSE_MS, Math.max(PAUSE_MS, PAUSE_FACTOR * durationMs));
     const { setTimer } = this.#options;
     this.#request = null;
     this.#isPausing = true;
-    this.#cancelTimer = setTimer(PAUSE_MS, () => {
+    this.#cancelTimer = setTimer(pauseMs, () => {
       this.#isPausing = false;
       if (this.#isDemanded) this.demand();
-      else if (nextMs !== undefined) this.#cancelTimer = setTimer(Math.max(0, nextMs - PAUSE_MS), () => this.demand());
+      else if (nextMs !== undefined) this.#cancelTimer = setTimer(Math.max(0, nextMs - pauseMs), () => this.demand());
     });
   }
 

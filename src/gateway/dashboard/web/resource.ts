@@ -1,7 +1,7 @@
 /** Loads data for a view, and keeps it current. */
 import { signal } from '@preact/signals';
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
-import { setTimer } from './clock.ts';
+import { nowMs, setTimer } from './clock.ts';
 import { Refresher } from './refresher.ts';
 import { generation, onEvent } from './stream.ts';
 import type { EventView } from './views.ts';
@@ -47,6 +47,7 @@ export function useResource<Data>(
       onError: (error) => {
         state.value = { data: state.value.isPrevious ? undefined : state.value.data, error, isPrevious: false };
       },
+      nowMs,
       setTimer,
       isActive: () => isVisible.peek(),
       everyMs: options.everyMs,

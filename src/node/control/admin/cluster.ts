@@ -12,6 +12,7 @@ import type { Invitations } from '../membership/invitations.ts';
 import type { MemberOperations } from '../membership/member-operations.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { Diagnostics } from './diagnostics.ts';
+import { summarize } from './summary.ts';
 
 export interface ClusterOptions {
   readonly config: NodeConfig;
@@ -27,6 +28,7 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
   const { config, raft, invitations, members, diagnostics } = options;
   return {
     clusterStatus: () => clusterStatus(cluster, options),
+    clusterSummary: () => summarize(registry),
     identity: async () => ({ name: cluster.node, clusterId: config.clusterId }),
     diagnostics: () => diagnostics.view(),
     async backup() {

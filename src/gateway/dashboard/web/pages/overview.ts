@@ -1,7 +1,50 @@
 /** The first page: health, capacity, load and current activity. */
-import { load, loadHistory } from '../stream.ts';
-import { html, LoadCharts, Page } from '../ui.ts';
+import { computed } from '@preact/signals';
+import { api } from '../api.ts';
+import { useResource } from '../resource.ts';
+import { connection, load, loadHistory } from '../stream.ts';
+import { Badge, html, LoadCharts, Page } from '../ui.ts';
+import { Activity, RecentEvents } from './overview/activity.ts';
+import { FirstSteps } from './overview/first-steps.ts';
+import { Capacity, Health } from './overview/status.ts';
+import { BusiestVolumes, Nodes } from './overview/tables.ts';
+
+/** The events that can change the summary of the volumes. */
+const SUMMARY_EVENTS = /^(volume\.(?!acquired|migrated|takenOver|released|opened|closed)|cluster\.|gc\.resumed)/;
+/** A running scrub reports damage without an event. */
+const SCRUB_INTERVAL_MS = 60_000;
+
+const CONNECTION_BADGES = {
+  connecting: ['neutral', 'Connecting'],
+  live: ['info', 'Live'],
+  cut: ['neutral', 'Not live'],
+} as const;
 
 export function OverviewPage() {
-  return html`<${Page} title="Overview"><${LoadCharts} samples=${loadHistory.value} stale=${load.value === null} /><//>`;
+  const summary = useResource((signal) => api('clusterSummary', {}, signal), [], {
+    refreshOn: ({ type }) => SUMMARY_EVENTS.test(type),
+  });
+  const scrub = useResource((signal) => api('scrubStatus', {}, signal), [], {
+    refreshOn: 'scrub.',
+    everyMs: SCRUB_INTERVAL_MS,
+  });
+  const [tone, state] = CONNECTION_BADGES[connection.value];
+  const isNew = summary.data?.volumes === 0 && summary.data.snapshots === 0;
+  return html`<${Page} title="Overview" badges=${html`<${Badge} tone=${tone}>${state}<//>`}>
+    <div class="overview">
+      <${Health} summary=${summary} scrub=${scrub} />
+      <${Capacity} summary=${summary.data} />
+    </div>
+    ${isNew ? html`<${FirstSteps} />` : html`<${Charts} />`}
+    <div class="overview">
+      <div class="overview-column">${!isNew && html`<${BusiestVolumes} />`}<${Nodes} /></div>
+      <div class="overview-column"><${Activity} /><${RecentEvents} /></div>
+    </div>
+  <//>`;
+}
+
+const isLoadStale = computed(() => load.value === null);
+
+function Charts() {
+  return html`<${LoadCharts} samples=${loadHistory.value} stale=${isLoadStale.value} />`;
 }

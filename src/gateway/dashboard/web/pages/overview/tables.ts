@@ -1,0 +1,89 @@
+/** The cards of the busiest volumes and of the nodes. Both are rendered again with each load sample. */
+import type { NodeView, Rates, VolumeRates } from '../../../../../api/admin.ts';
+import { formatCount, formatLatency, formatList, formatRate, formatThroughput, plural } from '../../format.ts';
+import { cluster, connection, load } from '../../stream.ts';
+import { Badge, Button, Card, type Column, Empty, html, meanLatencyMs, Name, Status, Table } from '../../ui.ts';
+
+const MAX_VOLUMES = 6;
+const MAX_NODES = 8;
+
+function rateColumns<Row>(ratesOf: (row: Row) => Rates | undefined): Column<Row>[] {
+  const cell = (format: (rates: Rates) => string) => (row: Row) => {
+    const rates = ratesOf(row);
+    return rates === undefined ? '–' : format(rates);
+  };
+  return [
+    { header: 'IOPS', kind: 'number', cell: cell((rates) => formatRate(rates.readIops + rates.writeIops)) },
+    {
+      header: 'Throughput',
+      kind: 'number',
+      hide: 'narrow',
+      cell: cell((rates) => formatThroughput(rates.readBytesPerSecond + rates.writeBytesPerSecond)),
+    },
+    { header: 'Latency', kind: 'number', cell: cell((rates) => formatLatency(meanLatencyMs(rates))) },
+  ];
+}
+
+const VOLUME_COLUMNS: Column<VolumeRates>[] = [
+  { header: 'Volume', kind: 'main', cell: ({ id, name }) => html`<${Name} text=${name} href="#/volumes/${id}" />` },
+  { header: 'Owner', cell: ({ owner }) => html`<${Name} text=${owner ?? '–'} />` },
+  { header: 'Clients', kind: 'number', hide: 'narrow', cell: ({ clients }) => formatCount(clients) },
+  ...rateColumns((volume: VolumeRates) => volume),
+];
+
+export function BusiestVolumes() {
+  const view = load.value;
+  const empty =
+    view === null
+      ? html`<${Empty} title=${connection.value === 'cut' ? 'The load is unknown' : 'Measuring…'} />`
+      : html`<${Empty} icon="volume" title="No client is attached">
+          The page of each volume has the commands that connect QEMU, libvirt or a host to it.
+        <//>`;
+  const actions = html`<${Button} kind="quiet" small href="#/volumes">All volumes<//>`;
+  return html`<${Card} title="Busiest volumes" actions=${actions} flush>
+    <${Table} label="Busiest volumes" columns=${VOLUME_COLUMNS} rows=${view?.volumes.slice(0, MAX_VOLUMES) ?? []}
+      rowKey=${({ id }: VolumeRates) => id} empty=${empty} />
+    ${
+      view !== null &&
+      view.missing.length > 0 &&
+      html`<p class="card-footer">The load figures lack the clients of ${formatList(view.missing)}.</p>`
+    }
+  <//>`;
+}
+
+function nodeState({ up, lease }: NodeView) {
+  if (connection.value !== 'live') return html`<${Status} tone="neutral">Unknown<//>`;
+  if (!up) return html`<${Status} tone="danger">Down<//>`;
+  return lease ? html`<${Status} tone="good">Up<//>` : html`<${Status} tone="warning">No lease<//>`;
+}
+
+export function Nodes() {
+  const { nodes = [], leader, quorum } = cluster.value ?? {};
+  const rates = new Map(load.value?.nodes.map((node) => [node.name, node]));
+  const role = ({ name, role, up }: NodeView) =>
+    name === leader && quorum && up
+      ? html`<${Badge} tone="info">Leader<//>`
+      : role === 'learner' && html`<${Badge}>Learner<//>`;
+  const [iops, throughput, latency] = rateColumns(({ name }: NodeView) => rates.get(name));
+  const columns: Column<NodeView>[] = [
+    {
+      header: 'Node',
+      kind: 'main',
+      cell: (node) => html`<div class="row"><${Name} text=${node.name} />${role(node)}</div>`,
+    },
+    { header: 'State', cell: nodeState },
+    { header: 'Volumes', kind: 'number', cell: ({ volumes }) => formatCount(volumes) },
+    iops!,
+    throughput!,
+    { ...latency!, hide: 'narrow' },
+  ];
+  // In a large cluster, the nodes that need attention come first.
+  const omitted = nodes.length - MAX_NODES;
+  const rows = omitted > 0 ? nodes.toSorted((a, b) => Number(a.lease) - Number(b.lease)) : nodes;
+  const actions = html`<${Button} kind="quiet" small href="#/nodes">All nodes<//>`;
+  return html`<${Card} title="Nodes" actions=${actions} flush>
+    <${Table} label="Nodes" columns=${columns} rows=${rows.slice(0, MAX_NODES)} rowKey=${({ name }: NodeView) => name}
+      empty=${html`<${Empty} title="The nodes are unknown" />`} />
+    ${omitted > 0 && html`<p class="card-footer">And ${plural(omitted, 'more node')}.</p>`}
+  <//>`;
+}
