@@ -300,7 +300,14 @@ export const volumeOperations = {
     summary: 'Show the NBD URI of a volume or snapshot',
     role: 'reader',
     params: nameOnly,
-    query: (z) => z.strictObject({ node: nodeName(z).optional().describe('default: the responding node') }),
+    query: (z) =>
+      z.strictObject({
+        node: nodeName(z).optional().describe('default: the responding node'),
+        format: z
+          .enum(['uri', 'qemu', 'libvirt', 'ganeti'])
+          .optional()
+          .describe("return this program's configuration as `uri`, as `volume uri --format` does"),
+      }),
     response: (z) =>
       z.object({
         uri: z.string(),

@@ -7,7 +7,7 @@ import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } f
 import { printDiagnostic } from '../../terminal/output.ts';
 import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
 import { appearance, visible } from '../../terminal/text.ts';
-import { ATTACH_FORMATS, type AttachFormat, attachText } from './attaching.ts';
+import { ATTACH_FORMATS, type AttachFormat, attachText } from '../nbd/attaching.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
 import {

@@ -1,6 +1,6 @@
 /** QEMU accepts what `volume uri --format` prints, whatever a name contains. */
 import { expect, it } from 'vitest';
-import { attachText } from '../../../src/gateway/cli/attaching.ts';
+import { attachText } from '../../../src/gateway/nbd/attaching.ts';
 import { requireTools } from '../../support/tools.ts';
 import { RamVolume } from '../nbd/ram-device.ts';
 import { run, serve } from '../nbd/support.ts';

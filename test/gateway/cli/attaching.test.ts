@@ -1,6 +1,6 @@
 /** The output of `volume uri --format` is valid for its target program, for any volume name. */
 import { expect, it } from 'vitest';
-import { attachText } from '../../../src/gateway/cli/attaching.ts';
+import { attachText } from '../../../src/gateway/nbd/attaching.ts';
 import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
 
 const NAME = `o'neil, "ö" & <co>`;

@@ -3,6 +3,7 @@ import type { Output, VolumeView } from '../../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { startJob } from '../../../api/job.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
+import { attachText } from '../../../gateway/nbd/attaching.ts';
 import { ACCOUNT_LABEL, type Command, checkSize, type VolumeRecord } from '../../../registry/index.ts';
 import { refuseClients } from '../../../volume/index.ts';
 import type { NodeConfig } from '../../config.ts';
@@ -61,10 +62,12 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     async volumeUri({ name, query }) {
       const record = await cluster.find(name);
       const { nbdSocket } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
+      // Below level 3, a node may not accept an id as the export name.
+      const uri = nbdUri(registry.level >= 3 ? name : record.name, nbdSocket);
+      const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
       return {
-        // Below level 3, a node may not accept an id as the export name.
-        uri: nbdUri(registry.level >= 3 ? name : record.name, nbdSocket),
-        reconnectSeconds: Math.ceil(config.ioTimeoutMs / 1000),
+        uri: attachText(query.format ?? 'uri', uri, reconnectSeconds),
+        reconnectSeconds,
         id: String(record.id),
         labels: { ...record.labels },
       };
