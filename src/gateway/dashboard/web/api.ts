@@ -8,6 +8,8 @@ import type { JobView } from './views.ts';
 
 export { ApiError };
 
+const READ_TIMEOUT_MS = 30_000;
+
 type JobId = { [Id in OperationId]: Contract[Id] extends { kind: 'job' } ? Id : never }[OperationId];
 
 /** The input may be omitted if the operation requires none. */
@@ -46,6 +48,8 @@ async function call(
       headers: { ...headers, ...sessionHeaders(secret) },
       body: input.body,
       signal,
+      // A job or a change, such as a migration, may take long.
+      timeoutMs: method === 'GET' && OPERATIONS[id].kind !== 'job' ? READ_TIMEOUT_MS : null,
     });
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) endSession(secret);

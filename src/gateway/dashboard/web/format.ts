@@ -98,10 +98,10 @@ export function sentence(text: string): string {
   return /[.!?]$/.test(capitalized) ? capitalized : `${capitalized}.`;
 }
 
-/** Parses 10G, 1.5 GiB or 4096. Units are powers of 1024, as in the CLI. Returns null for anything else. */
+/** Parses what the CLI accepts: bytes, or a whole number with K, M, G, T or P. Returns null for anything else. */
 export function parseSize(text: string): number | null {
-  const match = /^(\d+(?:\.\d+)?) *(?:([KMGTP])(?:i?B)?|B)?$/i.exec(text.trim());
+  const match = /^(\d+)([KMGTP]?)$/i.exec(text.trim());
   if (match === null) return null;
-  const bytes = Number(match[1]) * 1024 ** (match[2] ? 'KMGTP'.indexOf(match[2].toUpperCase()) + 1 : 0);
+  const bytes = Number(match[1]) * 1024 ** ['', ...'KMGTP'].indexOf(match[2]!.toUpperCase());
   return Number.isSafeInteger(bytes) ? bytes : null;
 }

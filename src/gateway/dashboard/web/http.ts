@@ -1,9 +1,6 @@
 /** Requests to the admin API, and their errors. */
 import { setTimer } from './clock.ts';
 
-/** Changes have no timeout, because a migration or a check may take long. */
-const READ_TIMEOUT_MS = 30_000;
-
 export class ApiError extends Error {
   /** The API's error code; `unreachable` if no response arrived. */
   readonly code: string;
@@ -30,7 +27,7 @@ export interface HttpRequest {
 
 /** Returns the parsed body of a successful response, or rejects with an `ApiError`. */
 export async function requestJson(request: HttpRequest): Promise<unknown> {
-  const { method, path, headers = {}, body, signal, timeoutMs = method === 'GET' ? READ_TIMEOUT_MS : null } = request;
+  const { method, path, headers = {}, body, signal, timeoutMs = null } = request;
   const timeout = new AbortController();
   const cancelTimer = timeoutMs === null ? null : setTimer(timeoutMs, () => timeout.abort());
   try {

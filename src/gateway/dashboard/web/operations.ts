@@ -2,6 +2,6 @@
 import type { OperationId } from '../../../api/admin.ts';
 import type { Role } from '../../../api/roles.ts';
 
-export const OPERATIONS: Record<OperationId, { route: string; role: Role }> = JSON.parse(
+export const OPERATIONS: Record<OperationId, { route: string; role: Role; kind: string }> = JSON.parse(
   document.getElementById('operations')!.textContent!,
 );
