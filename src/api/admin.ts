@@ -13,6 +13,7 @@ import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
 import { scrubOperations } from './scrub.ts';
+import { tokenOperations } from './tokens.ts';
 import { usageOperations } from './usage.ts';
 import { lockOperations, transferOperations, volumeOperations } from './volumes.ts';
 
@@ -25,6 +26,7 @@ export type * from './jobs.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
 export type * from './scrub.ts';
+export type * from './tokens.ts';
 export type * from './usage.ts';
 export type * from './volumes.ts';
 
@@ -41,6 +43,7 @@ export const OPERATIONS = {
   ...eventOperations,
   ...loadOperations,
   ...accountOperations,
+  ...tokenOperations,
   ...jobOperations,
 };
 

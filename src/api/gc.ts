@@ -65,6 +65,10 @@ const adoptionView = (z: Zod) =>
       .describe('changes from a registry backup that is newer than the recovered state; since 0.4.0'),
     secretRotated: z.boolean().exactOptional().describe('that backup has a newer token signing secret; since 0.4.0'),
     s3SecretChanged: z.boolean().exactOptional().describe('that backup has a newer S3 secret; since 0.4.0'),
+    revokedTokens: z
+      .array(z.string())
+      .exactOptional()
+      .describe('admin API tokens that were revoked according to that backup; since 0.4.0'),
     collects: z.boolean().describe('GC is enabled again'),
   });
 

@@ -1,4 +1,5 @@
 /** The roles of the admin API, and the caller of a request. */
+import { ArchipelagoError } from '../base/index.ts';
 
 /**
  * Each role includes the ones before it. A reader changes nothing, and gets no secrets, backups or data. An operator
@@ -10,6 +11,18 @@ export type Role = (typeof ROLES)[number];
 
 export function hasRole(role: Role, required: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(required);
+}
+
+/** Throws `forbidden` unless the caller has the role. `action` is the subject of the message. */
+export function requireRole({ name, role }: Principal, required: Role, action: string): void {
+  if (hasRole(role, required)) return;
+  throw new ArchipelagoError(
+    'forbidden',
+    `${action} needs the role '${required}', but '${name}' has the role '${role}'`,
+    {
+      hint: `ask an admin for a token: archipelago token create NAME --role ${required}`,
+    },
+  );
 }
 
 /** The authenticated caller. */

@@ -82,7 +82,9 @@ const httpSchema = z.strictObject({
   ),
   mode: mode.describe('The mode of that socket'),
   listen: hostAndPort.optional().describe('HOST:PORT for the admin API over TCP. Disabled when absent'),
-  tokenFile: path.optional().describe('The file that contains the bearer token for TCP. Required with `listen`'),
+  tokenFile: path
+    .optional()
+    .describe('A file with a token that has the role admin on TCP, besides those of `token create`'),
   cert: path
     .optional()
     .describe('The TLS certificate chain for TCP, in PEM. Without it the token is sent in clear text'),
@@ -447,7 +449,6 @@ function relationProblem({
     return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
   if (nbd.listen !== undefined && !nbd.insecure)
     return "'nbd.listen' needs 'nbd.insecure = true', because NBD has no TLS support yet";
-  if (http.listen !== undefined && http.tokenFile === undefined) return "'http.listen' needs 'http.tokenFile'";
   if ((http.cert === undefined) !== (http.key === undefined))
     return "'http.cert' and 'http.key' belong together: set both or neither";
   if ((objects.cert === undefined) !== (objects.key === undefined))

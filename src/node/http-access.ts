@@ -25,10 +25,9 @@ export function checkTokenFile(
     });
   }
   if (token.trim() === '') {
-    throw new ArchipelagoError(
-      'invalid-argument',
-      `'http.tokenFile', ${tokenFile}, is empty, so no client could use the admin API on TCP`,
-    );
+    throw new ArchipelagoError('invalid-argument', `'http.tokenFile', ${tokenFile}, is empty`, {
+      hint: 'write a long random token into it, or remove the setting and use `archipelago token create`',
+    });
   }
   if ((statSync(tokenFile).mode & 0o077) !== 0) {
     log.warn(
@@ -53,7 +52,7 @@ export function tokenReader(tokenFile: string, log: Log): () => string {
       return token;
     } catch (error) {
       const fields = { tokenFile, error: String(error), hint: permissionHint(error) ?? undefined };
-      if (wasUsable) log.warn(fields, "cannot use 'http.tokenFile': the admin API refuses all requests on TCP");
+      if (wasUsable) log.warn(fields, "cannot use 'http.tokenFile': the admin API refuses its token");
       wasUsable = false;
       return '';
     }

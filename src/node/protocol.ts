@@ -3,7 +3,7 @@
  * JSON, so they contain no bytes and no `undefined`.
  */
 
-import type { ClusterView, MembersView, NodeView } from '../api/admin.ts';
+import type { AuditView, ClusterView, MembersView, NodeView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
@@ -257,6 +257,10 @@ export const NODE_METHODS = {
   collectNow: method<None>(QUERY),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
   releaseGenerations: method<None>({ ...QUERY, level: 4 }),
+  /** Returns the latest `limit` entries of each kind in the node's audit log. */
+  audit: method<{ limit: number }, Omit<AuditView, 'missing'>>({ ...QUERY, level: 4 }),
+  /** Returns true once the leader's registry backup has everything committed before the call; false on a follower. */
+  saveBackup: method<None, boolean>({ ...QUERY, level: 4 }),
   /** Responds once the data process has applied everything that was committed before the call. */
   settle: method<None>(QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */

@@ -14,6 +14,7 @@ import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
 import { scrubCommands } from './scrub.ts';
+import { tokenCommands } from './tokens.ts';
 import { userCommands } from './users.ts';
 import { volumeCommands } from './volumes.ts';
 
@@ -30,6 +31,7 @@ export const COMMANDS = {
   ...imageCommands,
   ...logCommands,
   ...scrubCommands,
+  ...tokenCommands,
 };
 
 type Commands = typeof COMMANDS;

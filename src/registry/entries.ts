@@ -22,6 +22,7 @@ import {
 } from './records.ts';
 import { type ScrubRecord, scrubRecord } from './scrub.ts';
 import type { StoredEntry } from './state.ts';
+import { type Token, tokenRecord } from './tokens.ts';
 
 interface EntryFormat<Value> {
   readonly schema: z.ZodType;
@@ -37,6 +38,7 @@ export interface Entries {
   readonly removedNode: RemovedNode;
   readonly scrub: ScrubRecord;
   readonly s3Secret: SecretRecord;
+  readonly token: Token;
   readonly tokenSecret: SecretRecord;
   readonly user: User;
   readonly volume: StoredVolume;
@@ -50,6 +52,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
   scrub: { schema: scrubRecord, keyOf: () => 'h' },
   s3Secret: { schema: secretRecord, keyOf: () => 'k' },
+  token: { schema: tokenRecord, keyOf: ({ tokenId }) => `t/${tokenId}` },
   tokenSecret: { schema: secretRecord, keyOf: () => 's' },
   user: { schema: userRecord, keyOf: ({ account, name }) => `u/${account}/${name}` },
   volume: { schema: storedVolume, keyOf: ({ record }) => `v/${hex16(record.id)}` },
@@ -64,6 +67,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   n: 'node',
   r: 'removedNode',
   s: 'tokenSecret',
+  t: 'token',
   u: 'user',
   v: 'volume',
 };

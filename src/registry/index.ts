@@ -18,5 +18,6 @@ export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
+export { TOKEN_LEVEL, type Token } from './tokens.ts';
 export { ROTATION_LEVEL, S3_LEVEL } from './users.ts';
 export { ACCOUNT_LABEL, LINEAGE_LEVEL } from './volumes.ts';

@@ -15,6 +15,7 @@ import type { GcRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord 
 import { incarnationOf } from './recovery.ts';
 import type { ScrubRecord } from './scrub.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
+import type { Token } from './tokens.ts';
 
 /** Commands for which client I/O waits until a node other than the proposer has applied them. */
 const URGENT: ReadonlySet<string> = new Set([
@@ -211,6 +212,15 @@ export class Registry implements StateMachine {
 
   user(account: string, name: string): User | null {
     return this.state.user({ account, name }) ?? null;
+  }
+
+  /** Returns the tokens of the admin API, including expired ones, sorted by name. */
+  tokens(): Token[] {
+    return this.state.allTokens().sort((a, b) => order(a.name, b.name));
+  }
+
+  token(tokenId: string): Token | null {
+    return this.state.token(tokenId) ?? null;
   }
 
   /** The secret that signs the object gateway's tokens. Null until the first user is added. */

@@ -18,6 +18,7 @@ import type {
   VolumeRecord,
 } from './records.ts';
 import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
+import type { Token } from './tokens.ts';
 
 const INITIAL_GC: GcRecord = {
   cycle: 0,
@@ -53,6 +54,8 @@ export class State {
   private readonly invitations = new Map<string, Invitation>();
   /** Indexed by entry key. */
   private readonly users = new Map<string, User>();
+  /** Indexed by `tokenId`. */
+  private readonly tokens = new Map<string, Token>();
   private secret: string | null = null;
   private secretForS3: string | null = null;
   /** The volumes that each node owns or imports, so that a node start does not scan all volumes. */
@@ -74,6 +77,7 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'removedNode') state.loadRemoved(value);
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'user') state.users.set(keyOf('user', value), freeze(value));
+    for (const { kind, value } of stored) if (kind === 'token') state.tokens.set(value.tokenId, freeze(value));
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
     for (const { kind, value } of stored) if (kind === 'volume') state.loadVolume(value);
@@ -93,6 +97,7 @@ export class State {
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
+      ...Array.from(this.tokens.values(), (value) => ({ kind: 'token', value }) as const),
       ...Array.from(this.users.values(), (value) => ({ kind: 'user', value }) as const),
       ...(this.secret === null ? [] : [{ kind: 'tokenSecret', value: { secret: this.secret } } as const]),
       ...Array.from(this.volumes.values(), (value) => ({ kind: 'volume', value }) as const),
@@ -291,6 +296,26 @@ export class State {
     this.pendingWrites.set(keyOf('user', user), null);
     this.pendingEvents.push({ kind: 'users' });
     return user;
+  }
+
+  token(tokenId: string): Token | undefined {
+    return this.tokens.get(tokenId);
+  }
+
+  allTokens(): Token[] {
+    return [...this.tokens.values()];
+  }
+
+  putToken(token: Token): Token {
+    this.tokens.set(token.tokenId, freeze(token));
+    this.write('token', token);
+    return token;
+  }
+
+  removeToken(token: Token): Token {
+    this.tokens.delete(token.tokenId);
+    this.pendingWrites.set(keyOf('token', token), null);
+    return token;
   }
 
   /** Null until the first user is added. */

@@ -231,11 +231,6 @@ describe('node.toml', () => {
       `${TOP}[store]\nkind = "memory"\n[objects]\nprocesses = 2`,
       "'objects.processes' must be 1",
     ],
-    [
-      'HTTP on TCP without a token',
-      `${TOP}${STORE}[http]\nlisten = "0.0.0.0:80"`,
-      "'http.listen' needs 'http.tokenFile'",
-    ],
     ['a member twice', TOP + STORE + MEMBER('n1') + MEMBER('n1'), "'bootstrap.members' has a name twice"],
     ['itself not a member', TOP + STORE + MEMBER('n2'), "'bootstrap.members' lacks this node, 'n1'"],
     ['itself not a member it joined as', TOP + STORE + JOINED('n2'), "'join.members' lacks this node, 'n1'"],

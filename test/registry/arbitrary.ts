@@ -189,6 +189,18 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('rotateSecret'), tokenSecret: text }),
   shape({ type: fc.constant('setS3Secret'), secret: text, replace: fc.boolean() }),
   shape({ type: fc.constant('removeUser'), account: text, name: text }),
+  shape({
+    type: fc.constant('createToken'),
+    token: shape({
+      tokenId: text,
+      name: text,
+      role: fc.constantFrom('reader', 'operator', 'admin'),
+      secretHash: text,
+      createdAtMs: counter,
+      expiresAtMs: fc.option(counter),
+    }),
+  }),
+  shape({ type: fc.constant('removeToken'), tokenId: text }),
   shape({ type: fc.constant('createTable'), createdAt: text }),
   shape({ type: fc.constant('keepSnapshot'), ...held, snapshotId: volume, createdAt: text }),
   shape({ type: fc.constant('dropSnapshots'), ...held, snapshots: fc.array(volume, { maxLength: 3 }) }),
@@ -294,6 +306,8 @@ const TYPES: [Command['type'], number][] = [
   ['removeUser', 2],
   ['rotateSecret', 1],
   ['setS3Secret', 1],
+  ['createToken', 3],
+  ['removeToken', 3],
   ['beginScrub', 2],
   ['recordScrub', 2],
   ['finishScrub', 1],
@@ -486,6 +500,13 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, secret: hashOf(name), replace: intent.size % 2 === 0 };
     case 'removeUser':
       return { type, account: node, name };
+    case 'createToken': {
+      const tokenId = hashOf(`t${intent.size}`).slice(0, 16);
+      const expiresAtMs = flag ? intent.size : null;
+      return { type, token: { tokenId, name, role: 'reader', secretHash: hashOf(name), createdAtMs: 0, expiresAtMs } };
+    }
+    case 'removeToken':
+      return { type, tokenId: (flag ? registry.tokens()[0]?.tokenId : null) ?? 'unknown' };
     case 'beginScrub':
       return { type, startedAt: NOON, isPeriodic: flag };
     case 'recordScrub':

@@ -165,6 +165,7 @@ export function snapshotOf(registry: Registry): unknown {
       nodes,
       removed: sortedBy(removed, 'name'),
       invitations: sortedBy(invitations, 'id'),
+      tokens: registry.tokens().length === 0 ? undefined : registry.tokens(),
       held,
       collection,
       files,

@@ -1,85 +1,165 @@
-/** Admits or refuses each request, before its body is read. */
-import type { FastifyReply, FastifyRequest } from 'fastify';
-import { hasRole, type Principal, type Role, SOCKET_CLIENT } from '../../api/roles.ts';
-import { ArchipelagoError, type Log } from '../../base/index.ts';
+/** Admits or refuses each request before its body is read, ends streams with their credential, and audits. */
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { OperationId } from '../../api/admin.ts';
+import { onAbort } from '../../api/job.ts';
+import { type Principal, type Role, requireRole, SOCKET_CLIENT } from '../../api/roles.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { Unauthenticated } from '../dashboard/responses.ts';
 import { hasSessionHeader, type Sessions } from '../dashboard/sessions.ts';
-import type { Authenticator } from './authenticator.ts';
+import type { AuditLog } from './audit-log.ts';
+import { auditRecordOf, isChange, type Passage, targetOf } from './audit-record.ts';
+import { type Authenticator, TOKEN_FILE_CALLER } from './authenticator.ts';
+import { RequestSlots } from './request-slots.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
     /** The least role that may call the route; admin by default. A public route has no principal. */
     role?: Role | 'public';
+    /** Absent for a route outside the contract. */
+    operation?: OperationId;
   }
 }
 
-/** Beyond this, the counts of refused requests start again. */
-const MAX_COUNTED_ADDRESSES = 1024;
+/** How often the credential of an open stream is checked. */
+const RECHECK_MS = 500;
 
-export interface GateOptions {
-  readonly log: Log;
+/** The parts of the gate that its node provides. */
+export interface GateServices {
   readonly authenticator: Authenticator;
+  readonly audit: AuditLog;
+  /** Resolves a reference of the form `id:42` to the volume's name. Returns any other text unchanged. */
+  nameOf(reference: string): string;
+}
+
+interface GateOptions extends GateServices {
   readonly sessions: Sessions;
+  readonly clock: Clock;
   /** Returns true for a request on the admin socket. */
   isLocal(request: FastifyRequest): boolean;
-  /** Called for a request on TCP once its caller is authenticated. */
-  authenticated(request: FastifyRequest): void;
+  /** Exempts a TCP connection from eviction, until the returned function is called. */
+  protect(request: FastifyRequest): () => void;
 }
 
 export class Gate {
   private readonly options: GateOptions;
-  private readonly logRefusal: (request: FastifyRequest) => void;
-  private readonly principals = new WeakMap<FastifyRequest, Principal>();
+  private readonly slots: RequestSlots;
+  private readonly passages = new WeakMap<FastifyRequest, Passage>();
 
   constructor(options: GateOptions) {
     this.options = options;
-    this.logRefusal = refusalLog(options.log);
+    this.slots = new RequestSlots(options.clock);
+  }
+
+  /** Guards all routes of the server, including those that are added later. */
+  install(app: FastifyInstance): void {
+    app.addHook('onRequest', (request, reply) =>
+      this.admit(request, reply, request.is404 ? 'reader' : request.routeOptions.config.role),
+    );
+    app.addHook('preHandler', async (request, reply) => {
+      // The request has been audited as one without effect.
+      if (reply.raw.destroyed) throw new ArchipelagoError('unavailable', 'the client has disconnected');
+      const passage = this.passages.get(request)!;
+      // The client may have delayed the body.
+      checkValid(passage.principal, reply);
+      passage.target = this.nameOfTarget(request);
+      passage.stage = 'handled';
+    });
+    app.addHook('preSerialization', async (request, reply) => {
+      // A read that was admitted without a quorum may have waited for one, and the registry is up to date now.
+      if (!isChange(request)) checkValid(this.passages.get(request)!.principal, reply);
+    });
   }
 
   /** Throws unless the caller has the role. */
   async admit(request: FastifyRequest, reply: FastifyReply, role: Role | 'public' = 'admin'): Promise<void> {
-    if (role === 'public') return;
-    const principal = await this.identify(request, reply);
-    this.principals.set(request, principal);
-    if (principal.via !== 'socket') this.options.authenticated(request);
-    if (hasRole(principal.role, role)) return;
-    throw new ArchipelagoError(
-      'forbidden',
-      `this request needs the role '${role}', but '${principal.name}' has the role '${principal.role}'`,
-      { hint: `ask an admin for a token: archipelago token create NAME --role ${role}` },
-    );
+    const { remoteAddress: address = 'unknown', remotePort: port = 0 } = request.socket;
+    const peer = this.options.isLocal(request) ? null : { address, port };
+    const passage: Passage = { peer, principal: null, stage: 'arrived', target: null };
+    this.passages.set(request, passage);
+    reply.raw.setHeader('x-request-id', request.id);
+    const ended = new AbortController();
+    if (reply.raw.destroyed) ended.abort();
+    else reply.raw.once('close', () => ended.abort());
+    onAbort(ended.signal, () => this.audit(request, reply, passage));
+    try {
+      if (role !== 'public') {
+        passage.principal = peer === null ? SOCKET_CLIENT : await this.identify(request, reply);
+        if (peer !== null) await this.admitRemote(request, reply, passage.principal, role, ended.signal);
+      }
+      passage.stage = 'admitted';
+    } catch (error) {
+      passage.stage = 'refused';
+      throw error;
+    }
   }
 
   /** Returns the caller of an admitted request on a route that is not public. */
   principalOf(request: FastifyRequest): Principal {
-    return this.principals.get(request)!;
+    return this.passages.get(request)!.principal!;
   }
 
   private async identify(request: FastifyRequest, reply: FastifyReply): Promise<Principal> {
-    if (this.options.isLocal(request)) return SOCKET_CLIENT;
     const token = /^bearer +(.+)$/i.exec(request.headers.authorization ?? '')?.[1];
     if (token === undefined && hasSessionHeader(request.headers))
       return this.options.sessions.authenticate(request.headers, reply.raw);
     const principal = token === undefined ? null : await this.options.authenticator.authenticate(token);
     if (principal !== null) return principal;
-    this.logRefusal(request);
-    reply.headers({ 'www-authenticate': 'Bearer', connection: 'close' });
-    throw new ArchipelagoError('forbidden', 'the bearer token is missing or wrong', {
-      hint: "send the header 'Authorization: Bearer TOKEN'",
-    });
+    throw challenge(reply, 'the bearer token is missing or wrong', "send the header 'Authorization: Bearer TOKEN'");
+  }
+
+  private async admitRemote(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    principal: Principal,
+    role: Role,
+    ended: AbortSignal,
+  ): Promise<void> {
+    checkValid(principal, reply);
+    requireRole(principal, role, 'this request');
+    // Clients of released versions use the token file, with any number of connections.
+    if (principal.name === TOKEN_FILE_CALLER) this.options.protect(request);
+    else {
+      await this.slots.acquire(principal, ended);
+      onAbort(ended, this.options.protect(request));
+    }
+    // A change would wait for a quorum, and could then take effect after its token was revoked.
+    await this.options.authenticator.catchUp(principal, role !== 'reader' && isChange(request));
+    checkValid(principal, reply);
+    this.endWithCredential(reply, principal, ended);
+  }
+
+  /** Closes a response that has begun and stays open, once its credential is no longer valid. */
+  private endWithCredential({ raw: response }: FastifyReply, principal: Principal, ended: AbortSignal): void {
+    const { clock } = this.options;
+    const check = () => {
+      if (response.headersSent && !principal.isValid()) response.destroy();
+      else timer = clock.setTimer(RECHECK_MS, check);
+    };
+    let timer = clock.setTimer(RECHECK_MS, check);
+    onAbort(ended, () => timer.cancel());
+  }
+
+  private audit(request: FastifyRequest, reply: FastifyReply, passage: Passage): void {
+    // This node may have lagged behind the creation of a volume.
+    const target = passage.target === null ? this.nameOfTarget(request) : this.options.nameOf(passage.target);
+    const record = auditRecordOf(request, reply.raw, { ...passage, target });
+    if (record !== null) this.options.audit.record(record);
+  }
+
+  private nameOfTarget(request: FastifyRequest): string | null {
+    const target = targetOf(request);
+    return target && this.options.nameOf(target);
   }
 }
 
-/**
- * Logs the 1st, 2nd, 4th, 8th… refusal of each address, so that a client cannot fill the log. The URL is left out: it
- * may contain a token.
- */
-function refusalLog(log: Log): (request: FastifyRequest) => void {
-  const counts = new Map<string, number>();
-  return ({ method, socket: { remoteAddress: from = 'unknown' } }) => {
-    if (!counts.has(from) && counts.size >= MAX_COUNTED_ADDRESSES) counts.clear();
-    const refusals = (counts.get(from) ?? 0) + 1;
-    counts.set(from, refusals);
-    if (Number.isInteger(Math.log2(refusals)))
-      log.warn({ from, method, refusals }, 'refused a request with a missing or wrong bearer token');
-  };
+function checkValid(principal: Principal | null, reply: FastifyReply): void {
+  if (principal === null || principal.isValid()) return;
+  if (principal.via === 'session') throw new Unauthenticated('the session has ended', 'sign in again');
+  const hint = 'an admin can create a new one with `archipelago token create`';
+  throw challenge(reply, `token '${principal.name}' has expired or was revoked`, hint);
+}
+
+function challenge(reply: FastifyReply, message: string, hint: string): ArchipelagoError {
+  reply.headers({ 'www-authenticate': 'Bearer', connection: 'close' });
+  return new ArchipelagoError('forbidden', message, { hint });
 }

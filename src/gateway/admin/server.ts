@@ -1,21 +1,19 @@
-/** The admin HTTP server: the routes of the contract, error responses, the audit log, probes and metrics. */
-
+/** The admin HTTP server: the routes of the contract, error responses, probes and metrics. */
+import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { OPERATIONS } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, abbreviate, type Clock, isLoopback, type Log } from '../../base/index.ts';
 import { setProtectiveHeaders } from '../dashboard/responses.ts';
 import { Sessions } from '../dashboard/sessions.ts';
 import { listenOnTcp, listenOnUnix, type TcpListen, type TcpListener } from '../sockets/listeners.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
-import type { Authenticator } from './authenticator.ts';
 import { addDashboardRoutes } from './dashboard-routes.ts';
-import { Gate } from './gate.ts';
+import { Gate, type GateServices } from './gate.ts';
 import type { JobTable } from './job-table.ts';
+import { oneAtATime } from './pipelining.ts';
+import { redactTokens } from './token-format.ts';
 
-/** The maximum length of a request body in the audit log. */
-const MAX_AUDITED_CHARACTERS = 500;
 /** Error messages and hints quote parts of the request, which may have tens of thousands of unknown keys. */
 const MAX_ERROR_CHARACTERS = 2_000;
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -28,7 +26,7 @@ export interface HttpServerOptions {
   socketPath: string;
   access: SocketAccess;
   tcp: TcpListen | null;
-  authenticator: Authenticator;
+  gate: GateServices;
   /** A prom-client registry, or an object with the same interface. */
   metrics: { contentType: string; metrics(): Promise<string> };
   /** Returns true if this node has a lease. */
@@ -60,18 +58,24 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   let tcp: TcpListener | null = null;
   const sessions = new Sessions(options.clock);
   const gate = new Gate({
+    ...options.gate,
     sessions,
-    log: options.log,
-    authenticator: options.authenticator,
+    clock: options.clock,
     isLocal: (request) => localRequests.has(request.raw),
-    authenticated: (request) => tcp?.protect(request.socket),
+    protect: (request) => tcp!.protect(request.socket),
   });
+  const runId = randomBytes(4).toString('hex');
+  let requests = 0;
   const app = fastify({
     logger: false,
+    genReqId: () => `req-${runId}-${++requests}`,
     bodyLimit: MAX_BODY_BYTES,
     routerOptions: { maxParamLength: MAX_PARAMETER_LENGTH },
     // A malformed URL fails before routing, and does not reach the error handler.
-    frameworkErrors: (error, request, reply) => sendError(error, request, reply, options.log),
+    frameworkErrors(error, request, reply) {
+      const send = (thrown: unknown) => sendError(thrown, request, reply, options.log);
+      gate.admit(request, reply, 'reader').then(() => send(error), send);
+    },
   });
   app.setErrorHandler((error, request, reply) => sendError(error, request, reply, options.log));
   app.setNotFoundHandler((request) => {
@@ -79,15 +83,12 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
       hint: 'see /v1/openapi.json',
     });
   });
-  app.addHook('onRequest', (request, reply) =>
-    gate.admit(request, reply, request.is404 ? 'reader' : request.routeOptions.config.role),
-  );
-  app.addHook('preHandler', async (request, reply) => audit(request, reply, options.log));
+  gate.install(app);
   for (const route of ROUTES) {
     app.route({
       method: route.method,
       url: route.path,
-      config: { role: route.role },
+      config: { role: route.role, operation: route.id },
       handler: (request, reply) => dispatcher.serve(route, gate.principalOf(request), request, reply),
     });
   }
@@ -98,29 +99,34 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   await app.ready();
 
   const servers: Server[] = [];
-  const close = () => {
+  const close = async () => {
     options.jobs.stopAll();
     sessions.endAll();
-    return closeAll(app, servers);
+    await closeAll(app, servers);
+    options.gate.audit.flush();
   };
   try {
     servers.push(
-      await listenOnUnix(options.socketPath, options.access, (request, response) => {
-        localRequests.add(request);
-        app.routing(request, response);
-      }),
+      await listenOnUnix(
+        options.socketPath,
+        options.access,
+        oneAtATime((request, response) => {
+          localRequests.add(request);
+          app.routing(request, response);
+        }),
+      ),
     );
     const serveTcp: RequestListener = (request, response) => {
       setProtectiveHeaders(response);
       app.routing(request, response);
     };
-    tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, serveTcp, options.log);
+    tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, oneAtATime(serveTcp), options.log);
     if (tcp !== null) servers.push(tcp.server);
     if (options.tcp !== null && !options.tcp.tls && !isLoopback(options.tcp.host)) {
       const { host, port } = options.tcp;
       options.log.warn(
         { host, port },
-        'the admin API is on the network without TLS, so its token is sent in clear text: ' +
+        'the admin API is on the network without TLS, so its tokens are sent in clear text: ' +
           "set 'http.cert' and 'http.key'",
       );
     }
@@ -129,30 +135,6 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     await close();
     throw error;
   }
-}
-
-/** Logs the client and the result of each change, and of each backup download, which holds the token signing secret. */
-function audit({ id, method, url, body, socket, routeOptions }: FastifyRequest, reply: FastifyReply, log: Log): void {
-  const isChange = method !== 'GET' && method !== 'HEAD';
-  if (!isChange && `GET ${routeOptions.url}` !== OPERATIONS.backup.route) return;
-  const from = socket.remoteAddress === undefined ? 'admin socket' : `${socket.remoteAddress}:${socket.remotePort}`;
-  const asked = body == null ? undefined : excerpt(body);
-  reply.raw.once('close', () => {
-    const { statusCode, writableFinished } = reply.raw;
-    const message = isChange ? 'a change was requested' : 'a backup was requested';
-    log.info({ from, method, url, asked, status: statusCode, answered: writableFinished, requestId: id }, message);
-  });
-}
-
-/**
- * Returns the start of a body, with user keys redacted. Limits the number of values, so that deep nesting cannot
- * overflow the stack.
- */
-function excerpt(body: unknown): string {
-  let values = 0;
-  const replacer = (name: string, value: unknown) =>
-    ++values > MAX_AUDITED_CHARACTERS || (name === 'key' && value) ? '…' : value;
-  return JSON.stringify(body, replacer).slice(0, MAX_AUDITED_CHARACTERS);
 }
 
 async function closeAll(app: FastifyInstance, servers: readonly Server[]): Promise<void> {
@@ -185,12 +167,16 @@ function sendError(thrown: unknown, request: FastifyRequest, reply: FastifyReply
   if (reply.raw.destroyed) return;
   const error = toApiError(thrown);
   if (error.code === 'internal')
-    log.error({ err: thrown, method: request.method, url: request.url, requestId: request.id }, 'a request failed');
+    log.error(
+      { err: thrown, method: request.method, url: redactTokens(request.url), requestId: request.id },
+      'a request failed',
+    );
+  if (error.httpStatus === 401) reply.header('www-authenticate', 'Bearer');
   const { code, message, hint } = error;
   const body = {
     code,
-    message: abbreviate(message, MAX_ERROR_CHARACTERS),
-    hint: hint && abbreviate(hint, MAX_ERROR_CHARACTERS),
+    message: abbreviate(redactTokens(message), MAX_ERROR_CHARACTERS),
+    hint: hint && abbreviate(redactTokens(hint), MAX_ERROR_CHARACTERS),
   };
   void reply
     .status(error.httpStatus)

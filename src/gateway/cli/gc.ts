@@ -78,6 +78,7 @@ function adoptionReport({
   users = [],
   secretRotated,
   s3SecretChanged,
+  revokedTokens = [],
   collects,
 }: AdoptionView): string {
   const taken = (name: string, was: string) => (name === was ? 'adopted' : `adopted; formerly '${was}'`);
@@ -102,6 +103,7 @@ function adoptionReport({
       '-',
       change === 'key' ? 'key updated' : change,
     ]),
+    ...revokedTokens.map((name) => [name, 'token', '-', 'revoked']),
     ...(secretRotated ? [['token signing secret', 'secret', '-', 'value updated']] : []),
     ...(s3SecretChanged ? [['S3 secret', 'secret', '-', 'value updated']] : []),
   ];

@@ -22,6 +22,7 @@ import { addRotateSecretCommand } from './rotate-secret.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addShareCommands } from './share.ts';
 import { addSyncCommand } from './sync.ts';
+import { addTokenCommands } from './token.ts';
 import { addTransferCommands } from './transfer-commands.ts';
 import { addUsageCommand } from './usage.ts';
 import { addVolumeCommands } from './volume.ts';
@@ -95,6 +96,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
+  addTokenCommands(program, session);
   addObjectCommands(program, session);
   addSyncCommand(program, session);
   addShareCommands(program, session);

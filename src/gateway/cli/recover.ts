@@ -4,6 +4,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { startCommand } from './start-command.ts';
+import { type RecoveredTokens, recoveredTokenLines } from './token.ts';
 
 export interface Recovery {
   readonly node: string;
@@ -18,6 +19,8 @@ export interface Recovery {
    * null if the member left no node status record.
    */
   readonly members: readonly { readonly name: string; readonly missing: number | null }[];
+  /** Absent if the registry has no admin API tokens. */
+  readonly tokens?: RecoveredTokens;
 }
 
 /** Without `acceptsLoss` this is a dry run. */
@@ -75,6 +78,7 @@ function missingChangesText({ members, source }: Recovery): string {
 function nextSteps(found: Recovery, configFile: string): string {
   return [
     `${found.node} is now the only member, and ${missingChangesText(found)}.`,
+    ...recoveredTokenLines(found.tokens),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

@@ -6,6 +6,7 @@ import { visible } from '../../terminal/text.ts';
 import { userOption } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { startCommand } from './start-command.ts';
+import { type RecoveredTokens, recoveredTokenLines } from './token.ts';
 
 export interface Restoration {
   readonly node: string;
@@ -24,6 +25,8 @@ export interface Restoration {
   readonly problems: readonly string[];
   /** The former members, now permanently removed. */
   readonly removed: readonly string[];
+  /** Absent if the registry has no admin API tokens. */
+  readonly tokens?: RecoveredTokens;
 }
 
 /** If `file` is null, restores the registry backup in the store. `user` is the value of --user. */
@@ -51,7 +54,7 @@ export function addRestoreCommand(cluster: Command, session: CliSession, restore
 }
 
 function report(
-  { node, savedAt, newerAt, source, problems, volumes, snapshots, sizeBytes, removed }: Restoration,
+  { node, savedAt, newerAt, source, problems, volumes, snapshots, sizeBytes, removed, tokens }: Restoration,
   configFile: string,
 ): string {
   const facts = sheet([
@@ -68,6 +71,7 @@ function report(
       ? []
       : ['', `The store has a newer registry backup than the file, as of ${newerAt}: ${outcome}.`]),
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
+    ...recoveredTokenLines(tokens),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

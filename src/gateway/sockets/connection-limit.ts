@@ -4,12 +4,14 @@ import type { Server, Socket } from 'node:net';
 /**
  * Beyond `limit`, closes the oldest unprotected connection of the address that has the most of them. Connections count
  * from their TCP accept, so those that never begin a TLS handshake count too. The returned function protects a
- * connection, given its TCP or TLS socket.
+ * connection, given its TCP or TLS socket, and returns a function that ends the protection.
  */
-export function limitConnections(server: Server, limit: number): (socket: Socket) => void {
+export function limitConnections(server: Server, limit: number): (socket: Socket) => () => void {
   const open = new Map<string, Socket>();
   /** The keys of connections, oldest first. */
   const unprotectedByAddress = new Map<string, Set<string>>();
+  const list = (address: string, key: string) =>
+    unprotectedByAddress.set(address, (unprotectedByAddress.get(address) ?? new Set<string>()).add(key));
   const unlist = (address: string, key: string) => {
     const keys = unprotectedByAddress.get(address);
     if (keys?.delete(key) && keys.size === 0) unprotectedByAddress.delete(address);
@@ -30,7 +32,7 @@ export function limitConnections(server: Server, limit: number): (socket: Socket
     // The peer has reset the earlier connection with this key.
     open.get(key)?.destroy();
     open.set(key, socket);
-    unprotectedByAddress.set(address, (unprotectedByAddress.get(address) ?? new Set<string>()).add(key));
+    list(address, key);
     socket.once('close', () => {
       if (open.get(key) !== socket) return;
       open.delete(key);
@@ -38,7 +40,14 @@ export function limitConnections(server: Server, limit: number): (socket: Socket
     });
     if (open.size > limit) evict();
   });
-  return (socket) => unlist(socket.remoteAddress ?? '', keyOf(socket));
+  return (socket) => {
+    const [address = '', key] = [socket.remoteAddress, keyOf(socket)];
+    const connection = open.get(key);
+    unlist(address, key);
+    return () => {
+      if (connection !== undefined && open.get(key) === connection) list(address, key);
+    };
+  };
 }
 
 /** Equal for a TLS socket and the TCP socket below it. */

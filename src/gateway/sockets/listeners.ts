@@ -26,8 +26,8 @@ export async function listenOnUnix(path: string, access: SocketAccess, listener:
 
 export interface TcpListener extends ReloadableServer {
   readonly url: string;
-  /** Exempts a connection from eviction at the connection limit. */
-  protect(socket: Socket): void;
+  /** Exempts a connection from eviction at the connection limit, until the returned function is called. */
+  protect(socket: Socket): () => void;
 }
 
 export async function listenOnTcp(

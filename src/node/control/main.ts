@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, type Log, Prng, withTimeout } from '../../base/index.ts';
-import { Authenticator } from '../../gateway/admin/authenticator.ts';
+import { AuditLog } from '../../gateway/admin/audit-log.ts';
 import { JobTable } from '../../gateway/admin/job-table.ts';
 import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
@@ -42,6 +42,7 @@ import { Diagnostics } from './admin/diagnostics.ts';
 import { ExportSnapshots } from './admin/export-snapshots.ts';
 import { adminHandlers } from './admin/handlers.ts';
 import { jobMethods } from './admin/jobs.ts';
+import { adminGate } from './admin-gate.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
@@ -128,6 +129,7 @@ class ControlProcess {
   private readonly space = new StoreSpace(systemClock, () => this.child.request('storeStatus', {}));
   private readonly counts: ControlCounts;
   private readonly diagnostics: Diagnostics;
+  private readonly audit: AuditLog;
   private readonly draining: Draining;
   private readonly events: NodeEvents;
   private readonly addresses: LastAddresses;
@@ -154,6 +156,7 @@ class ControlProcess {
     this.counts = new ControlCounts(config.name);
     this.diagnostics = new Diagnostics({ ...shared, links, dataPid: () => this.child.pid });
     this.events = new NodeEvents({ ...shared, raft, links });
+    this.audit = new AuditLog(shared);
     this.addresses = new LastAddresses(config.dataDirectory, log);
     this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
     const membership = () => this.membership ?? null;
@@ -351,8 +354,6 @@ class ControlProcess {
     });
     this.events.addFeeds(handlers);
     const { socket: socketPath, access, listen, tokenFile } = config.http;
-    const tokens = { find: () => null, catchUp: async () => true };
-    const authenticator = new Authenticator(tokenFile === null ? () => '' : tokenReader(tokenFile, log), tokens);
     const metrics = this.createMetrics();
     this.http = await startHttpServer({
       handlers,
@@ -360,7 +361,7 @@ class ControlProcess {
       socketPath,
       access,
       tcp: listen,
-      authenticator,
+      gate: adminGate({ ...this.shared, tokenFile, raft, links, audit: this.audit }),
       metrics,
       isReady: () => this.ready,
       clock: systemClock,
@@ -489,6 +490,8 @@ class ControlProcess {
         drainState: () => this.draining.state,
         eventHistory: (request) => this.events.recorder.serve(request),
         measure: () => this.diagnostics.measure(),
+        audit: ({ limit }) => this.audit.recent(limit),
+        saveBackup: () => this.backup.save(),
         reaches: ({ node }) => this.links.isConnected(node),
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
         collectNow: () => this.gcSchedule.collectNow(),

@@ -11,7 +11,7 @@ const RETRY_MS = 100;
 
 /** Settles only with the registry's result. Without a quorum it waits. */
 export async function proposeUntilKnown<Type extends Command['type']>(
-  raft: RaftNode,
+  raft: Pick<RaftNode, 'propose'>,
   clock: Clock,
   command: Extract<Command, { type: Type }>,
 ): Promise<CommandValues[Type]> {

@@ -17,6 +17,7 @@ import {
   Registry,
   ROTATION_LEVEL,
   S3_LEVEL,
+  type Token,
   type VolumeRecord,
 } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
@@ -26,7 +27,7 @@ import { withoutTransientFields } from './registry-backup/update-known.ts';
 
 export interface Step {
   readonly command:
-    | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' }>
+    | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' | 'removeToken' }>
     | UserChange;
   /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;
@@ -42,7 +43,10 @@ export interface Plan {
   /** Data that would be discarded without proof that it had been removed. The operator must accept these losses. */
   readonly losses: string[];
   readonly outcome: Required<
-    Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated' | 's3SecretChanged'>
+    Pick<
+      AdoptionView,
+      'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'
+    >
   >;
 }
 
@@ -70,6 +74,7 @@ export class AdoptionDraft {
       users: [],
       secretRotated: false,
       s3SecretChanged: false,
+      revokedTokens: [],
     },
   };
   private readonly options: PlannerOptions;
@@ -124,6 +129,11 @@ export class AdoptionDraft {
     }
     await this.change<'setS3Secret'>({ type: 'setS3Secret', secret, replace: true });
     this.result.outcome.s3SecretChanged = true;
+  }
+
+  async revokeToken({ tokenId, name }: Token): Promise<void> {
+    await this.change<'removeToken'>({ type: 'removeToken', tokenId });
+    this.result.outcome.revokedTokens.push(name);
   }
 
   /** Records a possible loss that the operator must accept. */

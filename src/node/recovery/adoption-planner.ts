@@ -29,6 +29,7 @@ import {
   labelChanges,
   newerS3Secret,
   newerSecret,
+  revokedTokens,
   type States,
   type UserChange,
   userChanges,
@@ -100,6 +101,7 @@ export class AdoptionPlanner {
     if (secret !== null) await this.draft.rotateSecret(secret);
     const s3Secret = newerS3Secret(states);
     if (s3Secret !== null) await this.draft.setS3Secret(s3Secret);
+    for (const token of revokedTokens(states)) await this.draft.revokeToken(token);
     for (const command of userChanges(states)) {
       const { account, name } = await this.draft.change<UserChange['type']>(command);
       this.draft.reportUser({ account, name, change: USER_CHANGES[command.type] });

@@ -68,6 +68,7 @@ const NOTHING = {
   users: [],
   secretRotated: false,
   s3SecretChanged: false,
+  revokedTokens: [],
 } satisfies Partial<AdoptionView>;
 
 function backupsIn(

@@ -17,6 +17,7 @@ import {
   type NodeRecord,
   propose,
   type Registry,
+  type Token,
   type VolumeRecord,
 } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -40,6 +41,8 @@ export interface SurvivingNode {
   readonly registry: Registry;
   /** The node's Raft log, with `registry` as its state machine. */
   readonly survivor: Survivor;
+  /** The admin API tokens that must not survive. */
+  readonly revoked: readonly Token[];
 }
 
 /** Returns the number of the new incarnation. */
@@ -51,6 +54,7 @@ export async function startIncarnation({
   store,
   registry,
   survivor,
+  revoked,
 }: SurvivingNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
@@ -70,6 +74,7 @@ export async function startIncarnation({
   // Must precede `recover`, which erases the records' evidence of earlier owners.
   for (const { id } of await withMissingLog(registry, store))
     await apply({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  for (const { tokenId } of revoked) await apply({ type: 'removeToken', tokenId });
   await apply(recover);
 
   const own = statusRecords.get(name) ?? null;

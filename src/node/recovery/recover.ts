@@ -15,6 +15,7 @@ import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { type OtherNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
+import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
 import { storeBase } from './registry-backup/base.ts';
 import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
@@ -89,14 +90,17 @@ async function recoverFrom(
     savedAt: new Date(clock.wallMs()).toISOString(),
   };
   const own = savedState(origin, [...log.registry.entries()]);
-  const newest = newestState(own, findBackups(await readCopies(store.backups), clusterId).backups.map(stateOfBackup));
+  const parts = await readCopies(store.backups);
+  const newest = newestState(own, findBackups(parts, clusterId).backups.map(stateOfBackup));
   const others = othersOf(config, own.registry, newest.registry);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   const members = Array.from(statusRecords, ([member, record]) => ({
     name: member,
     missing: record === null ? null : Math.max(0, record.index - index),
   }));
-  const found = { node: name, index, source: newest === own ? 'node' : 'store', members } as const;
+  const revoked = unconfirmedTokens(newest, parts, await store.incarnation());
+  const source = newest === own ? 'node' : 'store';
+  const found = { node: name, index, source, members, ...tokenReport(newest, revoked) } as const;
   await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
   await storeBase(store.backups, (await store.incarnation()) + 1, newest);
@@ -105,7 +109,7 @@ async function recoverFrom(
   const { registry, survivor } = log;
   return {
     ...found,
-    incarnation: await startIncarnation({ config, self, others, statusRecords, store, registry, survivor }),
+    incarnation: await startIncarnation({ config, self, others, statusRecords, store, registry, survivor, revoked }),
   };
 }
 

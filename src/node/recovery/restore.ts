@@ -19,6 +19,7 @@ import { refuseRemoved } from '../start-checks.ts';
 import { type Identity, type OtherNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
+import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
 import { storeBase } from './registry-backup/base.ts';
 import { decodeBackup } from './registry-backup/format.ts';
 import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
@@ -70,7 +71,8 @@ async function restoreFrom(
   { clock, version }: RecoveryEnvironment,
 ): Promise<Restoration> {
   const { name } = config;
-  const { backups, problems } = findBackups(await readCopies(store.backups), config.clusterId);
+  const parts = await readCopies(store.backups);
+  const { backups, problems } = findBackups(parts, config.clusterId);
   const stored = backups.map(stateOfBackup);
   const [newest = null] = stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
@@ -90,9 +92,10 @@ async function restoreFrom(
   const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   await checkAllStopped(store, statusRecords, clock);
+  const revoked = unconfirmedTokens(saved, parts, await store.incarnation());
   await storeBase(store.backups, (await store.incarnation()) + 1, saved);
   const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
-    startIncarnation({ config: { raftDirectory }, self, others, statusRecords, store, registry, survivor }),
+    startIncarnation({ config: { raftDirectory }, self, others, statusRecords, store, registry, survivor, revoked }),
   );
   const records = [...saved.registry.volumes()].filter(({ importer }) => importer === null);
   const volumes = records.filter(({ kind }) => kind === 'volume');
@@ -107,6 +110,7 @@ async function restoreFrom(
     source: saved === given ? 'file' : 'store',
     problems,
     removed: others.map((other) => other.name),
+    ...tokenReport(saved, revoked),
   };
 }
 

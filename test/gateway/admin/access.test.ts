@@ -49,17 +49,17 @@ it('logs each change with its client and result, but no secret', async () => {
   await served.stop();
 });
 
-it('logs backup downloads, and refused tokens without filling the log', async () => {
+it('logs backup downloads, and refused tokens', async () => {
   const { log, lines } = memoryLog();
   const served = await serve({ log, tcp });
   onTestFinished(() => served.stop());
   const url = served.server.url ?? '';
-  for (let count = 0; count < 7; count++)
+  for (let count = 0; count < 3; count++)
     await ask(url, 'GET', '/v1/volumes?token=secret', undefined, { authorization: 'Bearer secre' });
   await ask(url, 'GET', '/v1/cluster/backup', undefined, { authorization });
   await waitFor(() => expect(lines).toHaveLength(4));
   expect(lines).toMatchObject([
-    ...[1, 2, 4].map((refusals) => ({ level: 'warn', fields: { from: '127.0.0.1', refusals } })),
+    ...[1, 2, 3].map((refusals) => ({ level: 'warn', fields: { from: '127.0.0.1', refusals } })),
     {
       fields: { from: expect.stringMatching(/^127\.0\.0\.1:/), url: '/v1/cluster/backup' },
       message: 'a backup was requested',

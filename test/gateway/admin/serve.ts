@@ -6,11 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Role } from '../../../src/api/roles.ts';
 import { silentLog } from '../../../src/base/index.ts';
+import { AuditLog } from '../../../src/gateway/admin/audit-log.ts';
 import { Authenticator } from '../../../src/gateway/admin/authenticator.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import { type HttpServer, type HttpServerOptions, startHttpServer } from '../../../src/gateway/admin/server.ts';
+import { generateToken } from '../../../src/gateway/admin/token-format.ts';
 import type { TcpListen } from '../../../src/gateway/sockets/listeners.ts';
 import { systemClock } from '../../../src/node/clock.ts';
+import type { Token } from '../../../src/registry/index.ts';
 import { type MemoryAdmin, memoryAdmin } from './memory-admin.ts';
 
 export interface Served {
@@ -19,8 +22,9 @@ export interface Served {
   socketPath: string;
   server: HttpServer;
   ready: boolean;
+  audit: AuditLog;
   /** Returns the secret of a new token. */
-  createToken(name: string, role: Role): Promise<string>;
+  createToken(name: string, role: Role, expiresAtMs?: number | null): Promise<string>;
   removeToken(name: string): Promise<void>;
   stop(): Promise<void>;
 }
@@ -35,24 +39,28 @@ export async function serve(options: ServeOptions = {}): Promise<Served> {
   const socketPath = options.socketPath ?? join(directory, 'admin.sock');
   const admin = memoryAdmin();
   const { token = '' } = options.tcp ?? {};
-  const roles = new Map<string, Role>();
-  const find = (secret: string) => {
-    const name = secret.replace('secret-of-', '');
-    const role = roles.get(name);
-    return role === undefined
-      ? null
-      : { name, role, via: 'token' as const, expiresAt: null, isValid: () => roles.has(name) };
-  };
+  const tokens = new Map<string, Token>();
+  const log = options.log ?? silentLog;
+  const audit = new AuditLog({ node: 'n1', clock: systemClock, log });
+  const authenticator = new Authenticator(
+    typeof token === 'string' ? () => token : token,
+    { find: (tokenId) => tokens.get(tokenId) ?? null, catchUp: async () => true, mayHaveQuorum: () => true },
+    systemClock,
+  );
   const served: Omit<Served, 'server'> = {
     admin,
     directory,
     socketPath,
     ready: true,
-    async createToken(name, role) {
-      roles.set(name, role);
-      return `secret-of-${name}`;
+    audit,
+    async createToken(name, role, expiresAtMs = null) {
+      const { token, ...ids } = generateToken();
+      tokens.set(ids.tokenId, { ...ids, name, role, createdAtMs: 0, expiresAtMs });
+      return token;
     },
-    removeToken: async (name) => void roles.delete(name),
+    async removeToken(name) {
+      for (const [tokenId, token] of tokens) if (token.name === name) tokens.delete(tokenId);
+    },
     async stop() {
       await server.close();
       await rm(directory, { recursive: true });
@@ -64,10 +72,7 @@ export async function serve(options: ServeOptions = {}): Promise<Served> {
     socketPath,
     access: { group: null, mode: 0o660 },
     tcp: null,
-    authenticator: new Authenticator(typeof token === 'string' ? () => token : token, {
-      find,
-      catchUp: async () => true,
-    }),
+    gate: { authenticator, audit, nameOf: (reference) => reference },
     metrics: { contentType: 'text/plain; version=0.0.4', metrics: async () => 'archipelago_up 1\n' },
     isReady: () => served.ready,
     clock: systemClock,

@@ -52,6 +52,7 @@ async function recover(
       store,
       registry,
       survivor,
+      revoked: [],
     });
     return registry;
   } finally {

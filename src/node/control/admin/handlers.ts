@@ -3,7 +3,9 @@
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { eventHandlers, type NodeEvents } from '../events/events.ts';
 import { indexHandlers } from '../jobs/index-maintenance.ts';
+import { guardAccounts } from './account-guard.ts';
 import { type AccountOptions, accountHandlers } from './accounts.ts';
+import { auditHandlers } from './audit.ts';
 import { type CloneOptions, cloneHandlers } from './clones.ts';
 import { type ClusterOptions, clusterHandlers } from './cluster.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -14,6 +16,7 @@ import { jobHandlers } from './jobs.ts';
 import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
 import { scrubHandlers } from './scrub.ts';
+import { tokenHandlers } from './tokens.ts';
 import { usageHandlers } from './usage.ts';
 import { volumeHandlers } from './volumes.ts';
 
@@ -25,8 +28,7 @@ export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptio
 export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): AdminHandlers {
   const imports = new Imports(cluster, options.config);
   return {
-    ...volumeHandlers(cluster, options.config),
-    ...cloneHandlers(cluster, options),
+    ...guardAccounts(cluster, { ...volumeHandlers(cluster, options.config), ...cloneHandlers(cluster, options) }),
     ...lockHandlers(cluster),
     ...loadHandlers(cluster),
     beginImport: ({ body }) => imports.begin(body),
@@ -40,5 +42,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...scrubHandlers(cluster, options.config),
     ...clusterHandlers(cluster, options),
     ...accountHandlers(cluster, options),
+    ...tokenHandlers(cluster, options),
+    ...auditHandlers(cluster),
   };
 }

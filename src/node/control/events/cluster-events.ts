@@ -125,7 +125,17 @@ const userEvent =
     details: { account, user: name },
   });
 
+const tokenEvent =
+  (type: Description['type'], predicate: string) =>
+  ({ value: { name, role } }: { value: { name: string; role: string } }): Description => ({
+    type,
+    message: `Token ${name} with the role ${role} ${predicate}`,
+    details: { name, role },
+  });
+
 const CREDENTIAL_EVENTS = {
+  createToken: tokenEvent('token.created', 'was created'),
+  removeToken: tokenEvent('token.removed', 'was revoked'),
   addUser: userEvent('user.created', 'was created'),
   changeKey: userEvent('user.keyChanged', 'got a new key'),
   removeUser: userEvent('user.removed', 'was removed'),

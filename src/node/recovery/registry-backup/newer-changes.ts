@@ -1,10 +1,10 @@
 /**
- * Computes the changes to users, labels and secrets that a backup has relative to the recovered state.
+ * Computes the changes to users, tokens, labels and secrets that a backup has relative to the recovered state.
  * Anything that was changed again since the recovery is kept.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../../base/index.ts';
-import type { Command, Registry } from '../../../registry/index.ts';
+import type { Command, Registry, Token } from '../../../registry/index.ts';
 
 export type UserChange = Extract<Command, { type: 'addUser' | 'changeKey' | 'removeUser' }>;
 type LabelChange = Extract<Command, { type: 'label' }>;
@@ -50,6 +50,14 @@ export function newerSecret({ base, newer, current }: States): string | null {
  */
 export function newerS3Secret({ base, newer, current }: States): string | null {
   return newer.s3Secret !== base.s3Secret && current.s3Secret === base.s3Secret ? newer.s3Secret : null;
+}
+
+/**
+ * Returns the admin API tokens that were revoked after the base, and are still in use. A token that was created after
+ * the base stays lost, because there was no way to revoke it since the recovery.
+ */
+export function revokedTokens({ base, newer, current }: States): Token[] {
+  return current.tokens().filter(({ tokenId }) => base.token(tokenId) !== null && newer.token(tokenId) === null);
 }
 
 /** Uses a Map, so that a key such as `constructor` does not find an inherited property. */

@@ -138,6 +138,17 @@ export class BackupWriter {
     await this.removeEarlier();
   }
 
+  /**
+   * Like `settle`, but a full store is an error that leaves the earlier backup in place. Resolves to false if this node
+   * does not write the backup.
+   */
+  async save(): Promise<boolean> {
+    await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
+    const wanted = this.changedIndex;
+    while (this.isActive && (this.baseBackup === null || this.savedIndex < wanted)) await this.write();
+    return this.isActive;
+  }
+
   /** Deletes the backups of earlier incarnations, once this one's backup includes the result of `gc adopt`. */
   private async removeEarlier(): Promise<void> {
     const { registry, store } = this.options;

@@ -1,0 +1,51 @@
+/** Connects the gate of the admin API to this node's token file, registry and Raft group. */
+import { type Clock, CoalescedRuns, type Log, volumeIdIn, withTimeout } from '../../base/index.ts';
+import type { AuditLog } from '../../gateway/admin/audit-log.ts';
+import { Authenticator, type TokenDirectory } from '../../gateway/admin/authenticator.ts';
+import type { GateServices } from '../../gateway/admin/gate.ts';
+import type { RaftNode } from '../../raft/index.ts';
+import type { Registry } from '../../registry/index.ts';
+import { tokenReader } from '../http-access.ts';
+import type { ClusterLinks } from './cluster-links.ts';
+
+const BARRIER_TIMEOUT_MS = 5000;
+
+interface AdminGateOptions {
+  readonly node: string;
+  readonly tokenFile: string | null;
+  readonly registry: Registry;
+  readonly raft: Pick<RaftNode, 'readBarrier'> & { status(): { leader: string | null; voters: readonly string[] } };
+  readonly links: Pick<ClusterLinks, 'isConnected'>;
+  readonly audit: AuditLog;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export function adminGate(options: AdminGateOptions): GateServices {
+  const { tokenFile, registry, audit, clock, log } = options;
+  const fileToken = tokenFile === null ? () => '' : tokenReader(tokenFile, log);
+  return {
+    authenticator: new Authenticator(fileToken, tokenDirectory(options), clock),
+    audit,
+    nameOf: (reference) => (volumeIdIn(reference) === null ? null : registry.byName(reference)?.name) ?? reference,
+  };
+}
+
+function tokenDirectory({ node, registry, raft, links, clock }: AdminGateOptions): TokenDirectory {
+  // Unauthenticated requests cause barriers too, so all requests share at most two.
+  const barriers = new CoalescedRuns(() => raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS }));
+  return {
+    find: (tokenId) => registry.token(tokenId),
+    catchUp: (timeoutMs) =>
+      withTimeout(barriers.run(), timeoutMs, clock).then(
+        () => true,
+        () => false,
+      ),
+    mayHaveQuorum() {
+      const { leader, voters } = raft.status();
+      return (
+        leader !== null || 2 * voters.filter((name) => name === node || links.isConnected(name)).length > voters.length
+      );
+    },
+  };
+}
