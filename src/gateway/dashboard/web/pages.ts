@@ -3,6 +3,9 @@ import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
 import { OverviewPage } from './pages/overview.ts';
+import { VolumePage } from './pages/volumes/detail.ts';
+import { FamilyPage } from './pages/volumes/family.ts';
+import { VolumesPage } from './pages/volumes/list.ts';
 
 export interface PageEntry {
   /** A segment `:name` becomes a property of the view. */
@@ -16,4 +19,7 @@ export interface PageEntry {
 
 export const PAGES: readonly PageEntry[] = [
   { path: '/', view: OverviewPage, link: { text: 'Overview', icon: 'overview' } },
+  { path: '/volumes', view: VolumesPage, link: { text: 'Volumes', icon: 'volume' } },
+  { path: '/volumes/:id', view: VolumePage },
+  { path: '/volumes/:id/family', view: FamilyPage },
 ];

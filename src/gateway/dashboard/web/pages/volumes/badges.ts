@@ -1,0 +1,13 @@
+/** The marks of a volume's kind and state. */
+import type { VolumeState } from '../../../../../api/admin.ts';
+import { Badge, html, type Tone } from '../../ui.ts';
+
+const MARKED: Partial<Record<VolumeState, readonly [Tone, string]>> = {
+  doubtful: ['danger', 'Doubtful'],
+  'lost-writes': ['warning', 'Lost writes'],
+  locked: ['info', 'Locked'],
+};
+
+export function stateBadges(states: readonly VolumeState[]) {
+  return states.map((state) => MARKED[state] && html`<${Badge} tone=${MARKED[state][0]}>${MARKED[state][1]}<//>`);
+}

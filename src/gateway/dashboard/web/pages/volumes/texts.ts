@@ -1,0 +1,46 @@
+/** Converts between values and the text of form fields and commands. It needs no browser. */
+
+const SIZE_UNITS = ['', 'K', 'M', 'G', 'T', 'P'];
+
+/** Writes a size exactly, in the largest unit that divides it. */
+export function exactSize(bytes: number): string {
+  const unit = SIZE_UNITS.findLastIndex((_, power) => bytes % 1024 ** power === 0);
+  return `${bytes / 1024 ** unit}${SIZE_UNITS[unit]}`;
+}
+
+export function labelLines(labels: Readonly<Record<string, string>>): string[] {
+  return Object.entries(labels).map(([key, value]) => `${key}=${value}`);
+}
+
+/** Parses lines of `KEY=VALUE`, and of `KEY-`, which removes a label. Spaces in a value are part of it. */
+export function parseLabels(text: string): Record<string, string | null> {
+  const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
+  return Object.fromEntries(
+    lines.map((line) => {
+      const at = line.indexOf('=');
+      if (at > 0) return [line.slice(0, at).trim(), line.slice(at + 1)];
+      if (at < 0 && /.-$/.test(line.trim())) return [line.trim().slice(0, -1), null];
+      throw new Error(`the label '${line}' must have the form KEY=VALUE`);
+    }),
+  );
+}
+
+/** Returns only what the user has edited, so that a label that another client has set meanwhile is kept. */
+export function labelChanges(before: Readonly<Record<string, string>>, text: string): Record<string, string | null> {
+  const after = new Map(Object.entries(parseLabels(text)));
+  const removed = Object.keys(before).flatMap((key) => (after.has(key) ? [] : [[key, null]]));
+  return Object.fromEntries([...removed, ...[...after].filter(([key, value]) => before[key] !== value)]);
+}
+
+/** Quotes a text as one word of a POSIX shell. */
+export function shellWord(text: string): string {
+  return /^\w[\w@%+=:,./-]*$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+/**
+ * Returns false for a name that a snippet must replace by the id: one that a command takes for an option, that a URL
+ * cannot carry, or that has characters which are invisible or which XML cannot represent.
+ */
+export function isSnippetName(name: string): boolean {
+  return !/^-|^\.\.?$|[\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}]/u.test(name);
+}
