@@ -46,7 +46,7 @@ export const SYSTEM = [
   ...files(
     'blocker/file-{gluster,remount,space,write-back}',
     'chaos/recorded-seeds/*',
-    'docs/alerts',
+    'docs/{alerts,grafana}',
     'gateway/cli/{attaching-qemu,transfer-qcow2}',
     'integrations/ganeti/provider',
     'gateway/admin/tls',

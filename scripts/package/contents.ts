@@ -85,7 +85,8 @@ function addHostIntegration({ root, tree }: Build): void {
   for (const file of filesOf(root, 'systemd/*')) tree.copy(`lib/systemd/system/${basename(file)}`, join(root, file));
   for (const file of filesOf(root, 'udev/*')) tree.copy(`lib/udev/rules.d/${basename(file)}`, join(root, file));
   for (const file of filesOf(root, 'kubernetes/*')) tree.copy(`usr/share/archipelago/${file}`, join(root, file));
-  tree.copy('usr/share/archipelago/alerts.yml', join(root, 'docs/alerts.yml'));
+  for (const file of ['alerts.yml', 'grafana.json'])
+    tree.copy(`usr/share/archipelago/${file}`, join(root, 'docs', file));
   tree.write('usr/share/bash-completion/completions/archipelago', cliOutput(root, 'completion', 'bash'));
   tree.write('usr/share/fish/vendor_completions.d/archipelago.fish', cliOutput(root, 'completion', 'fish'));
   // zsh runs an autoloaded file as the first completion, so the file must also call the function that it defines.

@@ -8,7 +8,7 @@ const FILES = {
   '/srv/archipelago-data/NODE/node.toml':
     'The configuration of a node. Its directory also holds the Raft log and the keys.',
   '/usr/share/doc/archipelago/docs': 'The manual. Start with the pages in getting-started.',
-  '/usr/share/archipelago': 'Prometheus alert rules and Kubernetes manifests.',
+  '/usr/share/archipelago': 'Prometheus alert rules, a Grafana dashboard and Kubernetes manifests.',
 };
 
 function escapeRoff(text: string): string {

@@ -19,6 +19,8 @@ interface HttpRequest {
 export interface RequestOptions {
   /** By default a request waits indefinitely, because checks and migrations may take long. */
   readonly timeoutMs?: number;
+  /** Closes the connection of a request in flight. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The input may be omitted if the operation requires none. */
@@ -130,17 +132,21 @@ export class AdminClient {
   }
 
   /** Returns the parsed body of the response, or rejects with the node's error. */
-  protected async send(http: HttpRequest, { timeoutMs }: RequestOptions): Promise<unknown> {
+  protected async send(http: HttpRequest, { timeoutMs, signal }: RequestOptions): Promise<unknown> {
+    signal?.throwIfAborted();
     const request = this.#start(http);
     const message = `no response from ${this.address} to ${http.method} ${http.path} within ${timeoutMs} ms`;
     const expire = () => request.destroy(new ArchipelagoError('timeout', message));
     const timer = timeoutMs === undefined ? null : this.#clock.setTimer(timeoutMs, expire);
+    const abort = () => request.destroy();
+    signal?.addEventListener('abort', abort);
     try {
       const response = await this.#guard(request, responseTo(request));
       const text = await this.#guard(request, readAll(response));
       return http.isText && response.statusCode === 200 ? text : decode(response, text, this.address);
     } finally {
       timer?.cancel();
+      signal?.removeEventListener('abort', abort);
     }
   }
 

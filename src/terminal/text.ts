@@ -41,6 +41,22 @@ export function width(text: string): number {
   return stringWidth(composed) + (composed.match(/\p{Mc}/gu)?.length ?? 0);
 }
 
+/** Fits escaped text into a number of terminal columns, by replacing its middle with an ellipsis. */
+export function shorten(text: string, columns: number): string {
+  if (width(text) <= columns) return text;
+  const characters = Array.from(new Intl.Segmenter().segment(text), ({ segment }) => segment);
+  const take = (from: readonly string[], available: number) => {
+    let used = 0;
+    return from.filter((character) => {
+      used += width(character);
+      return used <= available;
+    });
+  };
+  const start = take(characters, Math.floor(columns / 2)).join('');
+  const end = take(characters.toReversed(), columns - 1 - width(start));
+  return `${start}…${end.reverse().join('')}`;
+}
+
 /** Returns a key that is equal for visually confusable names. */
 export function appearance(name: string): string {
   const seen = name.normalize('NFKD').replace(INVISIBLE, '').replace(/\p{M}/gu, '');

@@ -4,6 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { serveObjects } from '../../chaos/process/file-service.ts';
+import { knownSeries, shapeOf } from '../support/grafana.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { type Cluster, shareCluster } from './support/cluster.ts';
@@ -44,6 +46,24 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     expect(sample(text, 'store_seconds_sum{op="flush"}')).toBeGreaterThan(0);
     expect(sample(text, 'io_waiting')).toBe(0);
     expect(sample(text, 'cluster_voters_up')).toBe(3);
+  });
+
+  it('include the series on which the Grafana dashboard is tested, with the same labels', async () => {
+    await serveObjects(cluster(), 'docs');
+    const exported = new Set(
+      await eventually('the account has series', async () => {
+        const text = await scrape(cluster(), 'n1');
+        return (
+          text.includes('{account=') &&
+          text
+            .split('\n')
+            .filter((line) => line.startsWith('archipelago_'))
+            .map(shapeOf)
+        );
+      }),
+    );
+    const known = Object.keys(knownSeries(1)).map((series) => shapeOf(`archipelago_${series}`));
+    expect(known.filter((shape) => !exported.has(shape))).toEqual([]);
   });
 
   it('are served while the data process is stalled, and report the stall', async () => {

@@ -53,6 +53,11 @@ it('nodes of 0.3.0 interoperate with this version, and can roll back until the u
 
   await replaceNodes(cluster, LAUNCHER, writer, async (replaced) => {
     await uploadAndRead();
+    const older = cluster.names.filter((node) => node > replaced);
+    await eventually('the load of exactly the older nodes is missing', async () => {
+      const { missing } = await cluster.admin('n1').request('clusterLoad');
+      return String(missing) === String(older);
+    });
     if (replaced === 'n3') return;
     const { error } = await cluster.cli(['cluster', 'upgrade', '--finish'], { via: 'n1' });
     expect(error, replaced).toMatchObject({ code: 'conflict', message: expect.stringContaining('"n3" (0.3.0)') });

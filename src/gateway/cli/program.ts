@@ -23,6 +23,7 @@ import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addShareCommands } from './share.ts';
 import { addSyncCommand } from './sync.ts';
 import { addTokenCommands } from './token.ts';
+import { addTopCommand } from './top.ts';
 import { addTransferCommands } from './transfer-commands.ts';
 import { addUsageCommand } from './usage.ts';
 import { addVolumeCommands } from './volume.ts';
@@ -93,6 +94,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addDashboardCommand(program, session);
   addDoctorCommand(program, session, handlers.doctor);
   addEventsCommand(program, session);
+  addTopCommand(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);

@@ -6,11 +6,12 @@ import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client'
 import type { AccountView } from '../../../api/admin.ts';
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import type { Registry } from '../../../registry/index.ts';
+import { isHidden, type Registry } from '../../../registry/index.ts';
 import { FAILURES, IO_NAMES, type SeriesReport } from '../../../volume/index.ts';
 import type { GatewayStatistics } from '../../objects/methods.ts';
 import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
+import { visitInSlices } from '../admin/slices.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { GcSchedule } from '../jobs/gc-schedule.ts';
 import type { NodeLiveness } from '../leases/liveness.ts';
@@ -33,7 +34,7 @@ export interface MetricSources {
   readonly version: string;
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<Registry, 'byId' | 'collection' | 'nodes' | 'scrub' | 'table' | 'volumes'>;
+  readonly registry: Pick<Registry, 'byId' | 'collection' | 'nodes' | 'scrub' | 'sortedRecords' | 'table'>;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
@@ -81,18 +82,23 @@ export class NodeMetrics {
 
   /** Returns the `archipelago_*` metrics. */
   async collect(): Promise<MetricFamily[]> {
-    const [remote, gateway] = await Promise.all([
+    const [remote, gateway, { unclean, lostWrites }] = await Promise.all([
       this.fetchRemote(),
       objectGatewayMetrics(this.sources.gatewayStatistics()),
+      this.scanVolumes(),
     ]);
     const { data } = remote;
     return [
-      ...this.ofNode(remote),
+      ...this.ofNode(remote, unclean),
       ...this.ofRaft(),
       ...this.ofLinks(remote),
       ...(data === null ? [] : [...ofIo(data), ...volumeMetrics(data.series, this.sources.registry)]),
       ...ofStore(remote),
-      this.lostWrites(),
+      gauge(
+        'lost_writes_timestamp_seconds',
+        'When a write-back error of the store was last detected for a volume.',
+        lostWrites,
+      ),
       ...gateway,
       ...ofAccounts(remote.accounts),
       ...this.gcMetrics(),
@@ -123,7 +129,7 @@ export class NodeMetrics {
     return { store: space, data, roundTrips, accounts };
   }
 
-  private ofNode({ data }: RemoteValues): MetricFamily[] {
+  private ofNode({ data }: RemoteValues, unclean: number): MetricFamily[] {
     const { version, node, counts, liveness: life, isReady } = this.sources;
     return [
       gauge('build_info', 'Always 1. The labels give the version and the node name.', [
@@ -141,7 +147,7 @@ export class NodeMetrics {
         'Volumes that this node took over from an owner that had not released them.',
         counts.takeovers,
       ),
-      gauge('unclean_volumes', 'Volumes whose last owner failed, and that no node has taken over.', this.unclean()),
+      gauge('unclean_volumes', 'Volumes whose last owner failed, and that no node has taken over.', unclean),
       ...(data === null
         ? []
         : [
@@ -151,12 +157,6 @@ export class NodeMetrics {
             gauge('nbd_clients', 'Attached NBD clients.', data.clients),
           ]),
     ];
-  }
-
-  private unclean(): number {
-    let count = 0;
-    for (const { owner, clean } of this.sources.registry.volumes()) if (owner === null && !clean) count++;
-    return count;
   }
 
   private ofRaft(): MetricFamily[] {
@@ -209,17 +209,15 @@ export class NodeMetrics {
     ];
   }
 
-  private lostWrites(): MetricFamily {
-    const values: Sample[] = [];
-    for (const { name, lostWrites } of this.sources.registry.volumes()) {
-      if (lostWrites !== undefined)
-        values.push({ value: Date.parse(lostWrites.noticedAt) / 1000, labels: { volume: name } });
-    }
-    return gauge(
-      'lost_writes_timestamp_seconds',
-      'When a write-back error of the store was last detected for a volume.',
-      values,
-    );
+  private async scanVolumes(): Promise<{ unclean: number; lostWrites: Sample[] }> {
+    const found = { unclean: 0, lostWrites: [] as Sample[] };
+    await visitInSlices(this.sources.registry.sortedRecords(), ({ name, owner, clean, lostWrites }) => {
+      if (isHidden(name)) return;
+      if (owner === null && !clean) found.unclean++;
+      if (lostWrites)
+        found.lostWrites.push({ value: Date.parse(lostWrites.noticedAt) / 1000, labels: { volume: name } });
+    });
+    return found;
   }
 
   private gcMetrics(): MetricFamily[] {
