@@ -1,0 +1,77 @@
+/**
+ * The time until Chromium has painted the first rows of the volume list, on a cluster of three nodes. Each figure is a
+ * median. A load counts from the start of the navigation of a signed-in tab, and a search from its input event.
+ */
+import type { Page } from 'playwright-core';
+import { startCluster } from '../../chaos/process/cluster.ts';
+import { forEachBounded } from '../../src/base/index.ts';
+import { launchChromium, runDashboard } from '../../test/e2e/support/dashboard.ts';
+import type { BenchResult } from '../main.ts';
+import { type Bar, figure, note, percentile } from '../support/figures.ts';
+import { interruptible } from '../support/interruptible.ts';
+
+const TARGET: Bar = { of: 'ours', limit: 300 };
+const PARALLEL_CREATIONS = 32;
+
+const nameOf = (place: number) => `vm-${String(place).padStart(6, '0')}`;
+
+/** Defines `painted(name)`, which resolves to the time of the first frame in which that volume is the first row. */
+const PAINTED_SCRIPT = `
+  window.painted = (name) => new Promise((resolve) => {
+    const observer = new MutationObserver(() => {
+      if (document.querySelector('table[aria-label=Volumes] tbody a')?.textContent !== name) return;
+      observer.disconnect();
+      // A task that an animation frame queues runs after that frame is painted.
+      requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
+    });
+    observer.observe(document, { subtree: true, childList: true });
+  });
+  window.firstRows = painted('${nameOf(0)}');
+  addEventListener('input', (event) => { window.inputMs = event.timeStamp; }, true);
+`;
+
+export function measureFirstRows(volumes: number, runs: number): Promise<BenchResult[]> {
+  return interruptible(async ({ atEnd, signal }) => {
+    const cluster = await startCluster(atEnd, '--nodes', '3');
+    const admin = cluster.admin('n1');
+    note(`creating ${volumes} volumes`);
+    await forEachBounded([...Array(volumes).keys()], PARALLEL_CREATIONS, async (place) => {
+      signal.throwIfAborted();
+      const labels = { team: `team-${place % 20}` };
+      await admin.request('createVolume', { body: { name: nameOf(place), size: 2 ** 33, labels } });
+    });
+    const dashboard = await runDashboard(atEnd, cluster);
+    const page = await (await launchChromium(atEnd)).newPage({ viewport: { width: 1440, height: 900 } });
+    await page.goto(await dashboard.link());
+    await page.getByRole('navigation').first().waitFor();
+    await page.addInitScript(PAINTED_SCRIPT);
+    const devTools = await page.context().newCDPSession(page);
+    const url = `${dashboard.origin}/#/volumes`;
+    const [cold, warm, search]: [number[], number[], number[]] = [[], [], []];
+    for (let run = 0; run < runs; run++) {
+      signal.throwIfAborted();
+      await devTools.send('Network.clearBrowserCache');
+      cold.push(await loadMs(page, url));
+      warm.push(await loadMs(page, url));
+      search.push(await searchMs(page, nameOf(volumes - 1 - run)));
+    }
+    return [
+      figure(`first rows of ${volumes} volumes, cold cache`, percentile(cold, 50), null, 'ms', TARGET),
+      figure(`first rows of ${volumes} volumes, warm cache`, percentile(warm, 50), null, 'ms', TARGET),
+      figure(`search in ${volumes} volumes`, percentile(search, 50), null, 'ms', TARGET),
+    ];
+  });
+}
+
+async function loadMs(page: Page, url: string): Promise<number> {
+  // A change of the fragment alone would not load the page.
+  await page.goto('about:blank');
+  await page.goto(url);
+  return page.evaluate<number>('firstRows');
+}
+
+async function searchMs(page: Page, name: string): Promise<number> {
+  await page.evaluate(`window.found = painted('${name}'); null`);
+  await page.getByRole('searchbox').fill(name);
+  return page.evaluate<number>('found.then((ms) => ms - inputMs)');
+}
