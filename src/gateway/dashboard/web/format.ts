@@ -33,10 +33,11 @@ export const formatRate = formatter((rate) => {
   return (rate < 10 ? TWO_DIGITS : WHOLE).format(rate);
 });
 
-/** 0.42 ms, 1.2 s */
-export const formatLatency = formatter((ms) =>
-  ms >= 999.5 ? `${THREE_DIGITS.format(ms / 1000)} s` : `${(ms < 10 ? TWO_DIGITS : WHOLE).format(ms)} ms`,
-);
+/** 420 µs, 3.1 ms, 1.2 s */
+export const formatLatency = formatter((ms) => {
+  if (ms >= 999.5) return `${THREE_DIGITS.format(ms / 1000)} s`;
+  return ms < 0.9995 ? `${WHOLE.format(1000 * ms)} µs` : `${(ms < 10 ? TWO_DIGITS : WHOLE).format(ms)} ms`;
+});
 
 /** Takes a fraction. Only 0 and 1 are shown as 0% and 100%. */
 export const formatPercent = formatter((fraction) => {

@@ -21,6 +21,25 @@ export function addSample<Value>(samples: readonly Sample<Value>[], timeMs: numb
   return kept.slice(-MAX_SAMPLES);
 }
 
+/** The time that one point of a chart stands for. A longer history has fewer points, and is drawn less often. */
+export function stepOf(samples: readonly Sample<unknown>[]): number {
+  const spanMs = (samples.at(-1)?.timeMs ?? 0) - (samples[0]?.timeMs ?? 0);
+  return spanMs < 120_000 ? 1 : spanMs < 300_000 ? 3000 : 6000;
+}
+
+/** Groups the samples of each step. A gap stays a group of its own, without values. */
+export function groupSamples<Value>(samples: readonly Sample<Value>[], stepMs: number) {
+  const groups: { timeMs: number; values: Value[] }[] = [];
+  for (const { timeMs, value } of samples) {
+    const last = groups.at(-1);
+    if (value !== null && last?.values.length && Math.floor(last.timeMs / stepMs) === Math.floor(timeMs / stepMs)) {
+      last.values.push(value);
+      last.timeMs = timeMs;
+    } else groups.push({ timeMs, values: value === null ? [] : [value] });
+  }
+  return groups;
+}
+
 /** Returns the newest events of both lists, newest first, each once. Ids are decimal numbers that grow. */
 export function mergeEvents<Event extends { id: string }>(known: readonly Event[], added: readonly Event[]): Event[] {
   const byId = new Map([...added, ...known].map((event) => [event.id, event]));

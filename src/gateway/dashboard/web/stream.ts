@@ -6,12 +6,16 @@ import { nowMs, setTimer } from './clock.ts';
 import { follow } from './follow.ts';
 import { addSample, MAX_EVENTS, mergeEvents, type Sample } from './history.ts';
 import { errorOf, relative } from './http.ts';
+import { OPERATIONS } from './operations.ts';
+import { restoreSamples, saveSamples } from './saved-samples.ts';
 import { endSession, session, sessionHeaders } from './session.ts';
 import type { ClusterView, EventView, JobList, LoadView, Rates } from './views.ts';
 import { isVisible } from './visibility.ts';
 
 /** Events are published in batches, so that a burst causes few renders. */
 const EVENT_BATCH_MS = 100;
+/** Every second sample is rendered, because painting costs CPU time that a guest on the same host may need. */
+const MIN_LOAD_PAUSE_MS = 1500;
 const HISTORY_RETRY_MS = 5000;
 
 /** Unless this is `live`, the other signals hold the last known state. */
@@ -34,6 +38,7 @@ const listeners = new Set<(event: EventView) => void>();
 let lastEventId: string | null = null;
 let lastMessageMs: number | null = null;
 let pending: EventView[] = [];
+let samples: readonly Sample<Rates>[] = [];
 let hasHistory = false;
 let historyRequest = new AbortController();
 
@@ -46,6 +51,9 @@ export function onEvent(listener: (event: EventView) => void): () => void {
 /** Keeps a stream open whenever the tab is visible and signed in. */
 export function startStream(): void {
   session.subscribe(clearState);
+  samples = restoreSamples();
+  loadHistory.value = samples;
+  addEventListener('pagehide', () => saveSamples(samples));
   effect(() => {
     const secret = session.value?.secret;
     if (secret === undefined || !isVisible.value) return undefined;
@@ -62,7 +70,8 @@ export function startStream(): void {
 async function open(secret: string, signal: AbortSignal): Promise<ReadableStream<Uint8Array>> {
   const headers = { ...sessionHeaders(secret), ...(lastEventId !== null && { 'last-event-id': lastEventId }) };
   const options = { headers, signal, cache: 'no-store', credentials: 'omit' } as const;
-  const response = await fetch(relative('/v1/events?include=load,jobs,cluster'), options);
+  const path = OPERATIONS.followEvents.route.split(' ')[1];
+  const response = await fetch(relative(`${path}?include=load,jobs,cluster`), options);
   if (response.status === 401) endSession(secret);
   if (!response.ok) throw await errorOf(response);
   return response.body!;
@@ -107,9 +116,13 @@ function receiveCluster(view: ClusterView): void {
 }
 
 function receiveLoad(view: LoadView): void {
+  const timeMs = nowMs();
+  samples = addSample(samples, timeMs, view.nodes.length === 0 ? null : view.total);
+  const shownMs = loadHistory.value.at(-1)?.timeMs ?? 0;
+  if (load.value !== null && Math.abs(timeMs - shownMs) < MIN_LOAD_PAUSE_MS) return;
   batch(() => {
     load.value = view;
-    loadHistory.value = addSample(loadHistory.value, nowMs(), view.nodes.length === 0 ? null : view.total);
+    loadHistory.value = samples;
   });
 }
 
@@ -163,7 +176,8 @@ function clearState(): void {
     lastMessageMs = null;
     cluster.value = null;
     jobs.value = null;
-    loadHistory.value = [];
+    samples = [];
+    loadHistory.value = samples;
     lastCut.value = null;
   });
 }

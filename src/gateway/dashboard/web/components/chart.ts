@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
 import { formatClock } from '../format.ts';
-import { HISTORY_MS, type Sample } from '../history.ts';
+import { groupSamples, HISTORY_MS, type Sample, stepOf } from '../history.ts';
 import { html, type View } from '../html.ts';
 import { isDark } from '../theme.ts';
 import { Button } from './button.ts';
@@ -30,6 +30,8 @@ interface ChartProps<Value> {
   format(figure: number | null): string;
   /** The figures are bytes, so the axis has steps of powers of two. */
   binary?: boolean;
+  /** A point that stands for several samples shows their maximum, not their mean. */
+  peaks?: boolean;
   /** The last sample is not current. */
   stale?: boolean;
   /** The large figure above the chart. */
@@ -58,10 +60,13 @@ export function Chart<Value>(props: ChartProps<Value>) {
       plot.current = null;
     };
   }, [isDark.value]);
-  useEffect(() => plot.current?.setData(plotData(props)), [samples]);
+  const lastStep = Math.floor((samples.at(-1)?.timeMs ?? 0) / stepOf(samples));
+  useEffect(() => plot.current?.setData(plotData(props)), [lastStep]);
 
-  const pointed = hovered.value === null ? undefined : samples[hovered.value];
-  const shown = pointed ?? (stale ? undefined : samples.at(-1));
+  const [pointedMs, ...pointed] =
+    (hovered.value !== null && plot.current?.data.map((line) => line[hovered.value!])) || [];
+  const current = stale ? null : (samples.at(-1)?.value ?? null);
+  const figures = pointedMs ? pointed : series.map(({ pick }) => (current === null ? null : pick(current)));
   const table = html`<${Button} kind="quiet" small label="Table of ${title}"
     onClick=${() => showTable(props)}>Table<//>`;
   return html`<${Card} title=${title} actions=${table}>
@@ -70,27 +75,27 @@ export function Chart<Value>(props: ChartProps<Value>) {
         ${headline && html`<p class="figure">${headline}</p>`}
         <dl class="legend">
           ${series.map(
-            ({ label, pick }, index) => html`<div>
-              <dt><span class="swatch series-${index}" />${label}</dt><dd>${format(figureOf(shown, pick))}</dd>
+            ({ label }, index) => html`<div>
+              <dt><span class="swatch series-${index}" />${label}</dt><dd>${format(figures[index] ?? null)}</dd>
             </div>`,
           )}
         </dl>
       </div>
       <div class="plot" ref=${box} role="img" aria-label="${title} over time; the table has the figures" />
-      ${pointed && html`<span class="chart-time">${formatClock(pointed.timeMs)}</span>`}
+      ${pointedMs && html`<span class="chart-time">${formatClock(pointedMs)}</span>`}
     </div>
   <//>`;
 }
 
-function figureOf<Value>(sample: Sample<Value> | undefined, pick: Series<Value>['pick']): number | null {
-  return sample === undefined || sample.value === null ? null : pick(sample.value);
-}
-
-function plotData<Value>({ samples, series }: ChartProps<Value>): UPlot.AlignedData {
-  return [
-    samples.map(({ timeMs }) => timeMs),
-    ...series.map(({ pick }) => samples.map((each) => figureOf(each, pick))),
-  ];
+function plotData<Value>({ samples, series, peaks }: ChartProps<Value>): UPlot.AlignedData {
+  const groups = groupSamples(samples, stepOf(samples));
+  const combine = (all: (number | null)[]) => {
+    const figures = all.filter((figure) => figure !== null);
+    if (figures.length === 0) return null;
+    return peaks ? Math.max(...figures) : figures.reduce((sum, figure) => sum + figure) / figures.length;
+  };
+  const lines = series.map(({ pick }) => groups.map(({ values }) => combine(values.map(pick))));
+  return [groups.map(({ timeMs }) => timeMs), ...lines];
 }
 
 function plotOptions<Value>(
@@ -115,11 +120,11 @@ function plotOptions<Value>(
       y: { range: (_plot, _min, max) => [0, max > 0 ? 1.15 * max : binary ? 1024 : 1] },
     },
     axes: [
-      { ...axis, size: 22, grid: { show: false }, space: 75, incrs: TIME_STEPS_MS, values: timeLabels },
+      { ...axis, size: 22, grid: { show: false }, space: 64, incrs: TIME_STEPS_MS, values: timeLabels },
       {
         ...axis,
-        size: binary ? 66 : 50,
-        space: 32,
+        size: binary ? 64 : 48,
+        space: 24,
         grid: { stroke: style.borderTopColor, width: 1 },
         values: (_plot, figures) => figures.map((figure) => (figure === 0 ? '0' : format(figure))),
         ...(binary && { incrs: BINARY_STEPS }),

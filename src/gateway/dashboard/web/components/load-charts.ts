@@ -27,7 +27,7 @@ export function LoadCharts({ samples, stale }: { samples: readonly Sample<Rates>
       headline=${formatRate(now && now.readIops + now.writeIops)} />
     <${Chart} title="Throughput" samples=${samples} stale=${stale} series=${THROUGHPUT} format=${formatThroughput}
       binary headline=${formatThroughput(now && now.readBytesPerSecond + now.writeBytesPerSecond)} />
-    <${Chart} title="Latency" samples=${samples} stale=${stale} series=${LATENCY} format=${formatLatency}
+    <${Chart} title="Latency" samples=${samples} stale=${stale} series=${LATENCY} format=${formatLatency} peaks
       headline=${[formatLatency(latencyMs), latencyMs !== null && html`<small> mean</small>`]} />
   </div>`;
 }

@@ -70,11 +70,13 @@ export function Capacity({ summary }: { summary: SummaryView | undefined }) {
   const details = html`<a class="button quiet small" href="#/space" aria-label="Details of the space">Details</a>`;
   return html`<${Card} title="Capacity" actions=${details}>
     <div class="capacity">
-      <p class="row spread">
-        <span class="figure">${formatBytes(store?.usedBytes)}${share}</span>
-        ${level && html`<span class="muted">${formatPercent(level.value / level.max)}</span>`}
-      </p>
-      ${level && html`<${Meter} label="Used space" ...${level} tone=${tone} />`}
+      <p class="figure">${formatBytes(store?.usedBytes)}${share}</p>
+      ${
+        level &&
+        html`<div class="row nowrap muted small">
+          <${Meter} label="Used space" ...${level} tone=${tone} />${formatPercent(level.value / level.max)}
+        </div>`
+      }
       <dl>
         <div><dt>Available</dt><dd>${formatBytes(store?.availableBytes)}</dd></div>
         <div><dt>Provisioned</dt><dd>${formatBytes(summary?.provisionedBytes)}</dd></div>
