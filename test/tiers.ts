@@ -35,7 +35,7 @@ const LONG_ONLY = [
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{deduplication,image-clones,pithos-cluster,s3-sync,scrub-faults,upgraded-objects,versions-and-quotas}',
     'blocker/file-{read-helper,variants}',
-    'e2e/{multipart,s3-faults}',
+    'e2e/{multipart,s3-faults,s3-memory}',
     'raft/catch-up',
     'volume/random-operations',
   ),

@@ -18,14 +18,15 @@ export const INDEX_NODE_FLAGS: readonly string[] = [
   '--heap-growing-percent=60',
 ];
 /**
- * The object gateway retains little and allocates much, and no VM waits for it. Non-incremental garbage collection
- * saves a sixth of its CPU time.
+ * The object gateway retains little and allocates much. Incremental marking must stay on: without it, an old generation
+ * that grows only by promotion is never collected.
  */
 export const OBJECT_NODE_FLAGS: readonly string[] = [
   '--max-semi-space-size=16',
-  '--no-incremental-marking',
   '--no-parallel-scavenge',
   OPTIMIZE_EARLY,
+  // The first full collection must come early, because V8 keeps the pages that it frees.
+  '--initial-old-space-size=48',
   '--heap-growing-percent=60',
   // For `gateway/object-http/garbage.ts`.
   '--expose-gc',

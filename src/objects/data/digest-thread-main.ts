@@ -1,8 +1,12 @@
-/** A thread of `DigestThreads`. */
+/** A thread of `DigestThreads`. The main thread imports this module too, and it then does nothing. */
 import { createHash, type Hash } from 'node:crypto';
 import { parentPort } from 'node:worker_threads';
 import { digestOf } from '../core/hashes.ts';
-import type { DigestRequest } from './digest-threads.ts';
+
+export type DigestRequest =
+  | { readonly kind: 'block'; readonly bytes: Uint8Array; readonly isHashed: boolean }
+  | { readonly kind: 'md5'; readonly bytes: Uint8Array; readonly body: number }
+  | { readonly kind: 'close'; readonly body: number };
 
 const bodies = new Map<number, Hash>();
 
@@ -14,7 +18,7 @@ function serve(request: DigestRequest): unknown {
   return hash.copy().digest('hex');
 }
 
-parentPort!.on('message', (request: DigestRequest) => {
+parentPort?.on('message', (request: DigestRequest) => {
   parentPort!.postMessage(serve(request));
   // Detaching frees a copy at once. This thread allocates too little to collect garbage often.
   if ('bytes' in request && request.bytes.buffer instanceof ArrayBuffer) request.bytes.buffer.transfer(0);

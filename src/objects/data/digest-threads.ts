@@ -2,16 +2,15 @@
  * Hashes the blocks of uploads while the main thread receives the next ones. One thread computes SHA-256 and checksums,
  * and another the MD5 of whole bodies. Blocks in shared memory reach them without a copy.
  */
+import { flushCompileCache } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { type BlockDigest, digestOf } from '../core/hashes.ts';
+import type { DigestRequest } from './digest-thread-main.ts';
+// Puts the threads' entry point into the compile cache.
+import './digest-thread-main.ts';
 
 /** A smaller block costs less than the message to a thread. */
 const MIN_BYTES = 256 << 10;
-
-export type DigestRequest =
-  | { readonly kind: 'block'; readonly bytes: Uint8Array; readonly isHashed: boolean }
-  | { readonly kind: 'md5'; readonly bytes: Uint8Array; readonly body: number }
-  | { readonly kind: 'close'; readonly body: number };
 
 /** The MD5 of one body. */
 export interface BodyHash {
@@ -55,6 +54,8 @@ class DigestThread {
 
   /** An error in the thread has no listener, and therefore ends the process. */
   private start(): Worker {
+    // A thread that finds all its modules in the cache does not load the TypeScript compiler, which takes 24 MiB.
+    flushCompileCache();
     const worker = new Worker(new URL('digest-thread-main.ts', import.meta.url));
     return worker.on('message', (result) => this.waiting.shift()!(result as never));
   }
