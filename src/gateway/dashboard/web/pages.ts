@@ -2,6 +2,7 @@
 import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
+import { EventsPage } from './pages/events.ts';
 import { OverviewPage } from './pages/overview.ts';
 import { VolumePage } from './pages/volumes/detail.ts';
 import { FamilyPage } from './pages/volumes/family.ts';
@@ -22,4 +23,5 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/volumes', view: VolumesPage, link: { text: 'Volumes', icon: 'volume' } },
   { path: '/volumes/:id', view: VolumePage },
   { path: '/volumes/:id/family', view: FamilyPage },
+  { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
 ];
