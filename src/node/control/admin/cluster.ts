@@ -3,7 +3,7 @@ import type { ClusterView, NodeView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { startJob } from '../../../api/job.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { LATEST_LEVEL } from '../../../registry/index.ts';
+import { isHidden, LATEST_LEVEL, type Registry } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
@@ -59,6 +59,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
   const statuses = new Map(
     await Promise.all(members.map(async ({ name }) => [name, await cluster.tryNode(name, 'status', {})] as const)),
   );
+  const counts = countVolumes(registry);
   const nodes = members.map(({ name, peerId }): NodeView => {
     const status = statuses.get(name) ?? null;
     return {
@@ -67,7 +68,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
       role: voters.includes(name) ? 'voter' : 'learner',
       up: status !== null,
       lease: status?.lease ?? false,
-      volumes: registry.volumesOf(name).filter(({ kind }) => kind === 'volume').length,
+      volumes: counts.byNode.get(name) ?? 0,
       version: status?.version ?? registry.node(name)?.version ?? '',
       pids: { control: status?.control ?? null, data: status?.data ?? [] },
       ...(status?.clients && { clients: status.clients }),
@@ -83,10 +84,21 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     nodes,
     level: registry.level,
     latestLevel: LATEST_LEVEL,
-    volumes: [...registry.volumes()].filter(({ importer }) => importer === null).length,
+    volumes: counts.total,
     store: {
       ...(statuses.get(cluster.node)?.store ?? unknownStore),
       ...(copyBehindMs !== undefined && { copyBehindMs }),
     },
   };
+}
+
+/** One pass without lookups, because event streams read the status each second. A node's count includes its imports. */
+function countVolumes(registry: Registry): { total: number; byNode: Map<string, number> } {
+  const counts = { total: 0, byNode: new Map<string, number>() };
+  for (const { name, kind, owner, importer } of registry.sortedRecords()) {
+    if (importer === null && !isHidden(name)) counts.total++;
+    const node = importer ?? owner?.node;
+    if (kind === 'volume' && node !== undefined) counts.byNode.set(node, (counts.byNode.get(node) ?? 0) + 1);
+  }
+  return counts;
 }
