@@ -73,7 +73,7 @@ const NODE_EVENTS = {
     message: 'The cluster was recovered, and garbage collection is suspended until `archipelago gc adopt`',
     details: { incarnation },
   }),
-} satisfies Describers;
+} satisfies Partial<Describers>;
 
 const MAINTENANCE_EVENTS = {
   requestCollection: null,
@@ -115,7 +115,7 @@ const MAINTENANCE_EVENTS = {
     message: `Scrub ${run} was cancelled`,
     details: { run },
   }),
-} satisfies Describers;
+} satisfies Partial<Describers>;
 
 const userEvent =
   (type: Description['type'], predicate: string) =>
@@ -152,6 +152,6 @@ const CREDENTIAL_EVENTS = {
     message: `Invitation ${id} was revoked`,
     details: { invitation: id },
   }),
-} satisfies Describers;
+} satisfies Partial<Describers>;
 
 export const CLUSTER_EVENTS = { ...NODE_EVENTS, ...MAINTENANCE_EVENTS, ...CREDENTIAL_EVENTS };

@@ -26,7 +26,7 @@ export type Describer<Type extends Command['type']> = (
 ) => Description | null;
 
 /** Null stands for a command that never has an event. */
-export type Describers = { readonly [Type in Command['type']]?: Describer<Type> | null };
+export type Describers = { readonly [Type in Command['type']]: Describer<Type> | null };
 
 export function fieldsOf({ type, message, volumes = [], nodes = [], details }: Description) {
   const named = volumes.slice(0, MAX_EVENT_VOLUMES).map(({ id, name }) => ({ id: String(id), name }));

@@ -3,21 +3,21 @@ import type { EventView, Output } from '../../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { DEFAULT_LOAD_VOLUMES } from '../../../api/load.ts';
 import { type Role, SOCKET_CLIENT } from '../../../api/roles.ts';
-import { type Clock, type Log, retryUntil } from '../../../base/index.ts';
+import { type Clock, type Log, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import { maySee } from './cursor.ts';
 import { logIndexOf } from './history.ts';
-import { EventRecorder } from './recorder.ts';
+import { EventRecorder, type RecorderOptions } from './recorder.ts';
 import { EventStreams } from './streams.ts';
 
 /** Longer than an election, so that the death of a leader does not make the streams stale. */
 const BARRIER_TIMEOUT_MS = 3000;
 /** How long a listing waits for the history of the peers. */
-const FILL_WAIT = { timeoutMs: 3000, intervalMs: 20 };
+const FILL_TIMEOUT_MS = 3000;
 
-export interface NodeEventsOptions {
+export interface NodeEventsOptions extends Pick<RecorderOptions, 'limits'> {
   readonly node: string;
   readonly config: { readonly clusterId: string };
   readonly registry: Registry;
@@ -65,7 +65,8 @@ export class NodeEvents {
       () => false,
       () => true,
     );
-    if (!stale) await retryUntil({ ...FILL_WAIT, clock: this.options.clock }, () => !recorder.isFilling);
+    // After the timeout, the response has the part of the history that the node has by then.
+    if (!stale) await withTimeout(recorder.filled(), FILL_TIMEOUT_MS, this.options.clock).catch(() => undefined);
     const { history } = recorder;
     const from = after === undefined ? history.floor : history.indexIn(after);
     const isKnown = from !== null && from <= history.head;

@@ -5,7 +5,6 @@
 import type { EventView } from '../../../api/events.ts';
 import { crc32 } from '../../../base/index.ts';
 
-const MAX_EVENTS = 10_000;
 /** An event id is `series * INDEX_RANGE + index`: four digits and twelve, which is a safe integer. */
 const INDEX_RANGE = 1e12;
 const FIRST_SERIES = 1000;
@@ -36,7 +35,7 @@ export class EventHistory {
   private events: EventView[] = [];
   private readonly capacity: number;
 
-  constructor(capacity = MAX_EVENTS) {
+  constructor(capacity: number) {
     this.capacity = capacity;
   }
 

@@ -10,8 +10,10 @@ import { EventHistory, type HistoryPage, seriesOf } from './history.ts';
 import { type LostOwner, LostOwners } from './lost-owners.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
 
+/** A new command needs an entry, or this is a type error. */
 const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...CLUSTER_EVENTS };
-const PAGE_EVENTS = 500;
+/** The history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
+const LIMITS = { capacity: 10_000, pageEvents: 500 };
 const MAX_PEERS = 4;
 /** After a start, the link to a peer may be established a little later than the one to the leader. */
 const CONNECT_ATTEMPTS = 4;
@@ -40,12 +42,13 @@ export interface RecorderOptions {
   readonly fetch: (peer: string, request: HistoryRequest) => Promise<HistoryResponse>;
   /** Called when the history has changed. It runs inside Raft's events, and must not throw. */
   readonly changed: () => void;
-  readonly capacity?: number;
+  readonly limits?: typeof LIMITS;
 }
 
 export class EventRecorder {
   readonly history: EventHistory;
   private readonly options: RecorderOptions;
+  private readonly pageEvents: number;
   private readonly lostOwners = new LostOwners();
   private readonly fills = new CoalescedRuns(() => this.fill());
   private readonly stopped = new AbortController();
@@ -57,13 +60,20 @@ export class EventRecorder {
 
   constructor(options: RecorderOptions) {
     this.options = options;
-    this.history = new EventHistory(options.capacity);
+    const { capacity, pageEvents } = options.limits ?? LIMITS;
+    this.history = new EventHistory(capacity);
+    this.pageEvents = pageEvents;
     options.registry.onCommand((applied) => this.commandApplied(applied));
   }
 
   /** True from the load of a state until the peers have been asked for the events that precede it. */
   get isFilling(): boolean {
     return this.filledLoads < this.loads;
+  }
+
+  /** Resolves when the copying that is in progress has ended. */
+  async filled(): Promise<void> {
+    if (this.isFilling) await this.fills.inFlight;
   }
 
   /** The registry was replaced by its state at `index`: at the start, or by a snapshot. */
@@ -91,7 +101,7 @@ export class EventRecorder {
 
   /** Serves a peer's `fetch`. */
   serve({ upTo, withLostOwners }: HistoryRequest): HistoryResponse {
-    return { page: this.history.page(upTo, PAGE_EVENTS), lostOwners: withLostOwners ? this.lostOwners.all() : [] };
+    return { page: this.history.page(upTo, this.pageEvents), lostOwners: withLostOwners ? this.lostOwners.all() : [] };
   }
 
   stop(): void {
@@ -107,7 +117,7 @@ export class EventRecorder {
     const { command, index } = applied;
     const { registry, log } = this.options;
     if (command.type === 'recover') this.restart(index - 1);
-    const describe = DESCRIBERS[command.type] as Describer<Command['type']> | null | undefined;
+    const describe = DESCRIBERS[command.type] as Describer<Command['type']> | null;
     try {
       const description = describe?.(applied, { registry, lostOwners: this.lostOwners });
       if (description) this.record(index, description);
@@ -156,7 +166,7 @@ export class EventRecorder {
         if (!history.merge(page)) break;
         for (const lost of lostOwners) this.lostOwners.add(lost);
         const isCompared = page.floor <= Math.max(lateAfter, history.floor);
-        if (page.events.length < PAGE_EVENTS || (isCompared && !history.isShort)) break;
+        if (page.events.length < this.pageEvents || (isCompared && !history.isShort)) break;
         request = { upTo: isCompared ? history.floor : page.floor, withLostOwners: false };
       }
       return true;

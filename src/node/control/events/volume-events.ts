@@ -130,7 +130,7 @@ export const VOLUME_EVENTS = {
     details: { previousName: previous.name },
   })),
   resize: onVolume(({ volume: { name, sizeBytes: size }, previous: { sizeBytes: previousSize } }) => {
-    const isVisiblyDifferent = formatSize(size) !== formatSize(previousSize);
+    const isVisiblyDifferent = Math.abs(size - previousSize) >= Math.max(size, previousSize) / 10;
     const [from, to] = [previousSize, size].map((bytes) => (isVisiblyDifferent ? formatSize(bytes) : `${bytes} bytes`));
     const message = `Volume ${name} was resized from ${from} to ${to}`;
     return { type: 'volume.resized', message, details: { size, previousSize } };
@@ -202,4 +202,4 @@ export const VOLUME_EVENTS = {
   dropSnapshots: null,
   dropUnnamed: null,
   closeGenerations: null,
-} satisfies Describers;
+} satisfies Partial<Describers>;
