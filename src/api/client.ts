@@ -71,6 +71,11 @@ export class AdminClient {
     return this.#endpoint.start(method, path, headers);
   }
 
+  /** Converts a socket error of a raw request. The code is `timeout` if the node may have received a change. */
+  explain(error: Error, method: string): ArchipelagoError {
+    return connectionError(error, this.#endpoint, method);
+  }
+
   /** Responses are not validated: a node of an older version may omit fields that were added later. */
   readonly request: AdminRequest = async (id, ...[input, options = this.#defaults]) => {
     const operation: Operation = OPERATIONS[id];
@@ -159,7 +164,7 @@ export class AdminClient {
 
   /** Converts the socket errors of a step of `request` to `ArchipelagoError`. */
   #guard<Result>(request: ClientRequest, step: Promise<Result>): Promise<Result> {
-    return step.catch((error: Error) => Promise.reject(connectionError(error, this.#endpoint, request.method)));
+    return step.catch((error: Error) => Promise.reject(this.explain(error, request.method)));
   }
 }
 

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { makeHostImage } from '../../chaos/containers/host.ts';
 import type { ClusterStatus } from '../../chaos/process/cluster.ts';
 import { requireTools } from '../support/tools.ts';
+import { checkInstalledDashboard } from './support/dashboard.ts';
 import { writeHereReadThere } from './support/main-job.ts';
 import { atTestEnd, LAUNCHER, run, runToEnd } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
@@ -58,6 +59,9 @@ suite('a clean clone', () => {
     await compose('up', '--build', '--detach');
     await eventually('all nodes are ready', isReady, TIMEOUT_MS);
     await writeHereReadThere(archipelago);
+    const data = join(clone, 'archipelago-data');
+    const container = ['run', '--rm', '-i', '--network=host', `--volume=${data}:${data}`, `--workdir=${clone}`];
+    await checkInstalledDashboard(atTestEnd, ['docker', ...container, 'archipelago'], {});
 
     await compose('stop');
     const containers = (await compose('ps', '--all', '--quiet')).trim().split('\n');

@@ -9,8 +9,10 @@ import { loadReadHelper } from '../../src/blocker/file/read-helper.ts';
 import { makeProgram } from '../../src/gateway/cli/program.ts';
 import { requireTools } from '../support/tools.ts';
 import { ROOT } from '../tiers.ts';
+import { startCluster } from './support/cluster.ts';
+import { checkInstalledDashboard } from './support/dashboard.ts';
 import { buildPackage, PACKAGE_SCRIPT, PACKAGE_TOOLS } from './support/debian-package.ts';
-import { run, runToEnd } from './support/processes.ts';
+import { atTestEnd, run, runToEnd } from './support/processes.ts';
 
 requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
   let directory: string;
@@ -46,6 +48,13 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
     }
     expect(globSync('**/*.node', { cwd: home })).toHaveLength(3);
     expect(() => loadReadHelper(home)).not.toThrow();
+  });
+
+  it('serves the dashboard from its own files, with the licenses of its libraries', async () => {
+    const { adminSocket } = (await startCluster({ nodes: 1 })).node('n1');
+    await checkInstalledDashboard(atTestEnd, [unpacked('usr/bin/archipelago'), '--socket', adminSocket], {});
+    for (const name of ['preact', 'htm', '@preact/signals', '@preact/signals-core', 'uplot', 'eventsource-parser'])
+      expect(globSync('LICENSE*', { cwd: unpacked(`usr/lib/archipelago/node_modules/${name}`) }), name).not.toEqual([]);
   });
 
   it('has the units and the udev rule unchanged', () => {

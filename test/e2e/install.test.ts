@@ -6,6 +6,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
+import { checkInstalledDashboard } from './support/dashboard.ts';
 import { writeHereReadThere } from './support/main-job.ts';
 import { atTestEnd, run } from './support/processes.ts';
 
@@ -68,6 +69,7 @@ suite('npm install --global', () => {
     atTestEnd(() => archipelago('down'));
     await archipelago('up', '--detach');
     await writeHereReadThere(archipelago);
+    await checkInstalledDashboard(atTestEnd, ['archipelago'], { cwd: directory, env: environment });
     expect(await user('vlmc', 'list')).toBe('disk\nfirst\n');
   });
 });

@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Principal } from '../../api/roles.ts';
 import { SESSION_OPERATIONS } from '../../api/sessions.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { AssetServer } from '../dashboard/assets.ts';
+import { findAsset } from '../dashboard/assets.ts';
 import type { Sessions } from '../dashboard/sessions.ts';
 
 export function addDashboardRoutes(
@@ -11,10 +11,9 @@ export function addDashboardRoutes(
   sessions: Sessions,
   principalOf: (request: FastifyRequest) => Principal,
 ): void {
-  const assets = new AssetServer('token');
   for (const path of ['/', '/assets/*']) {
     app.get(path, { config: { role: 'public' } }, async (request, reply) => {
-      const { headers, body } = await assets.find(request.raw);
+      const { headers, body } = await findAsset(request.raw, 'token');
       return reply.headers(headers).send(body);
     });
   }

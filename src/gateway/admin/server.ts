@@ -172,6 +172,7 @@ function sendError(thrown: unknown, request: FastifyRequest, reply: FastifyReply
       'a request failed',
     );
   if (error.httpStatus === 401) reply.header('www-authenticate', 'Bearer');
+  if (error.httpStatus === 401) reply.headers({ 'www-authenticate': 'Bearer', connection: 'close' });
   const { code, message, hint } = error;
   const body = {
     code,

@@ -12,43 +12,44 @@ export interface AssetResponse {
   readonly body: Uint8Array;
 }
 
-export class AssetServer {
-  readonly #signInMethod: SignInMethod;
-  #bundle: Promise<Bundle> | null = null;
+const bundles = new Map<SignInMethod, Promise<Bundle>>();
 
-  constructor(signInMethod: SignInMethod) {
-    this.#signInMethod = signInMethod;
-  }
-
-  /** A request path is only ever a key of the bundle, and never reaches the file system. */
-  async find(request: IncomingMessage): Promise<AssetResponse> {
-    const { page, assets } = await this.load();
-    const path = pathOf(request);
-    if (path === '/') {
-      const headers = { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': page.policy };
-      return withLength(headers, Buffer.from(page.html));
-    }
-    const asset = assets.get(path);
-    if (asset === undefined)
-      throw new ArchipelagoError('not-found', 'the dashboard has no such file', { hint: 'reload the page' });
+/** A request path is only ever a key of the bundle, and never reaches the file system. */
+export async function findAsset(request: IncomingMessage, signInMethod: SignInMethod): Promise<AssetResponse> {
+  const { page, assets } = await loadBundle(signInMethod);
+  const path = pathOf(request);
+  if (path === '/') {
     const headers = {
-      'content-type': asset.type,
-      'cache-control': 'public, max-age=31536000, immutable',
-      vary: 'accept-encoding',
+      'content-type': 'text/html; charset=utf-8',
+      'content-security-policy': page.policy,
+      // Browsers apply this only where they send Sec-Fetch-Site, on HTTPS and loopback, and log an error elsewhere.
+      ...('sec-fetch-site' in request.headers && { 'cross-origin-opener-policy': 'same-origin' }),
     };
-    return acceptsGzip(request.headers['accept-encoding'] ?? '')
-      ? withLength({ ...headers, 'content-encoding': 'gzip' }, asset.gzipped)
-      : withLength(headers, asset.plain);
+    return withLength(headers, Buffer.from(page.html));
   }
+  const asset = assets.get(path);
+  if (asset === undefined)
+    throw new ArchipelagoError('not-found', 'the dashboard has no such file', { hint: 'reload the page' });
+  const headers = {
+    'content-type': asset.type,
+    'cache-control': 'public, max-age=31536000, immutable',
+    vary: 'accept-encoding',
+  };
+  return acceptsGzip(request.headers['accept-encoding'] ?? '')
+    ? withLength({ ...headers, 'content-encoding': 'gzip' }, asset.gzipped)
+    : withLength(headers, asset.plain);
+}
 
-  /** Builds the bundle on first use. After a failure, the next call tries again. */
-  load(): Promise<Bundle> {
-    this.#bundle ??= buildInThread(this.#signInMethod).catch((error: unknown) => {
-      this.#bundle = null;
+/** Builds the bundle on first use. After a failure, the next call tries again. */
+export function loadBundle(signInMethod: SignInMethod): Promise<Bundle> {
+  const bundle =
+    bundles.get(signInMethod) ??
+    buildInThread(signInMethod).catch((error: unknown) => {
+      bundles.delete(signInMethod);
       throw ArchipelagoError.from(error, "cannot read the dashboard's files");
     });
-    return this.#bundle;
-  }
+  bundles.set(signInMethod, bundle);
+  return bundle;
 }
 
 async function buildInThread(signInMethod: SignInMethod): Promise<Bundle> {

@@ -6,12 +6,12 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { AdminClient } from '../../api/client.ts';
 import { createServer } from '../../api/node-http.ts';
-import { type Principal, SOCKET_CLIENT } from '../../api/roles.ts';
+import type { Principal } from '../../api/roles.ts';
 import { SESSION_OPERATIONS } from '../../api/sessions.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { limitConnections } from '../sockets/connection-limit.ts';
 import { listenAt } from '../sockets/listeners.ts';
-import { AssetServer } from './assets.ts';
+import { findAsset, loadBundle } from './assets.ts';
 import { LinkCodes } from './links.ts';
 import { requireLoopbackHost, requireSameOrigin } from './origin.ts';
 import { peerUserId } from './peer-user.ts';
@@ -43,7 +43,6 @@ export interface LocalDashboardOptions {
 
 export class LocalDashboard {
   readonly #options: LocalDashboardOptions;
-  readonly #assets = new AssetServer('link');
   readonly #codes: LinkCodes;
   readonly #sessions: Sessions;
   readonly #relay: Relay;
@@ -68,7 +67,7 @@ export class LocalDashboard {
   /** Rejects if no node responds, or if the node refuses this command's token. */
   async listen(): Promise<void> {
     const { port } = this.#options;
-    await Promise.all([this.#identify(), this.#assets.load()]);
+    await Promise.all([this.#identify(), loadBundle('link')]);
     const bound = await listenAt(this.#server, { host: HOST, port }, '--port').catch((cause: ArchipelagoError) => {
       const hint = 'choose another port with --port, or omit the option to use a free one';
       throw new ArchipelagoError(cause.code, cause.message, { cause, hint });
@@ -105,7 +104,7 @@ export class LocalDashboard {
     requireLoopbackHost(headers);
     const route = `${method} ${pathOf(request)}`;
     if (/^(GET|HEAD) \/(assets\/.*)?$/.test(route)) {
-      const asset = await this.#assets.find(request);
+      const asset = await findAsset(request, 'link');
       response.writeHead(200, asset.headers).end(asset.body);
     } else if (route === 'GET /open') {
       response.writeHead(303, { location: (await this.#isOpener(request)) ? `/#code=${this.#openerCode}` : '/' }).end();
@@ -142,8 +141,8 @@ export class LocalDashboard {
   /** The node checks this command's credential for each relayed request, so the principal need not. */
   async #identify(): Promise<Principal> {
     const node = await this.#options.locate();
-    await node.request('identity', {}, { timeoutMs: IDENTIFY_TIMEOUT_MS });
-    return SOCKET_CLIENT;
+    const { name, role, via, expiresAt } = await node.request('whoAmI', {}, { timeoutMs: IDENTIFY_TIMEOUT_MS });
+    return { name, role, via, expiresAt, isValid: () => true };
   }
 }
 

@@ -2,7 +2,7 @@
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import type { AdminClient } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, startHint, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import { readBody, Unauthenticated } from './responses.ts';
 
 /** The admin API's own limit. */
@@ -61,7 +61,7 @@ export class Relay {
       return await new Promise((resolve, reject) => outgoing.once('response', resolve).on('error', reject).end(body));
     } catch (error) {
       if (this.#node === node && !response.destroyed) this.#node = null;
-      throw relayError(error as Error, node, request.method!);
+      throw node.explain(error as Error, request.method!);
     }
   }
 
@@ -91,17 +91,15 @@ export class Relay {
     const other = await this.#relocate().catch(() => node);
     if (other.address === node.address) return;
     for (const [request, { address }] of this.#inFlight)
-      if (address === node.address) request.destroy(new Error('it is unresponsive'));
+      if (address === node.address) request.destroy(unresponsiveError(address, request.method));
   }
 }
 
-/** Returns `unavailable` only if repeating the request is harmless. */
-function relayError(cause: NodeJS.ErrnoException, { address, isRemote }: AdminClient, method: string) {
-  const message = `no response from the node at ${address}: ${cause.code ?? cause.message}`;
-  if (cause.syscall !== 'connect' && method !== 'GET' && method !== 'HEAD')
-    return new ArchipelagoError('timeout', message, { cause, hint: 'check whether the change took effect' });
-  const hint = isRemote ? 'check that the node runs, and that this host can reach it' : startHint();
-  return new ArchipelagoError('unavailable', message, { cause, hint });
+function unresponsiveError(address: string, method: string): ArchipelagoError {
+  const message = `the node at ${address} is unresponsive`;
+  return method === 'GET'
+    ? new ArchipelagoError('unavailable', message, { hint: 'try again' })
+    : new ArchipelagoError('timeout', message, { hint: 'check whether the change took effect' });
 }
 
 function pick({ headers }: IncomingMessage, names: readonly string[]): OutgoingHttpHeaders {

@@ -6,7 +6,6 @@ import { ArchipelagoError } from '../../base/index.ts';
 const PROTECTIVE_HEADERS = new Map([
   ['cache-control', 'no-store'],
   ['content-security-policy', "default-src 'none'; frame-ancestors 'none'; sandbox"],
-  ['cross-origin-opener-policy', 'same-origin'],
   ['cross-origin-resource-policy', 'same-origin'],
   ['referrer-policy', 'same-origin'],
   ['x-content-type-options', 'nosniff'],

@@ -20,8 +20,9 @@ export const MAX_SESSIONS = 2048;
 interface Session {
   readonly key: string;
   readonly principal: Principal;
-  /** The Host header of the sign-in. The session is valid under no other name. */
+  /** The Host and Origin headers of the sign-in. The session is valid with no others. */
   readonly host: string;
+  readonly origin: string | undefined;
   /** Responses in flight, such as event streams. They are destroyed when the session ends. */
   readonly responses: Set<Writable>;
   readonly expiry: Timer;
@@ -56,6 +57,7 @@ export class Sessions {
       key,
       principal: { ...caller, via: 'session', expiresAt, isValid },
       host: hostOf(headers),
+      origin: headers.origin,
       responses: new Set(),
       expiry: this.#clock.setTimer(Math.max(0, endMs - nowMs), () => this.#end(session)),
     };
@@ -88,9 +90,11 @@ export class Sessions {
       if (session !== undefined) this.#end(session);
       throw new Unauthenticated('the session has ended', 'sign in again');
     }
-    if (session.host === hostOf(headers)) return session;
-    throw new ArchipelagoError('forbidden', 'the session was created under another host name', {
-      hint: 'sign in again under this name',
+    // Browsers omit Origin from a GET request to the page's own origin.
+    const isSameOrigin = headers.origin === undefined || (session.origin ?? headers.origin) === headers.origin;
+    if (isSameOrigin && session.host === hostOf(headers)) return session;
+    throw new ArchipelagoError('forbidden', 'the session was created at another URL', {
+      hint: 'sign in again at this one',
     });
   }
 

@@ -1,5 +1,5 @@
 /** Runs `archipelago dashboard`, and starts a Chromium that can reach only this host. Benchmarks can use both. */
-import { spawn } from 'node:child_process';
+import { type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -21,19 +21,23 @@ export interface DashboardOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-export async function runDashboard(
+export function runDashboard(
   atEnd: AtEnd,
   cluster: Pick<Cluster, 'launcher' | 'directory'>,
   { args = [], environment = {} }: DashboardOptions = {},
 ): Promise<RunningDashboard> {
-  const child = spawn(process.execPath, [cluster.launcher, 'dashboard', '--no-open', '--json', ...args], {
+  return startDashboard(atEnd, process.execPath, [cluster.launcher, 'dashboard', '--no-open', '--json', ...args], {
     cwd: dirname(cluster.directory),
     env: { ...process.env, ARCHIPELAGO_RUN_DIR: cluster.directory, ARCHIPELAGO_SOCKET: '', ...environment },
-    stdio: ['pipe', 'pipe', 'inherit'],
   });
+}
+
+async function startDashboard(atEnd: AtEnd, program: string, args: readonly string[], options: SpawnOptions) {
+  const child = spawn(program, args, { ...options, stdio: ['pipe', 'pipe', 'inherit'] });
   const exited = once(child, 'exit');
   const stop = async () => {
-    child.kill('SIGKILL');
+    // A launcher passes this signal on to its child.
+    child.kill('SIGTERM');
     await exited;
   };
   atEnd(stop);
@@ -50,12 +54,12 @@ export async function runDashboard(
   return { origin: new URL(await nextUrl()).origin, link, stop };
 }
 
-/** Names below `.test` resolve to 127.0.0.1, and no other name resolves. */
-export async function launchChromium(atEnd: AtEnd): Promise<Browser> {
+/** Names below `.test` resolve to `testAddress`, a loopback address. No other name resolves. */
+export async function launchChromium(atEnd: AtEnd, testAddress = '127.0.0.1'): Promise<Browser> {
   const browser = await chromium.launch({
     executablePath: '/usr/bin/chromium',
     args: [
-      '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost',
+      `--host-resolver-rules=MAP *.test ${testAddress}, MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost`,
       '--no-proxy-server',
       '--disable-background-networking',
       '--disable-component-update',
@@ -64,4 +68,18 @@ export async function launchChromium(atEnd: AtEnd): Promise<Browser> {
   });
   atEnd(() => browser.close());
   return browser;
+}
+
+/** Runs `dashboard` with the command of an installation. Throws unless it serves every file that its page names. */
+export async function checkInstalledDashboard(atEnd: AtEnd, command: readonly string[], options: SpawnOptions) {
+  const [program, ...args] = [...command, 'dashboard', '--no-open', '--json'];
+  const { origin, stop } = await startDashboard(atEnd, program!, args, options);
+  const urls: string[] = (await (await fetch(origin)).text()).match(/\.\/assets\/[^"]+/g) ?? [];
+  const lacking = ['/main.ts', '/icon.svg', '/base.css'].filter((file) => !urls.some((url) => url.endsWith(file)));
+  for (const url of urls) {
+    const response = await fetch(new URL(url, origin));
+    if ((await response.text()) === '' || !response.ok) lacking.push(url);
+  }
+  await stop();
+  if (lacking.length > 0) throw new Error(`the dashboard lacks ${lacking.join(', ')}`);
 }

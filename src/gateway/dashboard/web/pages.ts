@@ -4,6 +4,7 @@ import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
 import { EventsPage } from './pages/events.ts';
 import { OverviewPage } from './pages/overview.ts';
+import { TokensPage } from './pages/tokens.ts';
 import { VolumePage } from './pages/volumes/detail.ts';
 import { FamilyPage } from './pages/volumes/family.ts';
 import { VolumesPage } from './pages/volumes/list.ts';
@@ -24,4 +25,5 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/volumes/:id', view: VolumePage },
   { path: '/volumes/:id/family', view: FamilyPage },
   { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
+  { path: '/tokens', view: TokensPage, link: { text: 'Tokens', icon: 'token' }, needs: 'listTokens' },
 ];

@@ -1,0 +1,170 @@
+/** The tokens for the admin API: listing, creating and revoking them. */
+import type { Role } from '../../../../api/roles.ts';
+import type { TokenView } from '../../../../api/tokens.ts';
+import { api } from '../api.ts';
+import { formatDateTime } from '../format.ts';
+import { useResource } from '../resource.ts';
+import { session } from '../session.ts';
+import {
+  Badge,
+  Button,
+  Card,
+  type Column,
+  confirmAction,
+  Dialog,
+  Empty,
+  Facts,
+  Field,
+  FormDialog,
+  type FormValues,
+  html,
+  Loaded,
+  Name,
+  Notice,
+  Page,
+  Snippet,
+  Status,
+  showDialog,
+  Table,
+  Time,
+  toast,
+} from '../ui.ts';
+
+const DAY_MS = 86_400_000;
+/** The expiry of a token causes no event. */
+const REFRESH_MS = 30_000;
+
+const ROLES: Readonly<Record<Role, { title: string; summary: string; details: string }>> = {
+  reader: {
+    title: 'Reader',
+    summary: 'sees status and metrics',
+    details: 'Sees status, volumes, events and metrics, but no secrets, backups or data. Suits Prometheus.',
+  },
+  operator: {
+    title: 'Operator',
+    summary: 'also manages volumes',
+    details: 'Also creates, changes and removes volumes, and runs garbage collection and scrubs.',
+  },
+  admin: {
+    title: 'Admin',
+    summary: 'manages everything',
+    details: 'Also manages tokens, nodes, accounts, backups and upgrades.',
+  },
+};
+
+const LIFETIMES = [
+  ['1', 'In 1 day'],
+  ['7', 'In 7 days'],
+  ['30', 'In 30 days'],
+  ['90', 'In 90 days'],
+  ['365', 'In 1 year'],
+  ['', 'Never'],
+] as const;
+
+const isOwn = ({ name }: TokenView) => name === session.value?.name;
+
+export function TokensPage() {
+  const tokens = useResource((signal) => api('listTokens', {}, signal), [], {
+    refreshOn: 'token.',
+    everyMs: REFRESH_MS,
+  });
+  const create = html`<${Button} kind="primary" icon="plus" onClick=${() => showCreate(tokens.reload)}>
+    Create token
+  <//>`;
+  const empty = html`<${Empty} icon="token" title="No tokens yet">
+    Create one for each person or program that connects over the network.
+  <//>`;
+  const table = (rows: TokenView[]) =>
+    html`<${Table} label="Tokens" stacked columns=${columnsWith(tokens.reload)} rows=${rows}
+      rowKey=${({ name }: TokenView) => name} empty=${empty} />`;
+  return html`<${Page} title="Tokens" actions=${create}
+    description="A token admits a person or a program to the dashboard and the admin API of every node.">
+    <${Card} flush><${Loaded} resource=${tokens}>${table}<//><//>
+    <${Card} title="Roles">
+      <${Facts} items=${Object.values(ROLES).map(({ title, details }) => [title, details])} />
+    <//>
+  <//>`;
+}
+
+function columnsWith(reload: () => void): Column<TokenView>[] {
+  return [
+    {
+      header: 'Name',
+      kind: 'main',
+      cell: (token) => html`<span class="row nowrap">
+        <${Name} text=${token.name} />${isOwn(token) && html`<${Badge} tone="info">This session<//>`}
+      </span>`,
+      sortBy: ({ name }) => name,
+    },
+    { header: 'Role', cell: ({ role }) => ROLES[role].title, sortBy: ({ role }) => role },
+    {
+      header: 'Created',
+      cell: ({ createdAt }) => html`<${Time} value=${createdAt} />`,
+      sortBy: ({ createdAt }) => createdAt,
+    },
+    { header: 'Expires', cell: expiry, sortBy: ({ expiresAt }) => expiresAt ?? 'never' },
+    {
+      header: 'Actions',
+      kind: 'actions',
+      cell(token) {
+        const action = token.expired ? 'Remove' : 'Revoke';
+        const click = () => confirmRevoke(token, action, reload);
+        return html`<${Button} small label="${action} ${token.name}" onClick=${click}>${action}<//>`;
+      },
+    },
+  ];
+}
+
+function expiry({ expiresAt, expired }: TokenView) {
+  if (expiresAt === null) return 'Never';
+  const time = html`<${Time} value=${expiresAt} />`;
+  return expired ? html`<${Status} tone="warning"><span>Expired ${time}</span><//>` : time;
+}
+
+function showCreate(reload: () => void): void {
+  const submit = async ({ name = '', role, days }: FormValues) => {
+    const body = { name: name.trim(), role: role as Role, expiresInMs: days ? Number(days) * DAY_MS : null };
+    showSecret(await api('createToken', { body }));
+    reload();
+  };
+  const roles = Object.entries(ROLES).map(([role, { title, summary }]) => [role, `${title}: ${summary}`]);
+  showDialog(html`<${FormDialog} title="Create a token" action="Create" onSubmit=${submit}>
+    <${Field} label="Name" name="name" required maxlength="64"
+      hint="The audit log shows this name. Use letters, digits and . _ @ -" />
+    <${Field} label="Role" name="role" options=${roles} initial="reader" />
+    <${Field} label="Expires" name="days" options=${LIFETIMES} initial="90" />
+  <//>`);
+}
+
+function showSecret({ name, role, expiresAt, token }: TokenView & { token: string }): void {
+  const validity = expiresAt === null ? 'does not expire' : `expires on ${formatDateTime(expiresAt)}`;
+  showDialog(html`<${Dialog} title="Created the token ${name}" wide>
+    <${Notice} tone="warning">Copy the token now. The cluster keeps only its hash, and cannot show it again.<//>
+    <${Snippet} label="Token" text=${token} />
+    <p>It has the ${role} role and ${validity}.</p>
+    <p class="muted">
+      It works at each node that has <code>http.listen</code>${' '}
+      set: on the sign-in page, as a bearer token, and as <code>ARCHIPELAGO_TOKEN</code> for the CLI.
+    </p>
+  <//>`);
+}
+
+function confirmRevoke(token: TokenView, action: string, reload: () => void): void {
+  const { name, expired } = token;
+  const consequence = expired
+    ? 'The token has expired. Removing it frees its name.'
+    : 'Programs that use this token lose access at once, and its dashboard sessions end.';
+  confirmAction({
+    title: `${action} ${name}?`,
+    body: html`<p>${consequence}</p>
+      ${isOwn(token) && html`<${Notice} tone="warning">You are signed in with this token, and will be signed out.<//>`}`,
+    action,
+    danger: true,
+    async run() {
+      const { backedUp } = await api('removeToken', { name });
+      if (backedUp) toast(`${expired ? 'Removed' : 'Revoked'} ${name}.`);
+      else toast(`Revoked ${name}, but the registry backup in the store may still contain it.`, 'warning');
+      reload();
+    },
+  });
+}
