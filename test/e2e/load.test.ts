@@ -141,7 +141,7 @@ requireTools(['fio', 'qemu-io', 'promtool', 'script'])('the load of a cluster', 
     fio(cluster().uri(HOSTILE, 'n2'), '--rw=randread --rate_iops=50 --time_based --runtime=300').catch(() => undefined);
     const view = await eventually('the reads are reported', async () => {
       const sample = await cluster().json<LoadView>('top', '--limit', '1');
-      return sample.total.readIops > 0 && sample;
+      return sample.volumes.some(({ name, readIops }) => name === HOSTILE && readIops > 0) && sample;
     });
     expect(view.volumes).toMatchObject([{ name: HOSTILE, owner: 'n2', clients: 1, writeLatencyMs: null }]);
     const text = await run(process.execPath, [LAUNCHER, 'top', '--socket', cluster().node('n1').adminSocket]);

@@ -1,0 +1,66 @@
+/** The dialogs that change the membership or move work between nodes. */
+import type { NodeView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { plural } from '../../format.ts';
+import { confirmAction, html, Notice, toast } from '../../ui.ts';
+
+export function confirmDrain({ name, volumes }: NodeView): void {
+  confirmAction({
+    title: `Drain ${name}?`,
+    body: html`<p>
+        ${name} owns ${plural(volumes, 'volume')}. It hands those with clients over to other nodes, and releases the rest.
+      </p>
+      <p>Its clients stay attached. A client that starts to write through it later can move a volume back.</p>`,
+    action: 'Drain',
+    async run() {
+      await api('drainNode', { body: { node: name } });
+      toast(`Drained ${name}.`);
+    },
+  });
+}
+
+export function confirmTransfer({ name }: NodeView): void {
+  confirmAction({
+    title: `Make ${name} the leader?`,
+    body: html`<p>The Raft leadership moves to ${name}. The owners of volumes do not change.</p>`,
+    action: 'Make leader',
+    async run() {
+      const { to, term } = await api('transferLeader', { body: { to: name } });
+      toast(`${to} is the leader, in term ${term}.`);
+    },
+  });
+}
+
+export function confirmRemove({ name, up, volumes }: NodeView): void {
+  const force = !up && volumes > 0;
+  const effect = up
+    ? html`<p>It must have no clients. It is drained first, and its daemon then stops.</p>`
+    : force &&
+      html`<${Notice} tone="warning">
+        It is down, and owns ${plural(volumes, 'volume')}. Other nodes will recover its volumes as after a crash.
+      <//>`;
+  confirmAction({
+    title: `Remove ${name}?`,
+    body: html`<p>${name} leaves the cluster permanently, and its name cannot be used again.</p>${effect}`,
+    action: 'Remove',
+    danger: true,
+    typed: name,
+    async run() {
+      const { voters, learners } = await api('removeNode', { node: name, query: { force } });
+      const isPending = [...voters, ...learners].includes(name);
+      toast(`Removed ${name}.${isPending ? ' The change completes when enough of the other nodes are up.' : ''}`);
+    },
+  });
+}
+
+export function confirmFinishUpgrade(): void {
+  confirmAction({
+    title: 'Finish the upgrade?',
+    body: html`<p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>`,
+    action: 'Finish the upgrade',
+    danger: true,
+    async run() {
+      toast(`The cluster is at feature level ${(await api('finishUpgrade')).level}.`);
+    },
+  });
+}

@@ -1,0 +1,86 @@
+/** Invitations for new nodes: the list of the pending ones, and the dialog that creates one. */
+import { signal } from '@preact/signals';
+import type { InvitationView, OpenInvitation } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { useResource } from '../../resource.ts';
+import {
+  Button,
+  Card,
+  type Column,
+  Dialog,
+  Empty,
+  Field,
+  FormDialog,
+  type FormValues,
+  html,
+  Loaded,
+  Snippet,
+  showDialog,
+  Table,
+  Time,
+  toast,
+} from '../../ui.ts';
+
+const HOUR_MS = 3_600_000;
+const LIFETIMES = [
+  [String(HOUR_MS / 6), '10 minutes'],
+  [String(HOUR_MS), '1 hour'],
+  [String(24 * HOUR_MS), '1 day'],
+  [String(7 * 24 * HOUR_MS), '7 days'],
+];
+/** An expiry causes no event. */
+const REFRESH_MS = 30_000;
+
+/** Counts the invitations that this page has created, which reloads the list. */
+const created = signal(0);
+
+export function showInvite(): void {
+  const onSubmit = async ({ lifetime }: FormValues) => {
+    const invitation = await api('invite', { body: { expiresMs: Number(lifetime) } });
+    created.value++;
+    showToken(invitation);
+  };
+  showDialog(html`<${FormDialog} title="Invite a node" action="Create invitation" onSubmit=${onSubmit}>
+    <p>An invitation lets one new node join. Its token contains a secret: treat it like a password.</p>
+    <${Field} label="Valid for" name="lifetime" options=${LIFETIMES} initial=${String(HOUR_MS)} />
+  <//>`);
+}
+
+function showToken({ token, expiresAt }: InvitationView): void {
+  showDialog(html`<${Dialog} title="Join the new node" wide>
+    <p>The token is shown only now. It is valid for one use, until <${Time} value=${expiresAt} exact />.</p>
+    <${Snippet} caption label="Token" text=${token} />
+    <p>Save it as the file <code>token</code> on the new host. Run this there, with the node's name and address:</p>
+    <${Snippet} label="Join command" text="archipelago cluster join - --name NAME --listen ADDRESS < token" />
+  <//>`);
+}
+
+export function Invitations() {
+  const invitations = useResource((signal) => api('listInvitations', {}, signal), [created.value], {
+    refreshOn: ({ type }) => type.startsWith('invitation.') || type === 'node.joined',
+    everyMs: REFRESH_MS,
+    keepPrevious: true,
+  });
+  const revoke = async (id: string) => {
+    await api('revokeInvitation', { id });
+    toast(`Revoked invitation ${id}.`);
+    await invitations.reload();
+  };
+  const columns: Column<OpenInvitation>[] = [
+    { header: 'Invitation', kind: 'main', cell: ({ id }) => html`<span class="mono">${id}</span>` },
+    { header: 'Expires', cell: ({ expiresAt }) => html`<${Time} value=${expiresAt} />` },
+    {
+      header: 'Actions',
+      kind: 'actions',
+      cell: ({ id }) => html`<${Button} small label="Revoke ${id}" onClick=${() => revoke(id)}>Revoke<//>`,
+    },
+  ];
+  const empty = html`<${Empty} title="No pending invitations">To add or replace a node, invite it.<//>`;
+  return html`<${Card} title="Invitations" flush>
+    <${Loaded} resource=${invitations}>
+      ${(rows: OpenInvitation[]) =>
+        html`<${Table} label="Invitations" columns=${columns} rows=${rows} rowKey=${({ id }: OpenInvitation) => id}
+          empty=${empty} />`}
+    <//>
+  <//>`;
+}

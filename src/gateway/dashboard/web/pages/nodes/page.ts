@@ -1,0 +1,52 @@
+/** The members of the cluster: their state, their load and response times, and the invitations for new ones. */
+import type { ClusterView } from '../../../../../api/admin.ts';
+import { formatCount, plural } from '../../format.ts';
+import { can } from '../../session.ts';
+import { cluster, connection } from '../../stream.ts';
+import { Button, html, Loading, Notice, Page } from '../../ui.ts';
+import { confirmFinishUpgrade } from './actions.ts';
+import { Invitations, showInvite } from './invitations.ts';
+import { Members, Performance } from './tables.ts';
+
+export function NodesPage() {
+  const view = cluster.value;
+  if (view === null) return html`<${Page} title="Nodes"><${Loading} /><//>`;
+  const invite =
+    can('invite') &&
+    html`<${Button} kind="primary" icon="plus" disabled=${!view.quorum} onClick=${showInvite}>Invite a node<//>`;
+  return html`<${Page} title="Nodes" description=${summarize(view)} actions=${invite}>
+    ${connection.value === 'live' && html`<${Advice} view=${view} />`}
+    <${Members} view=${view} />
+    <${Performance} view=${view} />
+    ${can('listInvitations') && view.quorum && html`<${Invitations} />`}
+  <//>`;
+}
+
+function summarize({ nodes, leader, term, quorum, level }: ClusterView): string {
+  if (connection.value !== 'live') return `${plural(nodes.length, 'node')}, as last reported.`;
+  const up = nodes.filter((node) => node.up).length;
+  const count = `${formatCount(up)} of ${plural(nodes.length, 'node')} ${up === 1 ? 'is' : 'are'} up.`;
+  return `${count} ${quorum ? `The leader is ${leader}, in term ${term}.` : 'There is no leader.'} Feature level ${level}.`;
+}
+
+function Advice({ view: { quorum, nodes, level, latestLevel } }: { view: ClusterView }) {
+  if (!quorum) {
+    return html`<${Notice} tone="danger">
+      Without a leader, client I/O and all changes wait. A majority of the voters must be up and connected to elect one.
+    <//>`;
+  }
+  const down = nodes.filter(({ up }) => !up).length;
+  const isUniform = nodes.every(({ version }) => version === nodes[0]?.version);
+  const finish =
+    isUniform && can('finishUpgrade') && html`<${Button} small onClick=${confirmFinishUpgrade}>Finish the upgrade<//>`;
+  return [
+    down > 0 &&
+      html`<${Notice} tone="warning">
+        Restart each node that is down. If one is permanently lost, invite a replacement first, then remove it.
+      <//>`,
+    level < latestLevel &&
+      html`<${Notice} action=${finish}>
+        Feature level ${latestLevel} is available${isUniform ? '' : ' once all nodes run the new version'}.
+      <//>`,
+  ];
+}
