@@ -13,7 +13,7 @@ export interface JobControl {
   commit(): void;
 }
 
-export interface Job<Result> extends Readonly<Omit<JobControl, 'commit'>> {
+export interface Job<Result> extends JobControl {
   readonly kind: string;
   readonly result: Promise<Result>;
   readonly isCancellable: boolean;

@@ -1,8 +1,9 @@
 /** Operations on jobs. Any node lists, shows and cancels the jobs of all nodes. */
-import { errorBody, timestamp } from './fields.ts';
+import { errorBody, flag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { ROLES } from './roles.ts';
 
+export const DEFAULT_LISTED_JOBS = 100;
 export const MAX_LISTED_JOBS = 1000;
 const MAX_WAIT_MS = 60_000;
 const olderNodeHint = 'update the node';
@@ -55,7 +56,8 @@ export const jobOperations = {
     route: 'GET /v1/jobs',
     summary: 'List the running and recent jobs of all nodes; needs no quorum',
     role: 'reader',
-    query: (z) => z.strictObject({ limit: z.coerce.number().int().min(1).max(MAX_LISTED_JOBS).default(100) }),
+    query: (z) =>
+      z.strictObject({ limit: z.coerce.number().int().min(1).max(MAX_LISTED_JOBS).default(DEFAULT_LISTED_JOBS) }),
     response: jobList,
     olderNodeHint,
   },
@@ -75,6 +77,19 @@ export const jobOperations = {
     summary: 'Cancel a job, and wait a few seconds for its end; a job that has finished keeps its state',
     role: 'operator',
     params: idOnly,
+    response: jobView,
+  },
+  reportProgress: {
+    route: 'POST /v1/jobs/:id/progress',
+    summary: 'Report the progress of an import or an export, as its client, to the node on which it began',
+    role: 'operator',
+    params: idOnly,
+    body: (z) =>
+      z.strictObject({
+        done: z.int().min(0).describe('bytes'),
+        total: z.int().min(0).nullable(),
+        complete: flag(z, 'the export has read all data, and can no longer be cancelled'),
+      }),
     response: jobView,
   },
 } as const satisfies Operations;

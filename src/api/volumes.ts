@@ -310,7 +310,8 @@ export const volumeOperations = {
       }),
     response: (z) =>
       z.object({
-        uri: z.string(),
+        uri: z.string().describe("names a Unix socket on the node's host"),
+        tcpUri: z.string().exactOptional().describe('only if the node serves NBD over TCP; since 0.4.0'),
         reconnectSeconds: z.number().describe('a reconnect timeout that outlasts every self-healing failure'),
         id: z.string(),
         labels: z.record(z.string(), z.string()),
@@ -410,7 +411,11 @@ export const transferOperations = {
     role: 'operator',
     kind: 'stream',
     status: 201,
-    body: (z) => z.strictObject({ volume: volumeName(z), name: volumeName(z) }),
+    body: (z) =>
+      z.strictObject({
+        volume: volumeName(z),
+        name: volumeName(z).optional().describe('of the temporary snapshot; without it, `volume` must be a snapshot'),
+      }),
     response: volumeView,
   },
 } as const satisfies Operations;

@@ -17,3 +17,11 @@ export function advertisedAddresses(
   const own = members?.find(({ name }) => name === config.name);
   return own !== undefined && EVERYWHERE.test(listen) ? [own[process]] : bound;
 }
+
+/** Returns HOST:PORT of NBD over TCP, or undefined if it is disabled. A wildcard becomes the host of `control`. */
+export function advertisedNbdAddress({ nbd }: NodeConfig, control = ''): string | undefined {
+  if (!nbd.listen?.port) return undefined;
+  const isWildcard = nbd.listen.host === '0.0.0.0' || nbd.listen.host === '::';
+  const host = isWildcard ? control.split('/')[2] : nbd.listen.host;
+  return host && `${host.includes(':') ? `[${host}]` : host}:${nbd.listen.port}`;
+}

@@ -39,6 +39,7 @@ import { JOB_METHODS } from './control/jobs/methods.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/log-inspection.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
 import type { StatusRecord } from './recovery/status-records/status-record.ts';
+import type { TaskName, TaskQuery, TaskStatus } from './tasks.ts';
 
 export interface StartData {
   readonly config: NodeConfig;
@@ -97,6 +98,8 @@ export interface NodeStatus {
   readonly control: number;
   readonly data: number[];
   readonly nbdSocket: string;
+  /** HOST:PORT of NBD over TCP. Absent without it, and from nodes of version 0.3. */
+  readonly nbdAddress?: string;
   readonly store: ClusterView['store'];
   /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
   readonly clients?: NodeView['clients'];
@@ -151,13 +154,13 @@ const VOLUME_METHODS = {
   remove: method<ById, RemovedVolume>(OPERATION),
   /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
   release: method<ById>({ ...OPERATION, idempotent: true, level: 3 }),
-  check: method<ById, CheckResult>(SCAN),
+  check: method<ById & TaskName, CheckResult>(SCAN),
   /** Returns the root of the volume's current map. */
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
   diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true }),
   /** `record` is that of the object index. */
-  checkIndex: method<{ record: VolumeRecord }, IndexReport>({ ...SCAN, level: 4 }),
-  repairIndex: method<{ record: VolumeRecord }, IndexReport>({ ...SCAN, level: 4 }),
+  checkIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, level: 4 }),
+  repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, level: 4 }),
 };
 
 /** Methods for the store, which any data process can serve. */
@@ -222,6 +225,8 @@ export const FORWARDED_METHODS = {
   stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
   /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
   clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
+  /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
+  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, ...SCAN, level: 4 }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
   /** Returns the progress of the GC cycle on this node, or null if none runs. */
   collection: method<None, GcProgress | null>(QUERY),
@@ -245,7 +250,8 @@ export const NODE_METHODS = {
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
-  drain: method<None, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
+  drain: method<TaskName, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
+  drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: 4 }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
   measure: method<None, NodeMeasurements & { wallMs: number }>({ ...QUERY, timeoutMs: 3000, level: 4 }),
   /** Also called at level 3, where a node that lacks the method only cannot help. */

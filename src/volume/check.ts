@@ -15,6 +15,12 @@ export interface CheckResult {
   readonly problems: string[];
 }
 
+export interface CheckMonitor {
+  /** Stops the check, which then throws the reason. */
+  readonly signal: AbortSignal;
+  progress(doneBlocks: number, totalBlocks: number): void;
+}
+
 /** A block object, and the index of the block that refers to it. */
 interface Reference extends ObjectName {
   readonly block: number;
@@ -33,7 +39,7 @@ export interface CheckedMap {
  * Checks the map from its root. Its pages and block objects must not be changed or removed meanwhile. Memory use is
  * proportional to the block objects of one page.
  */
-export async function checkMap(store: BlockStore, map: CheckedMap): Promise<CheckResult> {
+export async function checkMap(store: BlockStore, map: CheckedMap, monitor?: CheckMonitor): Promise<CheckResult> {
   const { root, sizeBytes, blockSizeBytes, writtenElsewhere } = map;
   const problems: string[] = [];
   const note = (problem: string): void => {
@@ -41,6 +47,13 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
   };
   let pages = 0;
   let objects: Reference[] = [];
+  const totalBlocks = root?.blocks ?? 0;
+  let checked = 0;
+  const advance = (count: number): void => {
+    checked += count;
+    monitor?.signal.throwIfAborted();
+    monitor?.progress(Math.min(checked, totalBlocks), totalBlocks);
+  };
   const walk = new PageWalk({
     page: () => pages++,
     object: (generation: Generation, index: number, block: number) => {
@@ -52,6 +65,7 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
   });
   walk.add(root);
   for (let page = walk.next(); page !== null; page = walk.next()) {
+    advance(0);
     const place = `page ${page.generation}/${page.sequence}, from block ${page.first} on`;
     try {
       walk.supply(page, await store.readPage(page.generation, page.sequence));
@@ -61,10 +75,10 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
       else if (failure.code !== 'corrupt') throw failure;
       note(`${place}: ${failure.message}`);
     }
-    await checkObjects(store, objects, Math.ceil(sizeBytes / blockSizeBytes), note);
+    await checkObjects(store, objects, Math.ceil(sizeBytes / blockSizeBytes), note, advance);
     objects = [];
   }
-  return { blocks: root?.blocks ?? 0, pages, problems };
+  return { blocks: totalBlocks, pages, problems };
 }
 
 /**
@@ -76,9 +90,11 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
 export async function writtenGenerations(
   store: BlockStore,
   volumes: readonly VolumeRecord[],
+  signal?: AbortSignal,
 ): Promise<Map<Generation, string>> {
   const written = new Map<Generation, string>();
   const add = async (record: VolumeRecord): Promise<void> => {
+    signal?.throwIfAborted();
     const { name, openGenerations } = record;
     const log = logOf(record);
     const bytes = await store.readHeader(log);
@@ -100,6 +116,7 @@ async function checkObjects(
   objects: readonly Reference[],
   endIndex: number,
   note: (problem: string) => void,
+  advance: (count: number) => void,
 ): Promise<void> {
   for (let at = 0; at < objects.length; at += PARALLEL) {
     const some = objects.slice(at, at + PARALLEL);
@@ -109,5 +126,6 @@ async function checkObjects(
       if (!found[place]) note(`block ${block}: its ${object} of generation ${generation} is missing`);
       if (block >= endIndex) note(`block ${block}: beyond the end of the volume`);
     });
+    advance(some.length);
   }
 }

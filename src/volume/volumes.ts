@@ -4,7 +4,7 @@ import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
 import { isHidden, type NodeRecord, refuseDoubtful, type VolumeRecord } from '../registry/index.ts';
-import { type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './check.ts';
+import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './check.ts';
 import { ClientFlushes } from './client-flushes.ts';
 import type { VolumeContext } from './context.ts';
 import {
@@ -299,7 +299,7 @@ export class Volumes implements DeviceDirectory {
     return removeVolume(this.context, volume, () => this.sessions.clientsOf(volume));
   }
 
-  async check(id: VolumeId): Promise<CheckResult> {
+  async check(id: VolumeId, monitor?: CheckMonitor): Promise<CheckResult> {
     const record = this.records.get(id);
     if (!record) throw notFound(String(id));
     const { blockStore } = this.context;
@@ -307,12 +307,8 @@ export class Volumes implements DeviceDirectory {
       const root = await this.root(id);
       const { sizeBytes, blockSizeBytes } = this.records.get(id) ?? record;
       const others = [...this.records.values()].filter((other) => other.kind === 'volume' && other.id !== id);
-      return checkMap(blockStore, {
-        root,
-        sizeBytes,
-        blockSizeBytes,
-        writtenElsewhere: await writtenGenerations(blockStore, others),
-      });
+      const writtenElsewhere = await writtenGenerations(blockStore, others, monitor?.signal);
+      return checkMap(blockStore, { root, sizeBytes, blockSizeBytes, writtenElsewhere }, monitor);
     };
     const first = await look();
     if (!this.records.has(id))

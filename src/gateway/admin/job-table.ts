@@ -2,6 +2,7 @@
  * The running and recent jobs of this node. They exist only in memory: a job ends with its control process, and the
  * work of each kind is safe against that.
  */
+import type { Input } from '../../api/handlers.ts';
 import type { Job } from '../../api/job.ts';
 import type { JobView } from '../../api/jobs.ts';
 import type { Role } from '../../api/roles.ts';
@@ -147,6 +148,21 @@ export class JobTable {
     throw new ArchipelagoError('conflict', `job ${id} (${job.kind}) is in a step that cannot be interrupted safely`, {
       hint: `wait for its end with \`archipelago job wait ${id}\``,
     });
+  }
+
+  /** Records the progress that the client of a transfer reports. Throws `cancelled` if the job was. */
+  report(id: string, caller: string, { done, total, complete }: Input<'reportProgress'>['body']): JobView {
+    const entry = this.find(id);
+    const { job, view } = entry;
+    if (view.caller !== caller || (view.kind !== 'import' && view.kind !== 'export'))
+      throw new ArchipelagoError('conflict', `job ${id} is not an import or an export that '${caller}' has started`);
+    if (view.state === 'cancelled') throw ArchipelagoError.fromBody(view.error!);
+    if (job === null) return view;
+    job.signal.throwIfAborted();
+    job.progress = { done: Math.min(done, total ?? done), total, unit: 'bytes' };
+    // An import must stay cancellable, because that removes its volume when the client disconnects.
+    if (complete && view.kind === 'export') job.commit();
+    return viewOf(entry);
   }
 
   /** Stops all jobs, because the node is stopping. */

@@ -16,7 +16,7 @@ import type { IndexCaller } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
-import { advertisedAddresses } from '../announced.ts';
+import { advertisedAddresses, advertisedNbdAddress } from '../announced.ts';
 import { bootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
@@ -35,6 +35,7 @@ import {
   refuseWithoutLog,
   warnOfUnreachableSockets,
 } from '../start-checks.ts';
+import type { TaskName } from '../tasks.ts';
 import { VERSION } from '../version.ts';
 import { AccountList } from './admin/accounts.ts';
 import { ClusterAccess } from './admin/cluster-access.ts';
@@ -169,7 +170,7 @@ class ControlProcess {
       handlers: { propose, barrier, copied: () => this.backup.settle() },
       started: (channel) => this.activate(channel),
     });
-    const { request } = this.child;
+    const [{ request }, { jobs }] = [this.child, this];
     this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
     this.objectGateway = new ObjectGateway({ ...shared, barrier });
     this.liveness = new NodeLiveness({
@@ -185,8 +186,8 @@ class ControlProcess {
       stateOf: (name) => this.links.call(name, 'drainState', {}),
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
-    this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
-    this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose });
+    this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose, jobs });
+    this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose, jobs });
     this.backup = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
@@ -343,6 +344,7 @@ class ControlProcess {
       config,
       raft,
       exports,
+      jobs: this.jobs,
       links,
       invitations: this.invitations,
       members: this.members,
@@ -350,7 +352,7 @@ class ControlProcess {
       events: this.events,
       request: this.child.request,
       files: this.callIndex,
-      layOut: (request) => this.objectGateway.layOut(request),
+      layOut: (request, job) => this.objectGateway.layOut(request, job),
     });
     this.events.addFeeds(handlers);
     const { socket: socketPath, access, listen, tokenFile } = config.http;
@@ -486,7 +488,8 @@ class ControlProcess {
       handlers: {
         ...jobMethods(this.jobs),
         status: () => this.status(),
-        drain: () => this.drain(),
+        drain: (task) => this.drain(task),
+        drainTask: (query) => this.draining.tasks.status(query),
         drainState: () => this.draining.state,
         eventHistory: (request) => this.events.recorder.serve(request),
         measure: () => this.diagnostics.measure(),
@@ -512,12 +515,15 @@ class ControlProcess {
     const store = await this.store();
     // A busy or absent data process only leaves out the client count.
     const data = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
+    const [control] = advertisedAddresses(this.config, 'control', this.links.addresses);
+    const nbdAddress = advertisedNbdAddress(this.config, control);
     return {
       lease: this.ready,
       version: VERSION,
       control: process.pid,
       data: pid === null ? [] : [pid],
       nbdSocket: this.config.nbd.socket,
+      ...(nbdAddress && { nbdAddress }),
       store,
       ...(data && { clients: { attached: data.clients, limit: data.clientLimit } }),
     };
@@ -534,10 +540,10 @@ class ControlProcess {
     };
   }
 
-  private async drain() {
+  private async drain(task: TaskName) {
     this.wasDrained = true;
     await this.child.request('avoidIndex', {});
-    return { node: this.config.name, ...(await this.draining.drainBatch()) };
+    return { node: this.config.name, ...(await this.draining.drainBatch(task)) };
   }
 
   /** Stops cleanly. Given a quorum, the node owns nothing afterwards. */

@@ -1,7 +1,9 @@
 /** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
+import type { JobControl } from '../../api/job.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { RequestBudgets } from '../../objects/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../objects/methods.ts';
+import { runTask } from '../tasks.ts';
 import { GatewaySocket } from './gateway-socket.ts';
 import { GatewayTotals } from './metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './object-child.ts';
@@ -31,9 +33,15 @@ export class ObjectGateway {
   }
 
   /** Lays out the disk in a stored object. One process gets all requests, so that concurrent ones share the work. */
-  async layOut(request: LayoutRequest): Promise<ObjectDisk | null> {
+  async layOut(request: LayoutRequest, job: JobControl): Promise<ObjectDisk | null> {
     const child = this.children.find(({ channel }) => channel !== null) ?? this.children[0];
-    if (child !== undefined) return child.request('layOut', request);
+    if (child !== undefined)
+      return runTask(job, {
+        clock: this.options.clock,
+        start: (task) => child.request('layOut', { ...request, ...task }),
+        status: (query) => child.request('task', query),
+        isHarmless: true,
+      });
     throw new ArchipelagoError('unavailable', 'this node runs no object gateway', {
       hint: "use another node, or set 'objects.listen' in node.toml",
     });

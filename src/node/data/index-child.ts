@@ -2,6 +2,7 @@
  * Supervises the index process, which starts with the first request that needs it. The node's lease outlasts that
  * process, so this supervisor must end the ownership of one that has died (ADR 17).
  */
+
 import { ArchipelagoError, type Clock, type Log, pause, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { Caller, Channel, Handlers, MessagePort, ParametersOf } from '../../rpc/index.ts';
@@ -10,6 +11,7 @@ import { Supervisor } from '../control/supervisor.ts';
 import { INDEX_PROCESS, type IndexParentMethods, type IndexProcessMethods, type IndexState } from '../index/methods.ts';
 import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../local/processes.ts';
 import type { ControlMethods } from '../protocol.ts';
+import type { TaskQuery } from '../tasks.ts';
 import type { IndexInstance } from './index-launcher.ts';
 
 const PING_MS = 500;
@@ -85,6 +87,11 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
   /** Returns the progress of a job, which is null without a process. */
   progress<Name extends 'collection' | 'indexProgress'>(method: Name) {
     return this.active?.request(method, {} as never) ?? null;
+  }
+
+  /** Returns the status of a check or a repair, which is null without a process. */
+  task(query: TaskQuery) {
+    return this.active?.request('task', query) ?? null;
   }
 
   /** Stops the GC cycle, even if it still waits for the process to start. */

@@ -2,6 +2,7 @@
  * The parts of a data process that need no socket: volumes, the supervisor of the index process, and the requests that
  * they serve.
  */
+
 import type { NodeStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
@@ -17,6 +18,7 @@ import {
 } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import type { ControlMethods, DataMethods } from '../protocol.ts';
+import { Tasks } from '../tasks.ts';
 import type { ControlNotices } from './control-notices.ts';
 import { IndexChild, type IndexChildOptions } from './index-child.ts';
 import { IndexRoutes } from './index-routes.ts';
@@ -90,6 +92,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
 export function serviceMethods(
   data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
 ) {
+  const tasks = new Tasks();
   return {
     writeCopy: ({ set, part, bytes }) => data().store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64')),
     hasCopy: async (name) => (await data().store.backups.readPart(name)) !== null,
@@ -110,7 +113,16 @@ export function serviceMethods(
     own: ({ id }) => (data().routes.isIndex(id) ? data().index.call('own', {}) : data().volumes.own(id)),
     resize: ({ id, ...resize }) => data().volumes.resize(id, resize),
     remove: ({ id }) => data().volumes.removeVolume(id),
-    check: ({ id }) => data().volumes.check(id),
+    check: (request) =>
+      tasks.run(request, (task) =>
+        data().volumes.check(request.id, {
+          signal: task.signal,
+          progress(done, total) {
+            task.progress = { done, total, unit: 'blocks' };
+          },
+        }),
+      ),
+    task: (query) => tasks.status(query) ?? data().index.task(query),
     checkIndex: (request) => data().index.call('checkIndex', request),
     repairIndex: (request) => data().index.call('repairIndex', request),
     indexProgress: () => data().index.progress('indexProgress'),

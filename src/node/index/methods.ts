@@ -50,6 +50,7 @@ export const INDEX_PROCESS = {
     owned: data.owned,
     checkIndex: data.checkIndex,
     repairIndex: data.repairIndex,
+    task: data.task,
     indexProgress: data.indexProgress,
     keptSnapshots: data.keptSnapshots,
     collect: data.collect,

@@ -1,4 +1,5 @@
 /** The parts of an index process that need no socket: the object index, its repairs, and garbage collection. */
+
 import type { Clock, LivenessEpoch, Log, VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
@@ -8,6 +9,7 @@ import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson
 import { NodeLease, type RegistryPort } from '../../volume/index.ts';
 import { keptSnapshotsOf } from '../data/log-inspection.ts';
 import type { IndexCall, RegistryNotice, RegistryTable } from '../protocol.ts';
+import { Tasks } from '../tasks.ts';
 import { GcRuns } from './gc-runs.ts';
 import {
   INDEX_PARENT,
@@ -35,6 +37,7 @@ export function serveIndex(
     if (running === null) throw new Error("the index process received a call before 'start'");
     return running;
   };
+  const tasks = new Tasks();
   const handlers: Handlers<IndexProcessMethods> = {
     async start(start) {
       const { listen, ...environment } = await open(start);
@@ -52,8 +55,9 @@ export function serveIndex(
     release: () => index().owner.release(),
     owned: () => index().owner.owned(),
     avoidIndex: () => index().owner.stopAcquiring(),
-    checkIndex: ({ record }) => index().repairs.check(record),
-    repairIndex: ({ record }) => index().repairs.repair(record),
+    checkIndex: (request) => tasks.run(request, (task) => index().repairs.check(request.record, task)),
+    repairIndex: (request) => tasks.run(request, (task) => index().repairs.repair(request.record, task)),
+    task: (query) => tasks.status(query),
     indexProgress: () => index().repairs.progress,
     keptSnapshots: (query) => keptSnapshotsOf(index().store, query),
     collect: (cycle) => index().gcRuns.collect(cycle),

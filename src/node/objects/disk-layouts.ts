@@ -3,11 +3,13 @@
  * archive is unpacked into new blocks, once for all clones. So is a raw image whose pieces do not coincide with the
  * blocks of a disk, and a small one in the format of version 0.3.0.
  */
+
 import { posix } from 'node:path';
+import type { JobControl } from '../../api/job.ts';
 import { ArchipelagoError, type Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { ALLOW_BACKING_HINT } from '../../images/backing-chain.ts';
-import { copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
+import { type CopyProgress, copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
 import { isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
 import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
 import { unwrapImage } from '../../images/open.ts';
@@ -21,6 +23,7 @@ import {
   type ObjectCore,
   type ObjectRecord,
 } from '../../objects/index.ts';
+import { SharedWork, type WorkControl } from '../shared-work.ts';
 import { type DiskContent, openDiskContent } from './disk-content.ts';
 import type { LayoutRequest, ObjectDisk } from './methods.ts';
 import { unpackLimits } from './unpack-limits.ts';
@@ -38,48 +41,65 @@ interface DiskVersion {
   readonly content: DiskContent;
 }
 
+type Requester = Pick<JobControl, 'signal' | 'progress'>;
+
+const unobserved = (): Requester => ({ signal: new AbortController().signal, progress: null });
+
 export class DiskLayouts {
   private readonly options: DiskLayoutsOptions;
   /** The layouts in flight. Concurrent requests for the same version of a disk share one. */
-  private readonly inFlight = new Map<string, { maxBytes: number | null; done: Promise<DiskMap | null> }>();
+  private readonly inFlight = new SharedWork<string, DiskMap | null>();
+  /** The size limit of each layout in flight. */
+  private readonly limits = new Map<string, number | null>();
 
   constructor(options: DiskLayoutsOptions) {
     this.options = options;
   }
 
   /** Returns null if the layout is now stored, or the object has changed. The caller then starts again. */
-  async layOut({ maxBytes, ...query }: LayoutRequest): Promise<ObjectDisk | null> {
+  async layOut({ maxBytes, ...query }: LayoutRequest, job: Requester = unobserved()): Promise<ObjectDisk | null> {
     const { core, files } = this.options;
     const key = { account: query.account, container: query.container, name: query.name };
     const { object } = await files('look', key);
     if (object === null) return null;
     const content = await openDiskContent(core, key, object);
     const { size, segmentsTag } = content;
-    if (segmentsTag === undefined) return this.runOnce({ query, object, content }, maxBytes);
+    if (segmentsTag === undefined) return this.runOnce({ query, object, content }, maxBytes, job);
     const tagged = { ...query, segmentsTag };
-    const map = (await files('mapDisk', tagged)) ?? (await this.runOnce({ query: tagged, object, content }, maxBytes));
+    const map =
+      (await files('mapDisk', tagged)) ?? (await this.runOnce({ query: tagged, object, content }, maxBytes, job));
     return map && { ...map, segmentsBytes: size };
   }
 
-  private runOnce(version: DiskVersion, maxBytes: number | null): Promise<DiskMap | null> {
+  private async runOnce(version: DiskVersion, maxBytes: number | null, job: Requester): Promise<DiskMap | null> {
     const key = JSON.stringify([version.query, version.object.upload]);
-    const running = this.inFlight.get(key);
+    const hasOtherLimit = this.limits.has(key) && this.limits.get(key) !== maxBytes;
+    const work = (control: WorkControl) => {
+      this.limits.set(key, maxBytes);
+      return this.run(version, maxBytes, control).finally(() => this.limits.delete(key));
+    };
+    const done = this.inFlight.join(key, job, work);
     // A layout that fails with another limit may succeed with this one.
-    if (running !== undefined)
-      return running.maxBytes === maxBytes ? running.done : running.done.catch(() => this.runOnce(version, maxBytes));
-    const done = this.run(version, maxBytes).finally(() => this.inFlight.delete(key));
-    this.inFlight.set(key, { maxBytes, done });
-    return done;
+    return hasOtherLimit ? done.catch(() => this.runOnce(version, maxBytes, job)) : done;
   }
 
-  private async run({ query, object, content }: DiskVersion, maxBytes: number | null): Promise<DiskMap | null> {
+  private async run(
+    { query, object, content }: DiskVersion,
+    maxBytes: number | null,
+    control: WorkControl,
+  ): Promise<DiskMap | null> {
     const { core, files } = this.options;
     const { account, container, name, reading } = query;
     const what = `/${account}/${container}/${name}`;
     if (content.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
-    const file = sourceOf(content);
+    let isUnwrapping = true;
+    const file = sourceOf(content, (done) => {
+      control.signal.throwIfAborted();
+      if (isUnwrapping) control.report({ done, total: content.size, unit: 'bytes', phase: 'reading' });
+    });
     const limits = unpackLimits(what, content.size, maxBytes);
-    const disk = reading === 'raw' ? file : await unwrapObject(what, file, limits.temporaryFile);
+    const disk = reading === 'raw' ? file : await unwrapObject(what, file, limits.temporaryFile, control.signal);
+    isUnwrapping = false;
     try {
       const { upload } = object;
       const limit = disk.sizeBytes === null ? limits.stream : limits.knownSize;
@@ -100,7 +120,9 @@ export class DiskLayouts {
       const source = 'copyTo' in disk ? await disk.read(core.clock) : disk;
       try {
         await core.data.withGeneration((generation) =>
-          this.write(source, limit, generation, (layout) => files('layOut', { ...query, upload, disk: layout })),
+          this.write(source, limit, generation, control, (layout) =>
+            files('layOut', { ...query, upload, disk: layout }),
+          ),
         );
       } finally {
         if (source !== disk) await source.close();
@@ -115,6 +137,7 @@ export class DiskLayouts {
     source: ImageSource,
     limit: UnpackLimit,
     generation: Generation,
+    { signal, report }: WorkControl,
     commit: (disk: DiskLayout & { generation: Generation }) => Promise<Result>,
   ): Promise<Result> {
     const blocks = new DiskBlocks(this.options.blockStore, generation);
@@ -126,7 +149,9 @@ export class DiskLayouts {
       close: async () => undefined,
     };
     try {
-      await copyImage({ source, sink: limitedSink(sink, limit) });
+      const onProgress = ({ doneBytes: done, totalBytes: total }: CopyProgress) =>
+        report({ done, total, unit: 'bytes', phase: 'unpacking' });
+      await copyImage({ source, sink: limitedSink(sink, limit), signal, onProgress });
     } catch (error) {
       // The next garbage collection can then free the blocks. If this request fails, the gateway's periodic report
       // releases the generation.
@@ -141,14 +166,11 @@ async function unwrapObject(
   what: string,
   source: ImageSource,
   temporaryFileLimit: UnpackLimit,
+  signal: AbortSignal,
 ): ReturnType<typeof unwrapImage> {
   const layer = { what, fileName: posix.basename(what), path: null, source };
   try {
-    return await unwrapImage(
-      layer,
-      { format: 'auto', allowBacking: null, temporaryFileLimit },
-      new AbortController().signal,
-    );
+    return await unwrapImage(layer, { format: 'auto', allowBacking: null, temporaryFileLimit }, signal);
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.hint !== ALLOW_BACKING_HINT) throw error;
     const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` creates';
@@ -168,10 +190,12 @@ function isDisk({ blocks: [run, ...others] }: ObjectRecord): boolean {
   return others.length === 0 && run?.first === 0;
 }
 
-function sourceOf(content: DiskContent): ImageSource {
+/** `beforeRead` receives the offset of each read. */
+function sourceOf(content: DiskContent, beforeRead: (offset: number) => void): ImageSource {
   return {
     sizeBytes: content.size,
     async read(offset, length, into = Buffer.allocUnsafe(length)) {
+      beforeRead(offset);
       const end = Math.min(offset + length, content.size);
       let at = 0;
       for await (const piece of content.read(offset, end)) {

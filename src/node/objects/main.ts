@@ -2,6 +2,7 @@
  * A process of the object gateway. It accesses the store directly, so that volume I/O never waits behind a download. It
  * owns nothing and may crash at any time: the control process supervises it and serves its registry queries.
  */
+
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
@@ -27,6 +28,7 @@ import type { NodeConfig } from '../config.ts';
 import { lowerCpuPriority } from '../cpu-priority.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
+import { Tasks } from '../tasks.ts';
 import { VERSION } from '../version.ts';
 import { DiskLayouts } from './disk-layouts.ts';
 import { IndexClient } from './index-client.ts';
@@ -44,6 +46,7 @@ const UPLOAD_BYTES = 128 << 20;
 
 /** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
+const tasks = new Tasks();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
 let rateLimiter: RateLimiter | undefined;
@@ -70,7 +73,8 @@ const handlers: Handlers<GatewayMethods> = {
   },
   collected: () => closeIdle(),
   releaseGenerations: () => releaseGenerations(),
-  layOut: async (query) => (await disks.promise).layOut(query),
+  layOut: ({ task, ...request }) => tasks.run({ task }, async (job) => (await disks.promise).layOut(request, job)),
+  task: (query) => tasks.status(query),
 };
 const channel = new Channel<GatewayMethods, GatewayControlMethods>(process, handlers, GATEWAY_CONTROL, systemClock);
 

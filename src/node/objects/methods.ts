@@ -1,10 +1,12 @@
 /** The RPC methods between the object gateway and the control process of its node. */
+
 import type { OperationStatistics } from '../../gateway/object-http/monitor.ts';
 import type { DiskMap, DiskQuery, RequestGrant } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { ESSENTIAL } from '../protocol.ts';
+import type { TaskName, TaskQuery, TaskStatus } from '../tasks.ts';
 
 /** A snapshot in a listing. */
 export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt'>;
@@ -60,7 +62,8 @@ export const OBJECT_GATEWAY = {
      * Returns the map of the disk in an object, or null if the caller must try `mapDisk` again. Unpacking an image
      * takes time in proportion to it.
      */
-    layOut: method<LayoutRequest, ObjectDisk | null>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    layOut: method<LayoutRequest & TaskName, ObjectDisk | null>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    task: method<TaskQuery, TaskStatus | null>({ timeoutMs: Number.POSITIVE_INFINITY, idempotent: true }),
   },
 };
 

@@ -7,6 +7,15 @@ import type { IndexReport } from './findings.ts';
 import { rewriteIndex } from './rewrite.ts';
 import type { IndexProgress } from './survey.ts';
 
+/** The caller's view of one check or repair. */
+export interface RepairMonitor {
+  /** Stops the work until `commit`. It then throws the reason. */
+  readonly signal: AbortSignal;
+  progress: { done: number; total: number | null; unit: string; phase?: string } | null;
+  /** Called before the first change. Throws if the signal has aborted. */
+  commit(): void;
+}
+
 export class IndexRepairs {
   /** Null while no check or repair runs. */
   progress: IndexProgress | null = null;
@@ -20,17 +29,18 @@ export class IndexRepairs {
   }
 
   /** Changes nothing, and works at every node. */
-  check(record: VolumeRecord): Promise<IndexReport> {
-    return this.run(() => checkIndex(this.context, record, this.setProgress));
+  check(record: VolumeRecord, monitor?: RepairMonitor): Promise<IndexReport> {
+    return this.run(monitor, () => checkIndex(this.context, record, this.reporter(monitor)));
   }
 
   /** Fails with `stale-epoch` if the index is damaged and another node owns it. A sound index stays in service. */
-  repair(record: VolumeRecord): Promise<IndexReport> {
+  repair(record: VolumeRecord, monitor?: RepairMonitor): Promise<IndexReport> {
     const { context } = this;
-    return this.run(async () => {
-      let report = await checkIndex(context, record, this.setProgress);
-      if (!report.ok)
-        report = await this.owner.whileClosed((closed) => rewriteIndex(context, closed, this.setProgress));
+    return this.run(monitor, async () => {
+      let report = await checkIndex(context, record, this.reporter(monitor, 'checking'));
+      monitor?.commit();
+      const progress = this.reporter(monitor, 'rewriting');
+      if (!report.ok) report = await this.owner.whileClosed((closed) => rewriteIndex(context, closed, progress));
       if (report.repaired)
         context.log.warn({ problems: report.problemCount, lost: report.lost }, 'the object index was repaired');
       if (report.doubt !== null)
@@ -39,15 +49,23 @@ export class IndexRepairs {
     });
   }
 
-  private run(work: () => Promise<IndexReport>): Promise<IndexReport> {
-    return this.turns.run(() =>
-      work().finally(() => {
+  private run(monitor: RepairMonitor | undefined, work: () => Promise<IndexReport>): Promise<IndexReport> {
+    return this.turns.run(async () => {
+      monitor?.signal.throwIfAborted();
+      try {
+        return await work();
+      } finally {
         this.progress = null;
-      }),
-    );
+      }
+    });
   }
 
-  private readonly setProgress = (progress: IndexProgress): void => {
-    this.progress = progress;
-  };
+  private reporter(monitor: RepairMonitor | undefined, phase?: string): (progress: IndexProgress) => void {
+    return (progress) => {
+      this.progress = progress;
+      if (monitor === undefined) return;
+      monitor.signal.throwIfAborted();
+      monitor.progress = { ...progress, unit: 'records', ...(phase !== undefined && { phase }) };
+    };
+  }
 }

@@ -209,6 +209,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
       return find(name);
     },
     async beginExport({ body: { volume, name } }) {
+      if (name === undefined) return withCleanup(find(volume), () => undefined);
       const snapshot = await client.request('snapshotVolume', { name: volume, body: { name } });
       return withCleanup(snapshot, () => volumes.delete(name));
     },

@@ -71,6 +71,7 @@ export class Node {
     this.schedule = new GcSchedule({
       ...shared,
       config: config.gc,
+      jobs: { add: () => 'gc' },
       livenessEpoch: () => this.life.livenessEpoch,
       request,
       propose,

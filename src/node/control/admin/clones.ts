@@ -5,7 +5,7 @@
 import { posix } from 'node:path';
 import type { CloneView } from '../../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
-import { startJob } from '../../../api/job.ts';
+import { type JobControl, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../../base/index.ts';
 import { formatByName } from '../../../images/formats.ts';
 import type { DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.ts';
@@ -22,15 +22,15 @@ const MAX_LAYOUTS = 5;
 
 export interface CloneOptions {
   readonly files: IndexCaller;
-  readonly layOut: (request: LayoutRequest) => Promise<ObjectDisk | null>;
+  readonly layOut: (request: LayoutRequest, job: JobControl) => Promise<ObjectDisk | null>;
 }
 
 export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
   return {
     cloneSnapshot: (input) => createClone(cluster, input, input.name, () => cloneSnapshot(cluster, input)),
     cloneFile: (input) =>
-      startJob('clone', input.body.name, ({ signal }) =>
-        createClone(cluster, input, null, (warnings) => cloneObject(cluster, options, input.body, warnings, signal)),
+      startJob('clone', input.body.name, (job) =>
+        createClone(cluster, input, null, (warnings) => cloneObject(cluster, options, input.body, warnings, job)),
       ),
   } satisfies Partial<AdminHandlers>;
 }
@@ -68,13 +68,13 @@ async function cloneObject(
   options: CloneOptions,
   request: Input<'cloneFile'>['body'],
   warnings: string[],
-  signal: AbortSignal,
+  job: JobControl,
 ): Promise<VolumeRecord> {
   const { registry } = cluster;
   const { file, name, size, format } = request;
   const createdAt = cluster.now();
   const key = parseObjectPath(file);
-  const disk = await mapOf(options, { ...key, reading: format }, size ?? null, signal);
+  const disk = await mapOf(options, { ...key, reading: format }, size ?? null, job);
   const minBytes = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
   if (size !== undefined && size < minBytes)
     throw new ArchipelagoError(
@@ -85,6 +85,7 @@ async function cloneObject(
   const { object } = await options.files('look', key);
   const isShared = await isExposed(options.files, key, registry.users());
   const account = request.account ?? (isShared ? null : key.account);
+  job.commit();
   const fields = {
     generation: disk.generation,
     root: disk.root,
@@ -122,10 +123,10 @@ async function mapOf(
   { files, layOut }: CloneOptions,
   query: DiskQuery,
   maxBytes: number | null,
-  signal: AbortSignal,
+  job: JobControl,
 ): Promise<ObjectDisk> {
   for (let layouts = 0; ; layouts++) {
-    signal.throwIfAborted();
+    job.signal.throwIfAborted();
     const disk = await files('mapDisk', query);
     if (disk !== null) return disk;
     if (layouts === MAX_LAYOUTS) {
@@ -134,7 +135,7 @@ async function mapOf(
         hint: 'try again when no client is uploading it',
       });
     }
-    const laidOut = await layOut({ ...query, maxBytes });
+    const laidOut = await layOut({ ...query, maxBytes }, job);
     if (laidOut !== null) return laidOut;
   }
 }

@@ -1,11 +1,13 @@
 /** The handlers for the cluster, its members and its invitations. */
+
 import type { ClusterView, NodeView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
-import { startJob } from '../../../api/job.ts';
+import { type JobControl, startJob } from '../../../api/job.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { isHidden, LATEST_LEVEL, type Registry } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
+import { runTask } from '../../tasks.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import { drainCompletely } from '../jobs/drain.ts';
 import type { Invitations } from '../membership/invitations.ts';
@@ -35,10 +37,10 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       await cluster.barrier();
       return backupOf({ clusterId: config.clusterId, registry, raft, clock });
     },
-    drainNode: ({ body }) =>
-      startJob('drain', body.node ?? cluster.node, ({ signal }) =>
-        drainCompletely(() => cluster.atNode(body.node ?? cluster.node, 'drain', {}, undefined, signal)),
-      ),
+    drainNode({ body }) {
+      const node = body.node ?? cluster.node;
+      return startJob('drain', node, (job) => drainCompletely((before) => drainBatch(cluster, node, job, before), job));
+    },
     removeNode: ({ node, query }) => members.remove(node, query),
     transferLeader: ({ body }) => members.transferLeader(body.to),
     finishUpgrade: () => members.finishUpgrade(),
@@ -101,4 +103,13 @@ function countVolumes(registry: Registry): { total: number; byNode: Map<string, 
     if (kind === 'volume' && node !== undefined) counts.byNode.set(node, (counts.byNode.get(node) ?? 0) + 1);
   }
   return counts;
+}
+
+function drainBatch(cluster: ClusterAccess, node: string, job: JobControl, before: number) {
+  return runTask(job, {
+    clock: cluster.clock,
+    start: (task) => cluster.atNode(node, 'drain', task),
+    status: (query) => cluster.atNode(node, 'drainTask', query),
+    toJobProgress: ({ done, total, unit }) => ({ done: before + done, total: before + total!, unit }),
+  });
 }

@@ -1,13 +1,16 @@
 /**
- * Temporary snapshots for exports. Each is removed when its job is cancelled, that is, when the client's connection
- * closes. A label identifies those that a crashed node leaves behind, and its next start removes them.
+ * Temporary snapshots for exports. Each is removed when the client's connection closes, or its job is
+ * cancelled. A label identifies those that a crashed node leaves behind, and its next start removes them.
  */
+
 import type { VolumeView } from '../../../api/admin.ts';
 import type { Input, Stream } from '../../../api/handlers.ts';
-import { onAbort, startJob } from '../../../api/job.ts';
-import { retryUntil } from '../../../base/index.ts';
+import { type Job, onAbort, startJob } from '../../../api/job.ts';
+import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { disconnectClients } from './clients.ts';
 import type { ClusterAccess } from './cluster-access.ts';
+import { viewVolume } from './volume-lists.ts';
 import { labelVolume, removeUnowned, takeSnapshot } from './volumes.ts';
 
 const LABEL = 'archipelago/export';
@@ -24,15 +27,13 @@ export class ExportSnapshots {
   }
 
   async begin({ volume, name }: Input<'beginExport'>['body'], connection: AbortSignal): Promise<Stream<VolumeView>> {
+    if (name === undefined) return this.beginOfSnapshot(volume, connection);
     this.active.add(name);
     const snapshot = await takeSnapshot(this.cluster, volume, name).catch((error: unknown) => {
       this.active.delete(name);
       throw error;
     });
-    const job = startJob('export', volume, async ({ signal }) => {
-      await new Promise<void>((resolve) => onAbort(signal, resolve));
-      await this.remove(snapshot);
-    });
+    const job = startExport(volume, connection, (isCancelled) => this.remove(snapshot, isCancelled));
     try {
       const value = await labelVolume(this.cluster, name, { [LABEL]: this.cluster.node });
       connection.throwIfAborted();
@@ -41,6 +42,16 @@ export class ExportSnapshots {
       job.cancel();
       throw error;
     }
+  }
+
+  private async beginOfSnapshot(name: string, connection: AbortSignal): Promise<Stream<VolumeView>> {
+    const record = await this.cluster.find(name);
+    if (record.kind === 'volume')
+      throw new ArchipelagoError('invalid-argument', `'${record.name}' is a volume, whose content may change`, {
+        hint: "name a temporary snapshot in 'name'",
+      });
+    const value = await viewVolume(this.cluster, record);
+    return { value, job: startExport(record.name, connection, async () => undefined) };
   }
 
   /** Removes the snapshots that exports left behind before this start of the node. Needs a quorum. */
@@ -53,13 +64,34 @@ export class ExportSnapshots {
   }
 
   /** Keeps a snapshot that the operator has renamed, and any other volume that has its name now. Never rejects. */
-  private async remove({ id, name }: VolumeRecord): Promise<void> {
+  private async remove({ id, name }: VolumeRecord, isCancelled = false): Promise<void> {
     const { cluster } = this;
     await retryUntil({ clock: cluster.clock, ...REMOVAL }, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
-      if (record?.name === name) await removeUnowned(cluster, record);
+      if (record?.name !== name) return;
+      await removeUnowned(cluster, record).catch(async (error: unknown) => {
+        // The client may be suspended, or blocked on its destination.
+        if (isCancelled) await disconnectClients(cluster, record, null);
+        throw error;
+      });
     }).catch(() => undefined); // The label makes the next start remove it.
     this.active.delete(name);
   }
+}
+
+/** A client that reports its progress must also report the completion. For any other, the export ends by closing. */
+function startExport(
+  name: string,
+  connection: AbortSignal,
+  cleanUp: (isCancelled: boolean) => Promise<void>,
+): Job<void> {
+  return startJob('export', name, async (job) => {
+    await new Promise<void>((resolve) => {
+      for (const signal of [job.signal, connection]) onAbort(signal, resolve);
+    });
+    const isCancelled = job.signal.reason?.code === 'cancelled';
+    await cleanUp(isCancelled);
+    if (isCancelled || job.progress !== null) job.signal.throwIfAborted();
+  });
 }

@@ -1,6 +1,7 @@
 /** The admin API of this node: the handlers of all resources. */
 
 import type { AdminHandlers } from '../../../api/handlers.ts';
+import type { JobTable } from '../../../gateway/admin/job-table.ts';
 import { eventHandlers, type NodeEvents } from '../events/events.ts';
 import { indexHandlers } from '../jobs/index-maintenance.ts';
 import { guardAccounts } from './account-guard.ts';
@@ -22,6 +23,7 @@ import { volumeHandlers } from './volumes.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions {
   readonly exports: ExportSnapshots;
+  readonly jobs: JobTable;
   readonly events: NodeEvents;
 }
 
@@ -36,7 +38,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...usageHandlers(cluster, options.config),
     ...gcHandlers(cluster, options),
-    ...jobHandlers(cluster),
+    ...jobHandlers(cluster, options.jobs),
     ...indexHandlers(cluster),
     ...eventHandlers(options.events),
     ...scrubHandlers(cluster, options.config),

@@ -2,11 +2,13 @@
  * Imports. The client writes a hidden volume through NBD, and then finishes the import. If the job is cancelled before
  * that, it removes the volume. If the node stops first, its next start does.
  */
+
 import type { Output, VolumeView } from '../../../api/admin.ts';
 import type { Input, Stream } from '../../../api/handlers.ts';
-import { onAbort, startJob } from '../../../api/job.ts';
+import { type Job, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, retryUntil, type VolumeId } from '../../../base/index.ts';
 import type { NodeConfig } from '../../config.ts';
+import { disconnectClients } from './clients.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 import { viewVolume } from './volume-lists.ts';
 import { volumeView } from './volume-views.ts';
@@ -18,6 +20,7 @@ const REMOVE_TIMEOUT_MS = 120_000;
 interface OpenImport {
   /** The `finish` call in flight. Its outcome decides whether the volume stays, even if the job is cancelled. */
   finishing: Promise<VolumeView> | null;
+  readonly job: Job<void>;
   end(): void;
 }
 
@@ -37,15 +40,16 @@ export class Imports {
     if (this.open.has(name)) throw new ArchipelagoError('exists', `an import of '${name}' is already in progress`);
     const record = await createVolume(cluster, body, { node: cluster.node, livenessEpoch: cluster.livenessEpoch() });
     const ended = Promise.withResolvers<void>();
-    const entry: OpenImport = { finishing: null, end: ended.resolve };
-    this.open.set(name, entry);
     const job = startJob('import', name, async ({ signal }) => {
-      onAbort(signal, entry.end);
+      onAbort(signal, ended.resolve);
       await ended.promise;
       await Promise.allSettled([entry.finishing]);
       this.open.delete(name);
-      await this.removeUnfinished(record.id);
+      await this.removeUnfinished(record.id, signal.reason?.code === 'cancelled');
+      if (cluster.registry.byId(record.id) === null) signal.throwIfAborted();
     });
+    const entry: OpenImport = { finishing: null, job, end: ended.resolve };
+    this.open.set(name, entry);
     return { value: { ...volumeView(cluster.registry, record), uri: nbdUri(name, this.config.nbd.socket) }, job };
   }
 
@@ -57,6 +61,7 @@ export class Imports {
         hint: 'finish it on the node that started it',
       });
     if (entry.finishing) throw new ArchipelagoError('in-use', `the import of '${name}' is already being finished`);
+    entry.job.signal.throwIfAborted();
     entry.finishing = cluster
       .find(name)
       .then(async ({ id }) => viewVolume(cluster, await cluster.propose({ type: 'finishImport', id })));
@@ -69,11 +74,17 @@ export class Imports {
     }
   }
 
-  private async removeUnfinished(id: VolumeId): Promise<void> {
+  private async removeUnfinished(id: VolumeId, isCancelled: boolean): Promise<void> {
     const { cluster } = this;
     const retry = { clock: cluster.clock, timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn: () => true };
     await retryUntil(retry, async () => {
-      if (cluster.registry.byId(id)?.importer) await cluster.atNode(cluster.node, 'remove', { id });
+      const record = cluster.registry.byId(id);
+      if (!record?.importer) return;
+      await cluster.atNode(cluster.node, 'remove', { id }).catch(async (error: unknown) => {
+        // The client may be suspended, or blocked on its source.
+        if (isCancelled) await disconnectClients(cluster, record, null);
+        throw error;
+      });
     });
   }
 }

@@ -13,7 +13,7 @@ const RESPONSE_MS = 5000;
 
 const mayControl = (principal: Principal, { role }: JobView) => hasRole(principal.role, role);
 
-export function jobHandlers(cluster: ClusterAccess) {
+export function jobHandlers(cluster: ClusterAccess, table: JobTable) {
   const withResult = async (job: JobView, principal: Principal): Promise<JobView> =>
     job.state === 'done' && mayControl(principal, job)
       ? { ...job, result: await atJob(cluster, 'jobResult', { id: job.id }) }
@@ -30,6 +30,7 @@ export function jobHandlers(cluster: ClusterAccess) {
         });
       return withResult(await atJob(cluster, 'cancelJob', { id, caller: principal.name }), principal);
     },
+    reportProgress: async ({ id, body }, { principal }) => table.report(id, principal.name, body),
   } satisfies Partial<AdminHandlers>;
 }
 
@@ -50,7 +51,7 @@ export function jobMethods(table: JobTable): Handlers<JobMethods> {
 }
 
 /** Returns the jobs of all nodes. The list has no results, so every role may see it. */
-export async function listJobs(cluster: ClusterAccess, limit: number): Promise<JobList> {
+async function listJobs(cluster: ClusterAccess, limit: number): Promise<JobList> {
   const nodes = cluster.members();
   const lists = await Promise.all(nodes.map((node) => cluster.tryNode(node, 'jobs', { limit })));
   const keyOf = ({ finishedAt, startedAt }: JobView) => (finishedAt === null ? `1${startedAt}` : `0${finishedAt}`);

@@ -1,11 +1,13 @@
 /** The handlers for the scrub, which the leader's schedule runs, and for the hashes of snapshots. */
+
 import type { Output, ScrubView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
-import { startJob } from '../../../api/job.ts';
+import { type JobControl, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
 import { refuseDoubtful, SCRUB_LEVEL, type ScrubProgress, type VolumeRecord } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { SnapshotHash } from '../../scrub/methods.ts';
+import { SharedWork, type WorkControl } from '../../shared-work.ts';
 import { runScrubProcess } from '../jobs/scrub-child.ts';
 import { nextScrubMs } from '../jobs/scrub-schedule.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -38,7 +40,7 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
       const { run, running } = registry.scrub();
       return { run: running && (await cluster.propose({ type: 'cancelScrub', run, canceledAt: cluster.now() })) };
     },
-    hashSnapshot: ({ name }) => startJob('hash', name, ({ signal }) => hashes.hash(name, signal)),
+    hashSnapshot: ({ name }) => startJob('hash', name, (job) => hashes.hash(name, job)),
     hashProgress: async ({ name }) => hashes.progress(await cluster.find(name)),
   } satisfies Partial<AdminHandlers>;
 }
@@ -69,6 +71,8 @@ function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
 class SnapshotHashes {
   private readonly cluster: ClusterAccess;
   private readonly config: NodeConfig;
+  private readonly shared = new SharedWork<VolumeId, SnapshotHash>();
+  /** The hashes that have a process. */
   private readonly running = new Map<VolumeId, Promise<SnapshotHash>>();
   private readonly offsets = new Map<VolumeId, number>();
 
@@ -77,20 +81,18 @@ class SnapshotHashes {
     this.config = config;
   }
 
-  async hash(name: string, signal: AbortSignal): Promise<Output<'hashSnapshot'>> {
+  async hash(name: string, job: JobControl): Promise<Output<'hashSnapshot'>> {
     const record = await this.cluster.find(name);
     const { id } = record;
+    job.target = record.name;
     if (record.kind !== 'snapshot')
       throw new ArchipelagoError('invalid-argument', `'${record.name}' is not a snapshot, so its content may change`, {
         hint: `create one with \`archipelago volume snapshot ${record.name} SNAPSHOT\`, and hash that`,
       });
     refuseDoubtful(record);
-    while (!this.running.has(id) && this.running.size >= MAX_HASHES) {
-      // The request that has started a hash reports its failure.
-      await Promise.race(this.running.values()).catch(() => undefined);
-    }
-    if (!this.running.has(id)) this.running.set(id, this.compute(record, signal));
-    const { hash, isStored } = await this.running.get(id)!.catch(async (error: unknown) => {
+    const hashing = this.shared.join(id, job, (control) => this.computeInTurn(record, control));
+    const { hash, isStored } = await hashing.catch(async (error: unknown) => {
+      job.signal.throwIfAborted();
       // The blocks are missing if the snapshot was removed meanwhile. Otherwise they are damaged.
       await this.cluster.find(`id:${id}`);
       if (!(error instanceof ArchipelagoError) || error.code !== 'not-found') throw error;
@@ -107,13 +109,28 @@ class SnapshotHashes {
     return this.running.has(id) ? { done: this.offsets.get(id) ?? 0, total: sizeBytes } : null;
   }
 
-  private async compute({ id, root, sizeBytes, blockSizeBytes }: VolumeRecord, signal: AbortSignal) {
+  private async computeInTurn(record: VolumeRecord, control: WorkControl): Promise<SnapshotHash> {
+    const aborted = new Promise<void>((resolve) => onAbort(control.signal, resolve));
+    while (this.running.size >= MAX_HASHES) {
+      // The request that has started a hash reports its failure.
+      await Promise.race([aborted, ...this.running.values()]).catch(() => undefined);
+      control.signal.throwIfAborted();
+    }
+    const result = this.compute(record, control);
+    this.running.set(record.id, result);
+    return result;
+  }
+
+  private async compute({ id, root, sizeBytes, blockSizeBytes }: VolumeRecord, { signal, report }: WorkControl) {
     const { registry, clock } = this.cluster;
     // After a recovery, the object index may still be waiting for adoption.
     const usesIndex = registry.level >= SCRUB_LEVEL && !registry.collection().suspended;
     const parameters = { config: this.config, map: { root, sizeBytes, blockSizeBytes }, usesIndex };
-    const hashed = ({ offset }: { offset: number }) =>
-      void this.offsets.set(id, Math.max(offset, this.offsets.get(id) ?? 0));
+    const hashed = ({ offset }: { offset: number }) => {
+      const done = Math.max(offset, this.offsets.get(id) ?? 0);
+      this.offsets.set(id, done);
+      report({ done, total: sizeBytes, unit: 'bytes' });
+    };
     try {
       return await runScrubProcess('hash', parameters, { handlers: { hashed }, clock, signal });
     } finally {

@@ -1,12 +1,14 @@
 /** The handlers for volumes and snapshots. */
+
 import type { Output, VolumeView } from '../../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
-import { startJob } from '../../../api/job.ts';
+import { type JobControl, startJob } from '../../../api/job.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { attachText } from '../../../gateway/nbd/attaching.ts';
 import { ACCOUNT_LABEL, type Command, checkSize, type VolumeRecord } from '../../../registry/index.ts';
 import { refuseClients } from '../../../volume/index.ts';
 import type { NodeConfig } from '../../config.ts';
+import { runTask } from '../../tasks.ts';
 import { acceptVolume } from './accepting.ts';
 import { disconnectClients, listClients } from './clients.ts';
 import { type ClusterAccess, unknownNode } from './cluster-access.ts';
@@ -55,18 +57,20 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     },
     labelVolume: ({ name, body }) => labelVolume(cluster, name, body),
     migrateVolume: ({ name, body }) => migrateVolume(cluster, name, body.to),
-    checkVolume: ({ name }) => startJob('check', name, ({ signal }) => checkVolume(cluster, name, signal)),
+    checkVolume: ({ name }) => startJob('check', name, (job) => checkVolume(cluster, name, job)),
     acceptVolume: async ({ name, body }) =>
       viewVolume(cluster, await acceptVolume(cluster, await cluster.find(name), body.acceptLoss)),
     diffVolume: (input) => diffVolume(cluster, input),
     async volumeUri({ name, query }) {
       const record = await cluster.find(name);
-      const { nbdSocket } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
+      const { nbdSocket, nbdAddress } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
       // Below level 3, a node may not accept an id as the export name.
-      const uri = nbdUri(registry.level >= 3 ? name : record.name, nbdSocket);
+      const exportName = registry.level >= 3 ? name : record.name;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
+      const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
       return {
-        uri: attachText(query.format ?? 'uri', uri, reconnectSeconds),
+        uri: format(nbdUri(exportName, nbdSocket)),
+        ...(nbdAddress !== undefined && { tcpUri: format(`nbd://${nbdAddress}/${encodeURIComponent(exportName)}`) }),
         reconnectSeconds,
         id: String(record.id),
         labels: { ...record.labels },
@@ -148,10 +152,16 @@ async function migrateVolume(cluster: ClusterAccess, volume: string, to: string)
   return { name, from: owner.node, to, epoch: String(epoch), pauseMs };
 }
 
-async function checkVolume(cluster: ClusterAccess, name: string, signal: AbortSignal): Promise<Output<'checkVolume'>> {
+async function checkVolume(cluster: ClusterAccess, name: string, job: JobControl): Promise<Output<'checkVolume'>> {
   const record = await cluster.find(name);
+  job.target = record.name;
   const owner = cluster.ownerOf(record);
-  const { blocks, pages, problems } = await cluster.atNode(owner, 'check', { id: record.id }, undefined, signal);
+  const { blocks, pages, problems } = await runTask(job, {
+    clock: cluster.clock,
+    start: (task) => cluster.atNode(owner, 'check', { id: record.id, ...task }),
+    status: (query) => cluster.atNode(owner, 'task', query),
+    isHarmless: true,
+  });
   return { name: record.name, ok: problems.length === 0, blocks, pages, problems };
 }
 

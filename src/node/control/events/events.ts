@@ -1,6 +1,8 @@
 /** The events of this node: connects the recorder and the streams to Raft, the peers and the admin API. */
+
 import type { EventView, Output } from '../../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
+import { DEFAULT_LISTED_JOBS } from '../../../api/jobs.ts';
 import { DEFAULT_LOAD_VOLUMES } from '../../../api/load.ts';
 import { type Role, SOCKET_CLIENT } from '../../../api/roles.ts';
 import { type Clock, type Log, withTimeout } from '../../../base/index.ts';
@@ -56,6 +58,7 @@ export class NodeEvents {
     const context = { principal: SOCKET_CLIENT, signal: new AbortController().signal, requestId: 'events' };
     const query = { limit: DEFAULT_LOAD_VOLUMES, sort: 'iops' } as const;
     this.streams.addFeed('cluster', { read: () => handlers.clusterStatus({}, context) });
+    this.streams.addFeed('jobs', { read: () => handlers.listJobs({ query: { limit: DEFAULT_LISTED_JOBS } }, context) });
     this.streams.addFeed('load', { read: () => handlers.clusterLoad({ query }, context), repeats: true });
   }
 

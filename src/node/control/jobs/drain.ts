@@ -1,4 +1,5 @@
 /** Hands over or releases the volumes that this node owns, several at a time. */
+import type { JobControl } from '../../../api/job.ts';
 import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../../base/index.ts';
 import type { ResultOf } from '../../../rpc/index.ts';
 import type { NodeMethods } from '../../protocol.ts';
@@ -23,6 +24,8 @@ export interface DrainOptions {
   readonly targets: readonly string[];
   /** True if this node is stopping, and its clients are disconnected. */
   readonly last: boolean;
+  /** Its signal lets the handovers in flight finish, and starts no more. */
+  readonly task?: Pick<JobControl, 'signal' | 'progress'> | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -31,14 +34,15 @@ export interface DrainOptions {
  * Hands over volumes that have clients, to minimize their I/O pause, and syncs and releases the others. With `last` and
  * without a target, it releases all volumes. Those that a stopping node still owns are recovered as after a crash.
  */
-export async function drain({ child, targets, last, clock, log }: DrainOptions): Promise<DrainResult> {
+export async function drain({ child, targets, last, task, clock, log }: DrainOptions): Promise<DrainResult> {
   const owned = await child.request('owned', {});
   const deadlineMs = clock.nowMs() + DRAIN_TIMEOUT_MS;
   const queue = owned.map((volume, index) => ({ ...volume, index, refusals: 0 }));
   let moved = 0;
   const work = async (): Promise<void> => {
     for (let volume = queue.shift(); volume; volume = queue.shift()) {
-      if (clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
+      if (task?.signal.aborted || clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
+      if (task) task.progress = { done: moved, total: owned.length, unit: 'volumes' };
       const { id, clients } = volume;
       const target = targets[(volume.index + volume.refusals) % Math.max(1, targets.length)];
       if (clients > 0 && target === undefined && !last) continue;
@@ -62,14 +66,20 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
   return { moved, left: owned.length - moved };
 }
 
-/** Repeats a drain request while volumes move. Fails if any are left. */
+/**
+ * Repeats a drain request while volumes move. Fails if any are left. `request` receives the number of volumes that
+ * earlier batches have moved. A cancellation leaves those on their new nodes.
+ */
 export async function drainCompletely(
-  request: () => Promise<ResultOf<NodeMethods, 'drain'>>,
+  request: (before: number) => Promise<ResultOf<NodeMethods, 'drain'>>,
+  job?: Pick<JobControl, 'signal' | 'progress'>,
 ): Promise<{ node: string; moved: number }> {
   for (let before = 0; ; ) {
-    const { node, moved, left = 0 } = await request();
+    const { node, moved, left = 0 } = await request(before);
     before += moved;
+    if (job) job.progress = { done: before, total: before + left, unit: 'volumes' };
     if (left === 0) return { node, moved: before };
+    job?.signal.throwIfAborted();
     if (moved === 0) throw incompleteDrain(node, before, left);
   }
 }

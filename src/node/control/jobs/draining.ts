@@ -1,8 +1,10 @@
 /** This node's drain state and its choice of target nodes. A node drains on request, and before it stops. */
+
 import { type Clock, type Log, pause } from '../../../base/index.ts';
 import type { DrainState } from '../../protocol.ts';
+import { type TaskName, Tasks } from '../../tasks.ts';
 import type { DataChild } from '../data-child.ts';
-import { type DrainResult, drain } from './drain.ts';
+import { type DrainOptions, type DrainResult, drain } from './drain.ts';
 
 /** How long a stop waits for other nodes that are stopping too. */
 const OTHERS_WAIT_MS = 15_000;
@@ -21,6 +23,7 @@ export interface DrainingOptions {
 
 export class Draining {
   state: DrainState = 'serving';
+  readonly tasks = new Tasks();
   private readonly options: DrainingOptions;
   private isStopping = false;
   private batches = 0;
@@ -33,7 +36,7 @@ export class Draining {
    * Drains one batch; the caller requests the next one immediately. A draining node accepts no volumes, because
    * otherwise two nodes would hand the same volumes back and forth.
    */
-  async drainBatch(): Promise<DrainResult> {
+  async drainBatch(name: TaskName = {}): Promise<DrainResult> {
     if (this.isStopping) return this.drain(false);
     this.state = 'draining';
     const batch = ++this.batches;
@@ -41,7 +44,7 @@ export class Draining {
       if (batch === this.batches && !this.isStopping) this.state = 'serving';
     };
     try {
-      const drained = await this.drain(false);
+      const drained = await this.tasks.run(name, (task) => this.drain(false, task));
       if (drained.left === 0) end();
       return drained;
     } finally {
@@ -74,9 +77,9 @@ export class Draining {
     }
   }
 
-  private async drain(last: boolean): Promise<DrainResult> {
+  private async drain(last: boolean, task?: DrainOptions['task']): Promise<DrainResult> {
     const { child, clock, log } = this.options;
-    return drain({ child, targets: await this.targets(), last, clock, log });
+    return drain({ child, targets: await this.targets(), last, task, clock, log });
   }
 
   /** Returns the nodes that respond and are not draining. */

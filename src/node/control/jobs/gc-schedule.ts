@@ -2,15 +2,27 @@
  * Schedules garbage collection. It runs on the Raft leader, one cycle at a time. A deposed leader stops its cycle, and
  * its successor starts a new one. It is harmless if both run for a while.
  */
-import { type Job, onAbort, startJob } from '../../../api/job.ts';
-import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, type Timer } from '../../../base/index.ts';
+
+import { type Job, type JobControl, onAbort, startJob } from '../../../api/job.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type ErrorBody,
+  type LivenessEpoch,
+  type Log,
+  type Timer,
+} from '../../../base/index.ts';
+import type { JobTable } from '../../../gateway/admin/job-table.ts';
 import type { Command, CommandValues, GcCycleStart, Registry } from '../../../registry/index.ts';
 import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
-import type { DataMethods } from '../../protocol.ts';
+import type { DataMethods, GcResult } from '../../protocol.ts';
+import { repeatUntil } from '../../tasks.ts';
 
 /** The delay after a removal, which others often follow, and before the retry of an unfinished cycle. */
 const SOON_MS = 3000;
+/** Older nodes lack the error code `cancelled`, and would apply a record that contains it differently. */
+const CANCELLED_LEVEL = 4;
 
 export interface GcScheduleOptions {
   readonly node: string;
@@ -23,6 +35,7 @@ export interface GcScheduleOptions {
   readonly propose: <Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
   ) => Promise<CommandValues[Type]>;
+  readonly jobs: Pick<JobTable, 'add'>;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -32,7 +45,7 @@ export class GcSchedule {
   /** The number of block objects and pages that cycles on this node have examined. */
   seen = 0;
   private leading = false;
-  private cycle: Job<void> | null = null;
+  private cycle: Job<unknown> | null = null;
   /** A client is waiting for a cycle. */
   private urgent = false;
   private timer: Timer | null = null;
@@ -72,7 +85,10 @@ export class GcSchedule {
   private suspend(): void {
     this.cancel();
     this.urgent = false;
-    this.cycle?.cancel();
+    const hint = 'the next leader starts another cycle';
+    this.cycle?.cancel(
+      new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`, { hint }),
+    );
   }
 
   private plan(): void {
@@ -107,23 +123,27 @@ export class GcSchedule {
   private async run(): Promise<void> {
     if (!this.leading || this.cycle !== null) return;
     this.urgent = false;
-    const cycle = startJob('gc', null, ({ signal }) => this.runCycle(signal));
+    let isRecorded = false;
+    const cycle = startJob('gc', null, async (job) => {
+      const { error, ...result } = await this.runCycle(job);
+      isRecorded = true;
+      if (error !== null) throw job.signal.reason ?? ArchipelagoError.fromBody(error);
+      return result;
+    });
     this.cycle = cycle;
-    let failed = false;
-    try {
-      await cycle.result;
-    } catch (error) {
-      failed = true;
-      this.options.log.warn({ error: String(error) }, 'a GC cycle failed; another one will follow');
-    }
+    const id = this.options.jobs.add(cycle, { caller: null, role: 'operator' });
+    await cycle.result.catch((error: unknown) => {
+      if (!isRecorded && error !== cycle.signal.reason)
+        this.options.log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
+    });
     this.cycle = null;
     if (!this.leading) return;
     this.plan();
-    if (failed) this.wake(SOON_MS);
+    if (!isRecorded) this.wake(SOON_MS);
   }
 
-  private async runCycle(signal: AbortSignal): Promise<void> {
-    const { node, propose, request, livenessEpoch: current } = this.options;
+  private async runCycle(job: JobControl) {
+    const { node, propose, livenessEpoch: current } = this.options;
     const livenessEpoch = current();
     if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is starting');
     const begun: GcCycleStart = await propose<'beginCollection'>({
@@ -132,21 +152,54 @@ export class GcSchedule {
       livenessEpoch,
       startedAt: this.now(),
     });
-    if (signal.aborted) return;
-    // If the call fails, the data process has exited, and its cycle has ended with it.
-    onAbort(signal, () => void request('stopCollecting', {}).catch(() => undefined));
-    const { freedObjects, freedBytes, seen, error } = await request('collect', begun);
+    const { freedObjects, freedBytes, seen, error } = await this.collect(begun, job);
     this.seen += seen;
-    // The next cycle records the end of one that was stopped.
-    if (!this.leading) return;
-    await propose<'finishCollection'>({
-      type: 'finishCollection',
-      cycle: begun.cycle,
-      finishedAt: this.now(),
-      freedObjects,
-      freedBytes,
-      error,
+    const { cycle } = begun;
+    const recorded = error !== null && job.signal.aborted ? this.recordable(job.signal.reason) : error;
+    // The next cycle records the end of one that a deposed leader has stopped.
+    if (this.leading)
+      await propose<'finishCollection'>({
+        type: 'finishCollection',
+        cycle,
+        finishedAt: this.now(),
+        freedObjects,
+        freedBytes,
+        error: recorded,
+      });
+    return { cycle, freedObjects, freedBytes, error };
+  }
+
+  private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
+    const { request, clock } = this.options;
+    const { signal } = job;
+    if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
+    const ended = new AbortController();
+    // If either call fails, the data process has exited, and its cycle has ended with it.
+    const stop = () => void request('stopCollecting', {}).catch(() => undefined);
+    onAbort(signal, stop);
+    void repeatUntil(ended.signal, clock, async () => {
+      // The progress is only displayed.
+      const progress = await request('collection', {}).catch(() => null);
+      if (progress === null || ended.signal.aborted) return;
+      const { phase, volumesRead, volumes, listed } = progress;
+      job.progress =
+        phase === 'sweeping'
+          ? { done: listed, total: null, unit: 'objects', phase }
+          : { done: volumesRead, total: volumes, unit: 'volumes', phase };
     });
+    try {
+      const result = await request('collect', begun);
+      job.progress = { done: result.seen, total: null, unit: 'objects' };
+      return result;
+    } finally {
+      ended.abort();
+      signal.removeEventListener('abort', stop);
+    }
+  }
+
+  private recordable(reason: ArchipelagoError): ErrorBody {
+    const isKnown = reason.code !== 'cancelled' || this.options.registry.level >= CANCELLED_LEVEL;
+    return { ...reason.toBody(), ...(!isKnown && { code: 'conflict' }) };
   }
 
   private now(): string {

@@ -1,10 +1,12 @@
 /** Jobs on the object index. A check reads the store on this node; a repair runs on the owner of the index. */
+
 import type { IndexCheckView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
-import { type Job, startJob } from '../../../api/job.ts';
+import { type Job, type JobControl, startJob } from '../../../api/job.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { NO_INDEX_REPORT } from '../../../objects/index.ts';
 import { NODE_METHODS } from '../../protocol.ts';
+import { runTask } from '../../tasks.ts';
 import type { ClusterAccess } from '../admin/cluster-access.ts';
 
 const REPAIR_LEVEL = NODE_METHODS.repairIndex.level!;
@@ -23,15 +25,21 @@ export function indexHandlers(cluster: ClusterAccess) {
   let repair: { owner: string } | null = null;
 
   function startCheck(): IndexJob {
-    return startJob('objects-check', null, async ({ signal }) => {
+    return startJob('objects-check', null, async (job) => {
       const record = await findIndex();
-      return record ? cluster.atNode(cluster.node, 'checkIndex', { record }, undefined, signal) : NO_INDEX_REPORT;
+      if (record === null) return NO_INDEX_REPORT;
+      return runTask(job, {
+        clock: cluster.clock,
+        start: (task) => cluster.atNode(cluster.node, 'checkIndex', { record, ...task }),
+        status: (query) => cluster.atNode(cluster.node, 'task', query),
+        isHarmless: true,
+      });
     });
   }
 
   function startRepair(): IndexJob {
     const current = { owner: cluster.node };
-    const work = (signal: AbortSignal) =>
+    const work = (job: JobControl) =>
       cluster.followOwner(
         findIndex,
         async (record) => {
@@ -39,11 +47,15 @@ export function indexHandlers(cluster: ClusterAccess) {
           const owner = cluster.ownerOf(record);
           current.owner = owner;
           if (owner !== cluster.node && cluster.registry.level < REPAIR_LEVEL) throw onlyAtOwner(owner);
-          return cluster.atNode(owner, 'repairIndex', { record }, undefined, signal);
+          return runTask(job, {
+            clock: cluster.clock,
+            start: (task) => cluster.atNode(owner, 'repairIndex', { record, ...task }),
+            status: (query) => cluster.atNode(owner, 'task', query),
+          });
         },
         OWNER_RETRY,
       );
-    const job = startJob('objects-repair', null, ({ signal }) => work(signal));
+    const job = startJob('objects-repair', null, work);
     repair = current;
     void Promise.allSettled([job.result]).then(() => {
       if (repair === current) repair = null;

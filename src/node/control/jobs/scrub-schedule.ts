@@ -2,7 +2,7 @@
  * Runs the scrub that the registry records, and starts the periodic ones. Only the Raft leader does this. It records
  * the progress of a run, from which the next leader continues.
  */
-import { type Job, startJob } from '../../../api/job.ts';
+import { type Job, type JobControl, startJob } from '../../../api/job.ts';
 import type { VolumeId } from '../../../base/index.ts';
 import { ArchipelagoError, abbreviate, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
 import { type Registry, type RegistryChange, SCRUB_LEVEL, type ScrubProgress } from '../../../registry/index.ts';
@@ -22,7 +22,7 @@ const PLAN_MS = 60_000;
 const VOLUMES_AT_ONCE = 200;
 const MAX_MESSAGE_LENGTH = 500;
 
-export interface ScrubScheduleOptions extends Pick<GcScheduleOptions, 'propose'> {
+export interface ScrubScheduleOptions extends Pick<GcScheduleOptions, 'propose' | 'jobs'> {
   readonly config: NodeConfig;
   readonly registry: Registry;
   /** Resolves when this node has applied everything that was committed before the call. */
@@ -72,7 +72,7 @@ export class ScrubSchedule {
     this.timer?.cancel();
     if (this.active !== null) {
       // The end of the job calls this method again.
-      if (!this.isLeader || running === null || this.active.run !== run) this.active.job.cancel();
+      if (!this.isLeader || running === null || this.active.run !== run) this.active.job.cancel(this.endReason());
       return;
     }
     if (!this.isLeader) return;
@@ -82,29 +82,45 @@ export class ScrubSchedule {
     if (delayMs > 0) this.timer = clock.setTimer(Math.min(delayMs, PLAN_MS), () => this.plan());
     else if (running === null)
       this.start(null, () => propose({ type: 'beginScrub', startedAt: this.now(), isPeriodic: true }));
-    else this.start(run, (signal) => this.continueRun(run, running, signal));
+    else this.start(run, (job) => this.continueRun(run, running, job));
   }
 
-  private start(run: number | null, work: (signal: AbortSignal) => Promise<unknown>): void {
-    const { clock, log } = this.options;
-    const job = startJob('scrub', null, ({ signal }) =>
-      work(signal).catch(async (error: unknown) => {
-        if (!signal.aborted) log.warn({ run, error: String(error) }, 'the state of the scrub was not recorded');
-        await pause(clock, ATTEMPT_PAUSE_MS, signal);
-      }),
+  /** Returns why the active run must no longer continue on this node. */
+  private endReason(): ArchipelagoError {
+    const { run, running } = this.options.registry.scrub();
+    if (!this.isLeader)
+      return new ArchipelagoError('unavailable', 'the node of this job is no longer the leader', {
+        hint: 'the scrub continues as a new job of the next leader',
+      });
+    return new ArchipelagoError(
+      'cancelled',
+      `the scrub was ${running === null ? 'cancelled' : `replaced by scrub ${run}`}`,
     );
+  }
+
+  private start(run: number | null, work: (job: JobControl) => Promise<unknown>): void {
+    const { clock, log, jobs } = this.options;
+    const job = startJob('scrub', null, work);
     this.active = { run, job };
-    void job.result.then(() => {
-      this.active = null;
-      this.plan();
-    });
+    if (run !== null) jobs.add(job, { caller: null, role: 'operator' });
+    void job.result
+      .catch(async (error: unknown) => {
+        if (!job.signal.aborted) log.warn({ run, error: String(error) }, 'the scrub was interrupted');
+        // A stalled run has its own delay.
+        if (!this.options.registry.scrub().running?.error) await pause(clock, ATTEMPT_PAUSE_MS, job.signal);
+      })
+      .then(() => {
+        this.active = null;
+        this.plan();
+      });
   }
 
   private async continueRun(
     run: number,
     recorded: { progress: ScrubProgress; isPeriodic: boolean },
-    signal: AbortSignal,
+    job: JobControl,
   ): Promise<unknown> {
+    const { signal } = job;
     const { config, propose, clock, log, runProcess = runScrubProcess } = this.options;
     const everyMs = recorded.isPeriodic ? RECORD_MS.periodic : RECORD_MS.requested;
     let { progress } = recorded;
@@ -112,6 +128,7 @@ export class ScrubSchedule {
     let recording: Promise<unknown> | null = null;
     const scrubbed = (reported: ScrubProgress) => {
       progress = reported;
+      job.progress = { done: reported.findings.bytes, total: null, unit: 'bytes' };
       if (recording !== null || clock.nowMs() < recordAtMs) return;
       recordAtMs = clock.nowMs() + everyMs;
       // It fails only if the run has ended, which also ends this job.
@@ -126,17 +143,26 @@ export class ScrubSchedule {
         .catch((error: unknown) => ArchipelagoError.from(error, 'scrubbing'));
       await recording;
       if (signal.aborted) break;
-      if (!(outcome instanceof ArchipelagoError))
-        return propose({ type: 'finishScrub', run, finishedAt: this.now(), findings: outcome });
+      if (!(outcome instanceof ArchipelagoError)) {
+        job.commit();
+        job.progress = { done: outcome.bytes, total: null, unit: 'bytes' };
+        await propose({ type: 'finishScrub', run, finishedAt: this.now(), findings: outcome });
+        return { run, ok: outcome.damagedCount === 0, ...outcome };
+      }
       if (attempt === ATTEMPTS) {
         log.error({ run, error: outcome.message }, 'the scrub is stalled, and will be continued later');
         this.retryAtMs = clock.nowMs() + RETRY_MS;
         const error = { ...outcome.toBody(), message: abbreviate(outcome.message, MAX_MESSAGE_LENGTH) };
-        return propose({ type: 'recordScrub', run, progress, error });
+        await propose({ type: 'recordScrub', run, progress, error });
+        if (!signal.aborted) throw outcome;
       }
       await pause(clock, ATTEMPT_PAUSE_MS, signal);
     }
-    return null;
+    // A cancellation of the job must reach the registry, or this or the next leader would continue the run.
+    const latest = this.options.registry.scrub();
+    if (signal.reason.code === 'cancelled' && latest.run === run && latest.running !== null)
+      await propose({ type: 'cancelScrub', run, canceledAt: this.now() });
+    throw signal.reason;
   }
 
   private async hasIndex(): Promise<boolean> {

@@ -1,7 +1,9 @@
 /** When GC cycles start, and on which node: the schedule with a fake data process and a manual clock. */
+
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
+import { JobTable } from '../../../../src/gateway/admin/job-table.ts';
 import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
 import type { GcResult } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
@@ -15,6 +17,7 @@ class ScheduledNode {
   readonly schedule: GcSchedule;
   /** The cycles of the data process. The test ends each one. */
   readonly cycles: { resolve: (collected: GcResult) => void; reject: (error: Error) => void }[] = [];
+  readonly jobs = new JobTable({ node: 'a', runId: '00000000', clock: this.clock, log: silentLog });
   stops = 0;
   private alive = true;
 
@@ -27,6 +30,7 @@ class ScheduledNode {
       livenessEpoch: () => (this.alive ? (1 as LivenessEpoch) : null),
       request: (method) => this.request(method) as Promise<never>,
       propose: <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => this.propose<Type>(command),
+      jobs: this.jobs,
       clock: this.clock,
       log: silentLog,
     });
@@ -36,6 +40,7 @@ class ScheduledNode {
   }
 
   private request(method: string): Promise<unknown> {
+    if (method === 'collection') return Promise.resolve({ phase: 'marking', volumesRead: 2, volumes: 5 });
     if (method === 'stopCollecting') {
       this.stops++;
       return Promise.resolve(null);

@@ -1,8 +1,10 @@
 /** When a scrub runs, and from where: the schedule with a fake scrub process and a manual clock. */
+
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { onAbort } from '../../../../src/api/job.ts';
 import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
+import { JobTable } from '../../../../src/gateway/admin/job-table.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import type { runScrubProcess } from '../../../../src/node/control/jobs/scrub-child.ts';
 import { ScrubSchedule } from '../../../../src/node/control/jobs/scrub-schedule.ts';
@@ -36,7 +38,9 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
     processes.push(process as never);
     return process.promise;
   }) satisfies typeof runScrubProcess;
+  const jobs = new JobTable({ node: 'a', runId: '00000000', clock, log: silentLog });
   const schedule = new ScrubSchedule({
+    jobs,
     config: { scrub: { intervalMs } } as NodeConfig,
     registry,
     propose: async (command: Command) => harness.do(command) as never,
@@ -53,6 +57,7 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
   return {
     registry,
     schedule,
+    jobs,
     processes,
     createIndex: () => harness.do({ type: 'createTable', createdAt: now() }),
     request: () => harness.do<'beginScrub'>({ type: 'beginScrub', startedAt: now(), isPeriodic: false }),
