@@ -114,7 +114,7 @@ export function ask(
       });
       response.once('error', reject);
       response.once('end', () => {
-        const isJson = response.headers['content-type']?.includes('json') === true;
+        const isJson = method !== 'HEAD' && response.headers['content-type']?.includes('json') === true;
         resolve({
           status: response.statusCode!,
           headers: response.headers,

@@ -1,4 +1,5 @@
 /** `gc adopt` with a real registry, real maps and an in-memory store, when backups are missing, stale or damaged. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
@@ -29,8 +30,10 @@ import {
   logOf,
   type VolumeRecord,
 } from '../../../src/registry/index.ts';
+import { versionOf } from '../../../src/registry/levels.ts';
 import { GcFixture } from '../../mapper/gc/fixture.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
+import { tokenNamed } from '../../registry/tokens.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const SET = setOf(0, 'a');
@@ -67,7 +70,7 @@ class Lost {
 
   /** Recovers the cluster from a stale registry. */
   recover(): void {
-    this.here.startNode('z', { version: '0.3.0' });
+    this.here.startNode('z', { version: versionOf(Math.max(3, this.here.registry.level)) });
     this.here.do({ type: 'raiseLevel', level: 3 });
     this.here.do({ type: 'recover', incarnation: 1 });
   }
@@ -730,4 +733,20 @@ it.each([
   lost.recover();
   await lost.adoptAsPlanned(true);
   expect(lost.here.registry.table()?.labels).toEqual(labels);
+});
+
+it('revokes the tokens that a newer backup lacks, and restores none', async () => {
+  const lost = new Lost();
+  const before = lost.harness.registry;
+  const { here } = lost;
+  before.do({ type: 'raiseLevel', level: 4 });
+  for (const name of ['kept', 'leaked']) before.do({ type: 'createToken', token: tokenNamed(name) });
+  await lost.backUpAsBase();
+  before.do({ type: 'removeToken', tokenId: tokenNamed('leaked').tokenId });
+  before.do({ type: 'createToken', token: tokenNamed('lost') });
+  await lost.copy();
+  lost.recover();
+  here.do({ type: 'createToken', token: tokenNamed('new') });
+  expect(await lost.adoptAsPlanned()).toMatchObject({ revokedTokens: ['leaked'] });
+  expect(here.registry.tokens().map(({ name }) => name)).toEqual(['kept', 'new']);
 });

@@ -18,6 +18,7 @@ import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { id, MIB, NOON, ownedDisk } from '../../registry/harness.ts';
+import { tokenNamed } from '../../registry/tokens.ts';
 
 const clusterId = 'a'.repeat(32);
 const DISK = id(1);
@@ -61,12 +62,7 @@ function history(wasRecovered: boolean) {
   return { early, late: harness.registry };
 }
 
-it.each([
-  ['a backup with a higher index', 'store', { index: 51, term: 3 }, 51],
-  ['a backup of a later term than its uncommitted entries', 'store', { index: 49, term: 4 }, 49],
-  ['a backup of a later incarnation, which has removed the node', 'store', { index: 20, term: 2, incarnation: 1 }, 20],
-  ['its own log, if the backup is older', 'node', { index: 49, term: 3 }, 50],
-])('the node starts with the volumes, sizes, labels and users of %s', async (_, newer, place, adoptedIndex) => {
+async function stoppedNode() {
   const root = mkdtempSync(join(tmpdir(), 'arch-recover-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const addresses = 'listen = "/ip4/127.0.0.1/tcp/7001"\ndataListen = "/ip4/127.0.0.1/tcp/7002"';
@@ -86,6 +82,16 @@ it.each([
     });
     await work(storage).finally(() => storage.close());
   };
+  return { config, store, withLog };
+}
+
+it.each([
+  ['a backup with a higher index', 'store', { index: 51, term: 3 }, 51],
+  ['a backup of a later term than its uncommitted entries', 'store', { index: 49, term: 4 }, 49],
+  ['a backup of a later incarnation, which has removed the node', 'store', { index: 20, term: 2, incarnation: 1 }, 20],
+  ['its own log, if the backup is older', 'node', { index: 49, term: 3 }, 50],
+])('the node starts with the volumes, sizes, labels and users of %s', async (_, newer, place, adoptedIndex) => {
+  const { config, store, withLog } = await stoppedNode();
   const { early, late } = history('incarnation' in place);
   if ('incarnation' in place) await store.beginIncarnation(1);
   const [own, copied] = newer === 'store' ? [early, late] : [late, early];
@@ -110,4 +116,16 @@ it.each([
   expect(registry.nodes().map(({ name }) => name)).toEqual(['a']);
   expect(facts(registry)).toEqual(facts(late));
   expect(findBackups(await readCopies(store.backups), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
+});
+
+it('revokes the tokens in its own log if the store has no backup, because it may have missed a revocation', async () => {
+  const { config, withLog } = await stoppedNode();
+  const harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'createToken', token: tokenNamed('anna') });
+  await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
+  const { tokens } = await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) });
+  const registry = new Registry();
+  await withLog((storage) => Survivor.open(storage, registry));
+  expect([tokens, registry.tokens()]).toEqual([{ kept: [], revoked: ['anna'] }, []]);
 });

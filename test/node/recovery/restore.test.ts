@@ -8,9 +8,10 @@ import { type Clock, type ErrorCode, silentLog } from '../../../src/base/index.t
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { type NodeConfig, parseConfig } from '../../../src/node/config.ts';
-import { readCopies } from '../../../src/node/data/registry-backups.ts';
+import { readCopies, removeSets } from '../../../src/node/data/registry-backups.ts';
 import { lockDirectory } from '../../../src/node/local/lock.ts';
 import { openStore } from '../../../src/node/open-store.ts';
+import { baseSetOf } from '../../../src/node/recovery/registry-backup/base.ts';
 import type { BackupOrigin } from '../../../src/node/recovery/registry-backup/format.ts';
 import { packBackup } from '../../../src/node/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../../src/node/recovery/registry-backup/reader.ts';
@@ -21,6 +22,7 @@ import { type StatusRecord, statusRecordStore } from '../../../src/node/recovery
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, Registry, type StoredEntry } from '../../../src/registry/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { tokenNamed } from '../../registry/tokens.ts';
 
 const CLUSTER_ID = 'a'.repeat(32);
 const OTHER_CLUSTER_ID = 'b'.repeat(32);
@@ -481,5 +483,54 @@ describe('the new node', () => {
       ['new'],
       false,
     ]);
+  });
+});
+
+describe('admin API tokens', () => {
+  /** Returns a backup file from before the revocation of `leaked`. */
+  async function backUpThenRevoke(): Promise<string> {
+    await lost.apply({ type: 'raiseLevel', level: 4 });
+    for (const name of ['kept', 'leaked']) await lost.apply({ type: 'createToken', token: tokenNamed(name) });
+    const file = await lost.backUp();
+    await lost.copyToStore({}, 'n2');
+    await lost.apply({ type: 'removeToken', tokenId: tokenNamed('leaked').tokenId });
+    return file;
+  }
+  const removeCopies = () => removeSets(store.backups, [setOf(0, 'n2')]);
+
+  it.each<[string, () => Promise<unknown>, string[], string[]]>([
+    ['has the revocation', () => lost.copyToStore(), ['kept'], []],
+    ['is missing', removeCopies, [], ['kept', 'leaked']],
+    [
+      'is damaged, and an outdated one is left',
+      () => store.backups.writePart({ set: setOf(0, 'n1'), part: 0 }, Buffer.from('damaged')),
+      [],
+      ['kept', 'leaked'],
+    ],
+    [
+      'is only the copy of the file that an interrupted restore has left',
+      async () => {
+        await removeCopies();
+        await store.backups.writePart({ set: baseSetOf(1), part: 0 }, readFileSync(join(root, 'backup.gz')));
+      },
+      [],
+      ['kept', 'leaked'],
+    ],
+    [
+      'is newer, but of an unfinished recovery, so that the file is used',
+      async () => {
+        await removeCopies();
+        await lost.apply({ type: 'recover', incarnation: 1 });
+        await store.beginIncarnation(1);
+        await lost.copyToStore({ incarnation: 1 });
+      },
+      ['kept'],
+      ['leaked'],
+    ],
+  ])('do not return after their revocation if the backup in the store %s', async (_, prepare, kept, revoked) => {
+    const file = await backUpThenRevoke();
+    await prepare();
+    expect((await run(file)).tokens).toEqual({ kept, revoked });
+    expect(namesOf((await restored()).tokens())).toEqual(kept);
   });
 });

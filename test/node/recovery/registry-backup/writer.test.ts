@@ -264,3 +264,18 @@ it('is always a consistent past state under random faults, and never regresses',
     expect(await group.copy(), `seed ${seed}`).toEqual({ index: group.log.length, problems: [] });
   }
 });
+
+it('saves on request without waiting for a batch, and keeps the earlier backup if the store is full', async () => {
+  const group = new Group();
+  const { writer } = group.nodes.get('n1') as Node;
+  group.lead('n1');
+  group.create('first');
+  expect(await writer.save()).toBe(true);
+  expect(await group.copy()).toMatchObject({ index: 5 });
+  group.create('second');
+  group.fate = () => ({ done: false, error: new ArchipelagoError('no-space', 'the store is full') });
+  await expect(writer.save()).rejects.toMatchObject({ code: 'no-space' });
+  expect(await group.copy()).toMatchObject({ index: 5 });
+  writer.leaderChanged(false);
+  expect(await writer.save()).toBe(false);
+});

@@ -1,0 +1,195 @@
+/** Every route of the real HTTP server, with every kind of credential. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import type { FastifyInstance } from 'fastify';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ROUTES } from '../../../src/gateway/admin/routes.ts';
+import { generateToken } from '../../../src/gateway/admin/token-format.ts';
+import { ask, type Served, serve } from './serve.ts';
+
+/** The least role of each route. It is not derived from the contract, so a new or changed route needs a decision here. */
+const EXPECTED = {
+  public: ['GET /', 'GET /assets/*', 'GET /healthz', 'GET /readyz'],
+  reader: [
+    'GET /metrics',
+    'GET /v1/accounts',
+    'GET /v1/accounts/:account/quota',
+    'GET /v1/cluster',
+    'GET /v1/cluster/summary',
+    'GET /v1/diagnostics',
+    'GET /v1/events',
+    'GET /v1/events/recent',
+    'GET /v1/gc',
+    'GET /v1/jobs',
+    'GET /v1/jobs/:id',
+    'GET /v1/load',
+    'GET /v1/node',
+    'GET /v1/objects/progress',
+    'GET /v1/openapi.json',
+    'GET /v1/scrub',
+    'POST /v1/sessions',
+    'DELETE /v1/sessions/current',
+    'GET /v1/usage',
+    'GET /v1/usage/store',
+    'GET /v1/usage/totals',
+    'GET /v1/users',
+    'GET /v1/volume-count',
+    'GET /v1/volumes',
+    'GET /v1/volumes/:name',
+    'GET /v1/volumes/:name/diff',
+    'GET /v1/volumes/:name/family',
+    'GET /v1/volumes/:name/hash/progress',
+    'GET /v1/volumes/:name/load',
+    'GET /v1/volumes/:name/uri',
+    'GET /v1/whoami',
+  ],
+  operator: [
+    'POST /v1/exports',
+    'POST /v1/gc',
+    'POST /v1/imports',
+    'POST /v1/imports/:name/finish',
+    'POST /v1/jobs/:id/cancel',
+    'POST /v1/scrub',
+    'DELETE /v1/scrub',
+    'POST /v1/snapshots/:name/clone',
+    'POST /v1/volumes',
+    'DELETE /v1/volumes/:name',
+    'POST /v1/volumes/:name/check',
+    'POST /v1/volumes/:name/close',
+    'POST /v1/volumes/:name/disconnect',
+    'POST /v1/volumes/:name/hash',
+    'POST /v1/volumes/:name/labels',
+    'POST /v1/volumes/:name/lock',
+    'POST /v1/volumes/:name/migrate',
+    'POST /v1/volumes/:name/open',
+    'POST /v1/volumes/:name/rename',
+    'POST /v1/volumes/:name/resize',
+    'POST /v1/volumes/:name/revert',
+    'POST /v1/volumes/:name/snapshot',
+    'POST /v1/volumes/:name/unlock',
+  ],
+  admin: [
+    'POST /v1/accounts/:account/purge',
+    'POST /v1/accounts/:account/quota',
+    'GET /v1/audit',
+    'GET /v1/cluster/backup',
+    'POST /v1/cluster/leader',
+    'POST /v1/cluster/rotate-s3-secret',
+    'POST /v1/cluster/rotate-secret',
+    'POST /v1/cluster/upgrade',
+    'POST /v1/files/clone',
+    'POST /v1/gc/adopt',
+    'POST /v1/invitations',
+    'GET /v1/invitations',
+    'DELETE /v1/invitations/:id',
+    'POST /v1/node/drain',
+    'DELETE /v1/nodes/:node',
+    'POST /v1/objects/check',
+    'POST /v1/objects/repair',
+    'POST /v1/tokens',
+    'GET /v1/tokens',
+    'DELETE /v1/tokens/:name',
+    'POST /v1/users',
+    'DELETE /v1/users/:account/:user',
+    'POST /v1/users/:account/:user/key',
+    'POST /v1/users/:account/:user/s3',
+    'POST /v1/volumes/:name/accept',
+  ],
+};
+
+type Access = keyof typeof EXPECTED;
+const ACCESS = new Map(
+  Object.entries(EXPECTED).flatMap(([access, routes]) => routes.map((route) => [route, access as Access])),
+);
+/** Each GET route also has a HEAD route. */
+const ALL = [...ACCESS].flatMap(([route, access]) =>
+  [route, ...(route.startsWith('GET ') ? [route.replace('GET', 'HEAD')] : [])].map((each) => ({ route: each, access })),
+);
+
+let served: Served;
+const registered: string[] = [];
+
+beforeAll(async () => {
+  const watch = (message: unknown) =>
+    (message as { fastify: FastifyInstance }).fastify.addHook('onRoute', ({ method, url }) => {
+      registered.push(`${method} ${url}`);
+    });
+  subscribe('fastify.initialization', watch);
+  served = await serve({ tcp: { host: '127.0.0.1', port: 0, token: 'in-file' } });
+  unsubscribe('fastify.initialization', watch);
+  served.admin.failure = new ArchipelagoError('conflict', 'the handler was called');
+});
+afterAll(() => served.stop());
+
+const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
+
+async function revokedToken(name: string) {
+  const token = await served.createToken(name, 'admin');
+  await served.removeToken(name);
+  return token;
+}
+
+async function sessionOf(token: string) {
+  const { json } = await ask(served.server.url!, 'POST', '/v1/sessions', undefined, bearer(token));
+  return { 'x-archipelago-session': json.secret as string };
+}
+
+it('lists every route of the server and of the contract', () => {
+  expect(registered.toSorted()).toEqual(ALL.map(({ route }) => route).sort());
+  for (const { method, path } of ROUTES) expect(registered).toContain(`${method} ${path}`);
+});
+
+const READER: Access[] = ['public', 'reader'];
+const OPERATOR: Access[] = [...READER, 'operator'];
+const ADMIN: Access[] = [...OPERATOR, 'admin'];
+const otherSecret = (token: string) => token.slice(0, -1) + (token.endsWith('0') ? '1' : '0');
+
+it.each<[string, Access[], () => Promise<Record<string, string>>]>([
+  ['no token', ['public'], async () => ({})],
+  ['an unknown token', ['public'], async () => bearer(generateToken().token)],
+  ['a wrong secret', ['public'], async () => bearer(otherSecret(await served.createToken('wrong', 'admin')))],
+  ['an expired token', ['public'], async () => bearer(await served.createToken('expired', 'admin', 1))],
+  ['a revoked token', ['public'], async () => bearer(await revokedToken('revoked'))],
+  ['a reader', READER, async () => bearer(await served.createToken('reader', 'reader'))],
+  ['an operator', OPERATOR, async () => ({ authorization: `bEARER ${await served.createToken('ops', 'operator')}` })],
+  ["an operator's session", OPERATOR, async () => sessionOf(await served.createToken('browser', 'operator'))],
+  ['an admin', ADMIN, async () => bearer(await served.createToken('admin', 'admin'))],
+  ['the token file', ADMIN, async () => bearer('in-file')],
+])('%s may call exactly the routes of %j', async (_, allowed, credential) => {
+  const headers = { ...(await credential()), 'content-type': 'application/json' };
+  const wrong: string[] = [];
+  for (const { route, access } of ALL) {
+    const [method, path] = route.split(' ') as [string, string];
+    // The page is public for every caller. It is slow to build, and has its own tests.
+    if (access === 'public' && !path.endsWith('z') && 'authorization' in headers) continue;
+    const calls = served.admin.calls.length;
+    // A malformed body shows that the refusal comes first, and keeps an admitted request from changing anything.
+    const body = method === 'POST' ? '{' : undefined;
+    const answer = await statusOf(method, path.replace(/:\w+|\*/g, 'x'), body, headers);
+    const isRefused = answer === 403 && served.admin.calls.length === calls;
+    if (allowed.includes(access) ? answer === 401 || answer === 403 : !isRefused) wrong.push(`${route}: ${answer}`);
+  }
+  expect(wrong).toEqual([]);
+});
+
+async function statusOf(method: string, path: string, body: string | undefined, headers: Record<string, string>) {
+  return (await ask(served.server.url!, method, path, body, headers)).status;
+}
+
+it('refuses a request whose body never arrives', async () => {
+  const token = await served.createToken('slow', 'reader');
+  const socket = connect(Number(new URL(served.server.url!).port), '127.0.0.1');
+  const headers = `Authorization: Bearer ${token}\r\nContent-Type: application/json\r\nContent-Length: 100`;
+  socket.write(`POST /v1/volumes HTTP/1.1\r\nHost: node\r\nConnection: close\r\n${headers}\r\n\r\n`);
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 403 .*needs the role 'operator', but 'slow' has the role 'reader'/s);
+});
+
+it.each(['/unknown', '/v1/volumes/%E0%A4%A', '//healthz', '/healthz/../v1/tokens', '/assets/../v1/tokens'])(
+  'serves %s to no client without a token',
+  async (path) => {
+    expect([403, 404]).toContain(await statusOf('GET', path, undefined, {}));
+    if (!path.startsWith('/assets')) expect(await statusOf('GET', path, undefined, {})).toBe(403);
+  },
+);
