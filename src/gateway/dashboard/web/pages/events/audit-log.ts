@@ -18,19 +18,14 @@ const KINDS = [
 ] as const;
 
 const COLUMNS: Column<AuditEntry>[] = [
+  { header: 'Request', kind: 'text', cell: (entry) => html`<${Request} entry=${entry} />` },
   { header: 'Time', cell: ({ time }) => html`<${Time} exact value=${time} />` },
-  {
-    header: 'Request',
-    kind: 'text',
-    cell: ({ operation, target }) =>
-      html`<${Name} wrap text=${operation} />${target !== null && [' ', html`<strong><${Name} wrap text=${target} /></strong>`]}`,
-  },
   {
     header: 'Caller',
     cell: ({ caller, role }) =>
       caller === null
         ? html`<span class="muted">Not authenticated</span>`
-        : html`<span><${Name} wrap text=${caller} /> <span class="muted">(${role})</span></span>`,
+        : html`<span class="nowrap"><${Name} text=${caller} /> <span class="muted">(${role})</span></span>`,
   },
   { header: 'From', hide: 'medium', cell: ({ from }) => from },
   { header: 'Node', hide: 'medium', cell: ({ node }) => node },
@@ -53,7 +48,7 @@ export function AuditLog() {
       ? html`<${NoMatch} />`
       : html`<${Empty} icon="event" title="No requests yet">Each node lists the requests since its start.<//>`;
     const gaps = [
-      missing.length > 0 && `The requests to ${formatList(missing)} are unknown.`,
+      missing.length > 0 && `No response from ${formatList(missing)}: the requests made there are not listed.`,
       suppressed > 0 && `The rate limit of the log has left out ${plural(suppressed, 'request')}.`,
     ].filter((gap) => gap !== false);
     return html`${gaps.length > 0 && html`<${Notice} tone="warning">${gaps.join(' ')}<//>`}
@@ -67,6 +62,11 @@ export function AuditLog() {
     <//>
     <${Loaded} resource=${audit}>${renderLog}<//>
   <//>`;
+}
+
+function Request({ entry: { operation, target } }: { entry: AuditEntry }) {
+  const name = target !== null && html`<strong><${Name} wrap text=${target} /></strong>`;
+  return html`<${Name} wrap text=${operation} /> ${name}`;
 }
 
 function Outcome({ entry: { kind, status } }: { entry: AuditEntry }) {

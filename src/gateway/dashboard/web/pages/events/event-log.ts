@@ -38,10 +38,10 @@ const KINDS = [
 const KIND_OPTIONS = KINDS.map(([value, text]) => [value, text] as const);
 
 const COLUMNS: Column<EventView>[] = [
-  { header: 'Time', cell: ({ time }) => html`<${Time} exact value=${time} />` },
   { header: 'Event', kind: 'text', cell: ({ message }) => plainText(message) },
-  { header: 'Type', hide: 'medium', cell: ({ type }) => html`<${Badge} tone=${TONES[type]}>${type}<//>` },
-  { header: 'Volume', kind: 'actions', hide: 'narrow', cell: (event) => html`<${Subject} event=${event} />` },
+  { header: 'Time', cell: ({ time }) => html`<${Time} exact value=${time} />` },
+  { header: 'Type', hide: 'narrow', cell: ({ type }) => html`<${Badge} tone=${TONES[type]}>${type}<//>` },
+  { header: 'Volume', kind: 'actions', hide: 'medium', cell: (event) => html`<${Subject} event=${event} />` },
 ];
 
 export function EventLog() {
@@ -69,8 +69,8 @@ export function EventLog() {
     const rows = found.slice(0, rowLimit.value);
     const empty = filter.isActive ? html`<${NoMatch} />` : html`<${NoEvents} />`;
     const total = more && wanted < MAX_EVENTS ? null : found.length;
-    return html`<${Table} label="Events" columns=${COLUMNS} rows=${rows} rowKey=${({ id }: EventView) => id}
-        empty=${empty} />
+    return html`<${Table} stacked label="Events" columns=${COLUMNS} rows=${rows} empty=${empty}
+        rowKey=${({ id }: EventView) => id} />
       ${rows.length > 0 && html`<${Footer} shown=${rows.length} total=${total} showMore=${showMore} />`}`;
   };
   return html`<${Card} flush>
@@ -85,7 +85,7 @@ export function EventLog() {
 function Subject({ event: { type, volumes } }: { event: EventView }) {
   const [volume] = volumes;
   if (volume === undefined || !type.startsWith('volume.') || type === 'volume.removed') return null;
-  return html`<${Button} kind="quiet" small label="Open ${volume.name}" href="#/volumes/${volume.id}">Open<//>`;
+  return html`<a href="#/volumes/${volume.id}" aria-label="Show volume ${plainText(volume.name)}">Show volume</a>`;
 }
 
 function NoEvents() {

@@ -34,7 +34,7 @@ export function Toolbar(props: { searchLabel: string; kinds: Kinds; filter: Filt
   return html`<div class="toolbar">
     <${Search} label=${searchLabel} value=${filter.search} onChange=${(search: string) => setQuery({ search })} />
     <${Field} bare label="Kind" options=${kinds} value=${filter.kind} onChange=${select} />
-    <span class="grow" />${children}
+    <span class="grow" /><div class="row">${children}</div>
   </div>`;
 }
 
