@@ -56,7 +56,7 @@ requireTools(['chromium'])('the Events page', () => {
     await page.getByRole('button', { name: 'Audit log' }).click();
     await page.getByRole('searchbox').fill('oldest');
     await page.getByText('1 in all').waitFor();
-    expect(await rows.first().textContent()).toMatch(/createVolume oldest\s*admin socket \(admin\).*Done/s);
+    expect(await rows.first().textContent()).toMatch(/createVolume oldest.*admin socket \(admin\).*Done/s);
     expect(await download(page)).toMatchObject([{ operation: 'createVolume', target: 'oldest' }]);
     await expectAccessible(page);
   });

@@ -1,13 +1,10 @@
 /** The event stream of real daemons, across kills, restarts, the loss of the quorum and a recovery. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { dirname, join } from 'node:path';
-import { createInterface } from 'node:readline';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { EventView } from '../../src/api/events.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
-import { EventClient } from './support/events.ts';
+import { EventClient, followByCli } from './support/events.ts';
 import { atTestEnd } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
@@ -19,20 +16,6 @@ const withoutTime = (events: readonly EventView[]) => events.map(({ time: _, ...
 
 function createdNames(events: readonly EventView[]): string[] {
   return events.filter(({ type }) => type === 'volume.created').map(({ volumes }) => volumes[0]!.name);
-}
-
-/** Runs `archipelago events --follow --json`. */
-function followByCli(cluster: Cluster, ...args: string[]) {
-  const child = spawn(process.execPath, [cluster.launcher, 'events', '--follow', '--json', ...args], {
-    cwd: dirname(cluster.directory),
-    env: { ...process.env, ARCHIPELAGO_RUN_DIR: cluster.directory, ARCHIPELAGO_SOCKET: '' },
-  });
-  const exited = once(child, 'exit');
-  atTestEnd(() => void child.kill('SIGKILL'));
-  const events: EventView[] = [];
-  createInterface(child.stdout).on('line', (line) => events.push(JSON.parse(line)));
-  const interrupt = async () => child.kill('SIGINT') && (await exited)[0];
-  return { events, interrupt };
 }
 
 /** Creates volumes as fast as the nodes respond. Each writer records the names that were acknowledged, in order. */
@@ -76,8 +59,8 @@ daemonTest('every client sees each change once and in order, across the death of
     await follow(first),
     await follow(second),
   ];
-  const cli = followByCli(cluster, '--after', start);
-  const cliAtLeader = followByCli(cluster, '--after', start, '--node', leader);
+  const cli = followByCli(cluster, ['--after', start]);
+  const cliAtLeader = followByCli(cluster, ['--after', start, '--node', leader]);
   await cluster.createVolume('early', '1M');
   await eventually('both commands follow', () => cli.events.length > 0 && cliAtLeader.events.length > 0);
 

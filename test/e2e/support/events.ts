@@ -1,9 +1,15 @@
-/** A client of the event stream that keeps everything it receives. */
+/** Clients of the event stream that keep everything they receive. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { type IncomingHttpHeaders, request } from 'node:http';
+import { dirname } from 'node:path';
+import { createInterface } from 'node:readline';
 import { createParser } from 'eventsource-parser';
 import type { EventView } from '../../../src/api/events.ts';
+import type { Cluster } from './cluster.ts';
+import { atTestEnd } from './processes.ts';
 
-export interface StreamOptions {
+interface StreamOptions {
   readonly query?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -59,4 +65,18 @@ export class EventClient {
       });
     });
   }
+}
+
+/** Runs `archipelago events --follow --json`. */
+export function followByCli(cluster: Cluster, args: readonly string[], environment: Record<string, string> = {}) {
+  const child = spawn(process.execPath, [cluster.launcher, 'events', '--follow', '--json', ...args], {
+    cwd: dirname(cluster.directory),
+    env: { ...process.env, ARCHIPELAGO_RUN_DIR: cluster.directory, ARCHIPELAGO_SOCKET: '', ...environment },
+  });
+  const exited = once(child, 'close').then(([status]) => status as number | null);
+  atTestEnd(() => void child.kill('SIGKILL'));
+  const events: EventView[] = [];
+  createInterface(child.stdout).on('line', (line) => events.push(JSON.parse(line)));
+  const interrupt = async () => child.kill('SIGINT') && exited;
+  return { events, exited, interrupt };
 }
