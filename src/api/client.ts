@@ -1,9 +1,11 @@
 /** The typed client of the admin API. Every CLI run loads it, so it imports nothing heavy. */
+
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { ArchipelagoError, assert, type Clock, type ErrorBody } from '../base/index.ts';
 import { type Contract, OPERATIONS, type OperationId, type Output, type StreamId } from './admin.ts';
 import { type Endpoint, socketEndpoint } from './endpoint.ts';
 import { onAbort } from './job.ts';
+import { JOB_HEADER } from './jobs.ts';
 import type { ClientInput, Operation } from './operation.ts';
 
 export type HttpMethod = 'GET' | 'POST' | 'DELETE';
@@ -37,7 +39,9 @@ export type AdminRequest = <Id extends Exclude<OperationId, StreamId>>(
 /** The open response of a stream operation. */
 export interface AdminStream<Value> {
   value: Value;
-  /** Aborts when the node closes the connection; never after `close`. */
+  /** Null for a node of version 0.3 or older. */
+  jobId: string | null;
+  /** Aborts when the node closes the connection or the job is cancelled; never after `close`. */
   lost: AbortSignal;
   /** Closes the connection. The node then removes the snapshot of an export, or the volume of an unfinished import. */
   close(): void;
@@ -110,16 +114,21 @@ export class AdminClient {
     const request = this.#start(encodeRequest(OPERATIONS[id], input as object));
     const response = await this.#guard(request, responseTo(request));
     if (response.statusCode !== 201) decode(response, await this.#guard(request, readAll(response)), this.address);
-    const line = await this.#guard(request, firstLine(response, this.address));
+    let text = '';
+    response.setEncoding('utf8').on('data', (chunk: string) => {
+      text += chunk;
+    });
     const lost = new AbortController();
-    const hint = "see the node's log, and try again";
-    const onEnd = () => lost.abort(new ArchipelagoError('unavailable', 'the node aborted the transfer', { hint }));
-    response.on('error', onEnd).on('close', onEnd).resume();
+    // A second line has the error of a cancelled job.
+    const onEnd = () => lost.abort(streamError(text.split('\n').slice(1, -1)[0]));
+    response.on('error', onEnd).on('close', onEnd);
+    const line = await this.#guard(request, firstLine(response, this.address));
     const close = () => {
       response.removeListener('close', onEnd);
       request.destroy();
     };
-    return { value: JSON.parse(line), lost: lost.signal, close };
+    const jobId = response.headers[JOB_HEADER]?.toString() ?? null;
+    return { value: JSON.parse(line), jobId, lost: lost.signal, close };
   }
 
   /** Yields the text of the event stream until the node ends it. `follow-events.ts` parses it, and resumes. */
@@ -211,6 +220,12 @@ function firstLine(response: IncomingMessage, address: string): Promise<string> 
     const onEnd = () => reject(new ArchipelagoError('unavailable', `the node at ${address} closed the connection`));
     response.setEncoding('utf8').on('data', onData).once('error', reject).once('end', onEnd);
   });
+}
+
+function streamError(line: string | undefined): ArchipelagoError {
+  if (line !== undefined) return ArchipelagoError.fromBody(JSON.parse(line).error);
+  const hint = "see the node's log, and try again";
+  return new ArchipelagoError('unavailable', 'the node aborted the transfer', { hint });
 }
 
 function decode(response: IncomingMessage, text: string, address: string): unknown {

@@ -51,6 +51,8 @@ export function auditRecordOf(
   const operation: OperationId | undefined = routeOptions.config.operation;
   const isDenied = stage === 'refused' || status === 401 || status === 403;
   if (!isDenied && !isChange(request) && operation !== 'backup') return null;
+  // A transfer reports its progress twice a second.
+  if (!isDenied && operation === 'reportProgress') return null;
   const hadNoEffect = stage !== 'handled' || (status !== null && status >= 400 && status < 500);
   const entry = {
     kind: hadNoEffect ? 'refusal' : 'change',

@@ -29,7 +29,7 @@ export class Dispatcher {
     const context = { principal, signal: connection.signal, requestId: request.id };
     // The input has passed the schemas from which the handler's type derives.
     const handler = this.handlers[route.id] as (input: object, context: RequestContext) => unknown;
-    if (route.kind === 'job' || route.kind === 'stream') this.jobs.checkCapacity();
+    if (route.kind === 'job' || route.kind === 'stream') this.jobs.checkCapacity(principal.role);
     const result = await handler(input, context);
     if (route.kind === 'events') return sendEvents(result as MessageSource, reply, context.signal, this.log);
     if (route.kind === 'stream') return this.stream(route, result as Stream<unknown>, context, reply);

@@ -10,11 +10,13 @@ import { ArchipelagoError, abbreviate, type Clock, type Log } from '../../base/i
 
 export const JOB_LIMITS = {
   running: 1000,
+  /** A lower role must leave room for the jobs of an admin. */
+  runningBelowAdmin: { reader: 100, operator: 900 },
   /** Finished jobs are counted per kind, so that frequent ones do not displace the others. */
   finished: 1000,
   /** The same for the jobs that the leader schedules. */
   finishedScheduled: 10,
-  /** The JSON of all results. The newest result is always kept. */
+  /** The JSON of all results. The jobs with the largest ones are dropped first, but never the newest job. */
   resultBytes: 32 << 20,
   retentionMs: 24 * 3_600_000,
 };
@@ -66,8 +68,8 @@ export class JobTable {
   }
 
   /** Throws `unavailable` if a request must not start another job. */
-  checkCapacity(): void {
-    if (this.running.size < JOB_LIMITS.running) return;
+  checkCapacity(role: Role): void {
+    if (this.running.size < (role === 'admin' ? JOB_LIMITS.running : JOB_LIMITS.runningBelowAdmin[role])) return;
     throw new ArchipelagoError('unavailable', `node ${this.options.node} already runs ${this.running.size} jobs`, {
       hint: 'try again when some have finished; `archipelago job ls` lists them',
     });
@@ -214,6 +216,10 @@ export class JobTable {
     const sameKind = [...this.finished.values()].filter(({ view }) => view.kind === kind);
     if (sameKind.length > (caller === null ? JOB_LIMITS.finishedScheduled : JOB_LIMITS.finished))
       this.forget(sameKind[0]!);
+    while (this.resultBytes > JOB_LIMITS.resultBytes && this.resultBytes > entry.resultBytes) {
+      const older = [...this.finished.values()].slice(0, -1);
+      this.forget(older.reduce((largest, each) => (each.resultBytes > largest.resultBytes ? each : largest)));
+    }
     this.evict();
     log.debug({ job: id, kind, state, error: error?.message }, 'a job has ended');
     for (const wake of entry.waiters) wake();
@@ -222,8 +228,7 @@ export class JobTable {
   private evict(): void {
     const nowMs = this.options.clock.nowMs();
     for (const entry of this.finished.values()) {
-      const isOverBudget = this.resultBytes > JOB_LIMITS.resultBytes && this.finished.size > 1;
-      if (entry.expiresMs > nowMs && !isOverBudget) return;
+      if (entry.expiresMs > nowMs) return;
       this.forget(entry);
     }
   }

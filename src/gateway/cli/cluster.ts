@@ -2,7 +2,10 @@
  * `archipelago cluster …`, `node …`, `up` and `down`. The handlers that start and stop daemons are injected, because
  * the CLI must not import src/node.
  */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { currentContext, isRemote, refuseRemote } from '../../api/locate.ts';
+import { printDiagnostic } from '../../terminal/output.ts';
 import type { Doctor } from './doctor.ts';
 import { parseTimeout } from './durations.ts';
 import { type CliOutput, outputFor } from './handler-output.ts';
@@ -17,6 +20,7 @@ import {
   type ServiceOptions,
 } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
+import { withJobProgress } from './jobs.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { addRecover, type Recover } from './recover.ts';
 import type { Restore } from './restore.ts';
@@ -156,8 +160,10 @@ export function addClusterCommands(program: Command, session: CliSession, handle
       'The object index moves too. ' +
       'Until the node restarts, it takes the index back only if all other nodes are drained or unreachable.',
     examples: ['node drain n2'],
-    async run({ args, api }) {
-      const view = await api('drainNode', { body: { node: args[0]! } });
+    async run(call) {
+      const node = call.args[0]!;
+      const job = { kind: 'drain', target: node };
+      const view = await withJobProgress('Draining', call, job, call.api('drainNode', { body: { node } }));
       return { json: view, text: `Moved ${view.moved} volume${view.moved === 1 ? '' : 's'} off ${view.node}.` };
     },
   });
@@ -221,6 +227,8 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
         keepLevel = false,
         data,
       } = options;
+      if (isRemote({}, currentContext()))
+        printDiagnostic('warning: ARCHIPELAGO_URL is set, so other commands will not use this cluster', 'warn');
       const ceph = cephOf(options);
       const timeoutMs = options.timeout === undefined ? null : parseTimeout(options.timeout);
       await handlers.up(
@@ -230,7 +238,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
       return null;
     },
   });
-  addLeaf<{ data: string }>(program, session, {
+  const down = addLeaf<{ data: string }>(program, session, {
     usage: 'down',
     summary: 'Gracefully stop a cluster started with `up`',
     details: 'The data is kept; `archipelago up` starts the cluster again.',
@@ -238,6 +246,8 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
     examples: ['down', 'down --data /srv/archipelago'],
     local: true,
     async run({ options, asJson }) {
+      if (down.getOptionValueSource('data') === 'default')
+        refuseRemote('down', {}, currentContext(), 'to stop a cluster on this host, name its directory with --data');
       await handlers.down(options.data, outputFor(asJson));
       return null;
     },

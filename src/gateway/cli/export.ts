@@ -1,7 +1,9 @@
 /** `volume export`. A volume is read through a temporary snapshot, so I/O can continue during the export. */
+
 import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../api/client.ts';
+import { onAbort } from '../../api/job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
 import { type Destination, type DestinationOptions, openDestination } from '../../images/destination.ts';
@@ -9,6 +11,7 @@ import { nbdSource } from '../../images/endpoints.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { TransferContext } from './import.ts';
 import { interruptible, progressOf } from './progress.ts';
+import { TransferJob } from './transfer-job.ts';
 
 /** The node detects a disconnect slightly after the client; until then the snapshot is still in use. */
 const REMOVE_TIMEOUT_MS = 10_000;
@@ -26,21 +29,22 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   return interruptible('the export', async (signal) => {
     // Drop the fields that only `volume info` reports: they do not describe the exported image.
     const { attached: _, hold: __, lostWritesAt: ___, ...volume } = await client.request('volumeInfo', { name });
-    if (volume.kind !== 'volume') {
-      await copyOut(volume, volume.allocatedBytes, request, context, signal);
-      return { ...volume, destination };
-    }
-    const { value: snapshot, lost, close } = await openSnapshot(name, client);
+    const isTemporary = volume.kind === 'volume';
+    const session = await (isTemporary ? openSnapshot(name, client) : openJob(volume, client));
+    const { value: snapshot, lost } = session;
+    const job = new TransferJob(client, clock, session);
     try {
-      await copyOut(snapshot, volume.allocatedBytes, request, context, AbortSignal.any([signal, lost]));
+      await copyOut(snapshot, volume.allocatedBytes, request, { ...context, job }, AbortSignal.any([signal, lost]));
       return { ...volume, destination, size: snapshot.size };
     } catch (error) {
-      if (lost.aborted) throw lost.reason;
+      if (lost.aborted) throw withIncompleteImage(lost.reason, error);
       throw error;
     } finally {
+      job.stop();
       // Closing the session would remove the snapshot too, but asynchronously.
-      if (!lost.aborted) await removeSnapshot(snapshot.name, client, clock);
-      close();
+      await (isTemporary && !lost.aborted ? removeSnapshot(snapshot.name, client, clock) : Promise.resolve()).finally(
+        session.close,
+      );
     }
   });
 }
@@ -56,7 +60,40 @@ async function openSnapshot(volume: string, client: AdminClient): Promise<AdminS
   } catch (error) {
     if (ArchipelagoError.from(error, 'the snapshot').code !== 'not-found') throw error;
     const snapshot = await client.request('snapshotVolume', { name: volume, body: { name } });
-    return { value: snapshot, lost: new AbortController().signal, close: () => undefined };
+    return withoutSession(snapshot);
+  }
+}
+
+/**
+ * Lists the export of a snapshot as a job. The export needs nothing else from the session, so only a cancellation
+ * stops it: a front keeps its NBD connection across a restart of the node.
+ */
+async function openJob(snapshot: VolumeView, client: AdminClient): Promise<AdminStream<VolumeView>> {
+  // Older nodes refuse the request. Any other cause also fails the next one.
+  const session = await client.open('beginExport', { body: { volume: snapshot.name } }).catch(() => null);
+  if (session === null) return withoutSession(snapshot);
+  const cancelled = new AbortController();
+  const { lost } = session;
+  onAbort(lost, () => lost.reason.code === 'cancelled' && cancelled.abort(lost.reason));
+  return { ...session, value: snapshot, lost: cancelled.signal };
+}
+
+function withoutSession(value: VolumeView): AdminStream<VolumeView> {
+  return { value, jobId: null, lost: new AbortController().signal, close: () => undefined };
+}
+
+/** Returns `reason`, with the note on a partial image that the failure of the copy has. */
+function withIncompleteImage(reason: ArchipelagoError, failure: unknown): ArchipelagoError {
+  return failure instanceof IncompleteImage ? new IncompleteImage(reason, failure.destination) : reason;
+}
+
+class IncompleteImage extends ArchipelagoError {
+  readonly destination: string;
+
+  constructor(cause: ArchipelagoError, destination: string) {
+    const { code, message, hint } = cause;
+    super(code, `${message}; the image at ${destination} is incomplete`, { cause, ...(hint !== null && { hint }) });
+    this.destination = destination;
   }
 }
 
@@ -64,14 +101,18 @@ async function copyOut(
   from: VolumeView,
   allocatedBytes: number | null,
   { name, ...request }: ExportRequest,
-  { client, clock, progress: form }: TransferContext,
+  { client, clock, progress: form, job }: TransferContext & { job: TransferJob },
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
+  await job.report(false);
   const dataBytes = Math.min(allocatedBytes ?? from.size, from.size);
   const { uri } = await client.request('volumeUri', { name: from.name });
   const progress = progressOf(`Exporting ${name}`, clock, form);
-  const onProgress = ({ doneBytes, totalBytes }: CopyProgress) => progress.update(doneBytes, totalBytes);
+  const onProgress = (copied: CopyProgress) => {
+    progress.update(copied.doneBytes, copied.totalBytes);
+    job.update(copied);
+  };
   const source = { ...nbdSource(await NbdClient.connect(uri)), dataBytes };
   try {
     const sink = await openDestination({ ...request, sizeBytes: from.size, clock });
@@ -82,6 +123,7 @@ async function copyOut(
       } finally {
         await sink.close();
       }
+      await job.report(true);
       await sink.keep?.();
     } catch (error) {
       throw await discardPartialImage(sink, request.destination, error);
@@ -107,11 +149,7 @@ async function discardPartialImage(
   } catch {
     // The error below reports the partial image.
   }
-  const { code, message, hint } = failure;
-  return new ArchipelagoError(code, `${message}; the image at ${destination} is incomplete`, {
-    cause: failure,
-    ...(hint === null ? {} : { hint }),
-  });
+  return new IncompleteImage(failure, destination);
 }
 
 /** Returns NAME@export-xxxxxxxx, truncating NAME at a character boundary if the result would be too long. */

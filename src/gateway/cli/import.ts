@@ -13,6 +13,7 @@ import { type ImageRequest, openImage } from '../../images/open.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
+import { TransferJob } from './transfer-job.ts';
 
 /**
  * The size of a pipe is unknown until EOF. Volumes are thin-provisioned, so a pipe is read into a volume of this size,
@@ -53,24 +54,30 @@ async function importFrom(
   const { name, blockSize } = request;
   const size = sizeOf(source, request);
   const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize } });
+  const job = new TransferJob(client, clock, session);
   try {
     const copied = await copyInto(
       session.value.uri,
       source,
       size,
-      { title: `Importing ${name}`, clock, form: progress },
+      { title: `Importing ${name}`, clock, form: progress, job },
       AbortSignal.any([signal, session.lost]),
     );
     signal.throwIfAborted();
+    await job.report(false);
+    // After a cancellation, the name may belong to another volume.
+    session.lost.throwIfAborted();
     if (size === null) {
       if (copied === 0) throw emptySource(request.source);
-      await client.request('resizeVolume', { name, body: { size: padded(copied), shrink: true } });
+      const own = session.jobId === null ? name : `id:${session.value.id}`;
+      await client.request('resizeVolume', { name: own, body: { size: padded(copied), shrink: true } });
     }
     return await client.request('finishImport', { name });
   } catch (error) {
     if (session.lost.aborted) throw session.lost.reason;
     throw error;
   } finally {
+    job.stop();
     session.close();
   }
 }
@@ -80,11 +87,14 @@ async function copyInto(
   uri: string,
   source: ImageSource | Disk,
   size: number | null,
-  { title, clock, form }: { title: string; clock: Clock; form: ProgressForm },
+  { title, clock, form, job }: { title: string; clock: Clock; form: ProgressForm; job: TransferJob },
   signal: AbortSignal,
 ): Promise<number> {
   const progress = progressOf(title, clock, form);
-  const onProgress = ({ doneBytes, totalBytes }: CopyProgress) => progress.update(doneBytes, totalBytes);
+  const onProgress = (copied: CopyProgress) => {
+    progress.update(copied.doneBytes, copied.totalBytes);
+    job.update(copied);
+  };
   if ('copyTo' in source) {
     await source.copyTo(uri, { signal, onProgress }).finally(() => progress.stop());
     return source.sizeBytes;

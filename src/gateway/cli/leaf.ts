@@ -111,7 +111,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
   return command;
 }
 
-function pathOf(command: Command): string {
+export function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 

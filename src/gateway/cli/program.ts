@@ -1,4 +1,5 @@
 /** The CLI: commands, usage errors and exit statuses. */
+
 import { Command, CommanderError } from 'commander';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
@@ -13,7 +14,8 @@ import { addDoctorCommand } from './doctor.ts';
 import { addEventsCommand } from './events.ts';
 import { addGanetiCommands } from './ganeti.ts';
 import { addGcCommands } from './gc.ts';
-import { addGroup, type CliSession, jsonOption, nodeOptions } from './leaf.ts';
+import { addJobCommands } from './jobs.ts';
+import { addGroup, type CliSession, jsonOption, nodeOptions, pathOf } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
 import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
@@ -95,6 +97,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addDoctorCommand(program, session, handlers.doctor);
   addEventsCommand(program, session);
   addTopCommand(program, session);
+  addJobCommands(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
@@ -154,10 +157,6 @@ function commandOf(program: Command, args: readonly string[]): Command {
     command = inner;
   }
   return command;
-}
-
-function pathOf(command: Command): string {
-  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
 /** Scans the raw arguments, because options are unavailable when parsing fails. */

@@ -76,7 +76,7 @@ export async function withProgress<View>(
   title: string,
   { clock, asJson }: { readonly clock: Clock; readonly asJson: boolean },
   work: Promise<View>,
-  poll: () => Promise<{ readonly done: number; readonly total: number } | null>,
+  poll: () => Promise<{ readonly done: number; readonly total: number | null } | null>,
   formatAmount?: (amount: number) => string,
 ): Promise<View> {
   const progress = progressOf(title, clock, asJson ? 'none' : 'bar', formatAmount);

@@ -1,4 +1,5 @@
 /** `archipelago volume …`, without import and export. */
+
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../api/client.ts';
 import type { Input } from '../../api/handlers.ts';
@@ -8,8 +9,10 @@ import { printDiagnostic } from '../../terminal/output.ts';
 import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
 import { appearance, visible } from '../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText } from '../nbd/attaching.ts';
+import { withJobProgress } from './jobs.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
+import { remoteUri } from './remote-uri.ts';
 import {
   checkReport,
   cloneLine,
@@ -100,7 +103,8 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       'volume clone object:/demo/images/debian.qcow2 vm1',
       'volume clone object:/public/images/debian.qcow2 vm2 --account demo',
     ],
-    async run({ args, options, api, asJson }) {
+    async run(call) {
+      const { args, options, api, asJson } = call;
       const file = /^object:(.*)$/s.exec(args[0]!)?.[1];
       const body = {
         name: checkedName(args[1]!),
@@ -113,7 +117,12 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       const created =
         file === undefined
           ? await api('cloneSnapshot', { name: checkedName(args[0]!, 'snapshot'), query: { ifMissing }, body })
-          : await api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } });
+          : await withJobProgress(
+              'Cloning',
+              call,
+              { kind: 'clone', target: body.name },
+              api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } }),
+            );
       // Older nodes send no warnings.
       if (!asJson)
         for (const warning of created.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
@@ -214,8 +223,10 @@ function addInspectCommands(volume: Command, session: CliSession): void {
       'Blocks have no checksums, so corrupted data inside a block is not detected. ' +
       'Exits with status 1 if the volume is damaged.',
     examples: ['volume check disk1'],
-    async run({ args, api }) {
-      const report = await api('checkVolume', { name: checkedName(args[0]!) });
+    async run(call) {
+      const name = checkedName(call.args[0]!);
+      const job = { kind: 'check', target: name };
+      const report = await withJobProgress('Checking', call, job, call.api('checkVolume', { name }));
       return { json: report, text: checkReport(report), exitStatus: report.ok ? 0 : 1 };
     },
   });
@@ -317,18 +328,20 @@ function addServeCommands(volume: Command, session: CliSession): void {
       'Every node serves every volume; without --node, the URI points to the node that handles this command. ' +
       'With a plain URI QEMU does not reconnect, so the guest gets I/O errors when the node restarts. The other ' +
       "formats enable reconnection: `qemu` is for -blockdev, `libvirt` for a domain's XML, and `ganeti` " +
-      "for Ganeti's KVM parameters.",
+      "for Ganeti's KVM parameters. With ARCHIPELAGO_URL, the URI names the node's TCP address if it has one.",
     options: [
       new Option('--node <name>', 'node that the URI points to'),
       new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
     ],
     nodeIsParameter: true,
     examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
-    async run({ args, options, api }) {
+    async run({ args, options, client, clock }) {
       const input = { name: checkedName(args[0]!), query: { node: options.node } };
+      const node = await client();
+      const view = await node.request('volumeUri', input);
+      const plain = node.isRemote ? await remoteUri(node, view, clock) : view.uri;
       // Older nodes do not report `reconnectSeconds`.
-      const { uri: plain, reconnectSeconds = 300 } = await api('volumeUri', input);
-      const uri = attachText(options.format, plain, reconnectSeconds);
+      const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300);
       return { json: { uri }, text: uri };
     },
   });

@@ -1,0 +1,47 @@
+/** Reports the progress of an import or an export to the node, which cannot measure it. */
+import type { AdminClient, AdminStream } from '../../api/client.ts';
+import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
+import type { CopyProgress } from '../../images/copy.ts';
+
+const REPORT_MS = 500;
+const REQUEST = { timeoutMs: 5000 };
+
+export class TransferJob {
+  private readonly client: AdminClient;
+  private readonly clock: Clock;
+  private readonly session: Pick<AdminStream<unknown>, 'jobId' | 'lost'>;
+  private latest: CopyProgress = { doneBytes: 0, totalBytes: null };
+  /** Set from an update until its report has ended. */
+  private timer: Timer | null = null;
+
+  constructor(client: AdminClient, clock: Clock, session: Pick<AdminStream<unknown>, 'jobId' | 'lost'>) {
+    this.client = client;
+    this.clock = clock;
+    this.session = session;
+  }
+
+  update(progress: CopyProgress): void {
+    this.latest = progress;
+    this.timer ??= this.clock.setTimer(REPORT_MS, () => {
+      // A cancellation also arrives on the session.
+      void Promise.allSettled([this.report(false)]).then(() => {
+        this.timer = null;
+      });
+    });
+  }
+
+  /** Sends the latest progress. After `isComplete`, the job cannot be cancelled. Throws if it was cancelled before. */
+  async report(isComplete: boolean): Promise<void> {
+    const { jobId: id } = this.session;
+    if (id === null) return;
+    const body = { done: this.latest.doneBytes, total: this.latest.totalBytes, complete: isComplete };
+    await this.client.request('reportProgress', { id, body }, REQUEST).catch((error: unknown) => {
+      // A transfer does not depend on its progress reports.
+      if (ArchipelagoError.from(error, 'reporting progress').code === 'cancelled') throw error;
+    });
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+  }
+}
