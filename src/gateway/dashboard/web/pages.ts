@@ -3,6 +3,7 @@ import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
 import { EventsPage } from './pages/events.ts';
+import { NodesPage } from './pages/nodes/page.ts';
 import { OverviewPage } from './pages/overview.ts';
 import { TokensPage } from './pages/tokens.ts';
 import { VolumePage } from './pages/volumes/detail.ts';
@@ -24,6 +25,7 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/volumes', view: VolumesPage, link: { text: 'Volumes', icon: 'volume' } },
   { path: '/volumes/:id', view: VolumePage },
   { path: '/volumes/:id/family', view: FamilyPage },
+  { path: '/nodes', view: NodesPage, link: { text: 'Nodes', icon: 'node' } },
   { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
   { path: '/tokens', view: TokensPage, link: { text: 'Tokens', icon: 'token' }, needs: 'listTokens' },
 ];
