@@ -1,7 +1,7 @@
 /** A map tree whose pages are read from the store on demand. Concurrent requests for a page share one read. */
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
-import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
+import { ABSENT, BlockMap, MISSING, type MissingPage, PARTIAL } from './core/block-map.ts';
 import type { Checkpoint } from './core/checkpoint.ts';
 import { LEAF_FANOUT } from './core/leaf.ts';
 import { samePage } from './core/page.ts';
@@ -40,6 +40,8 @@ export class PagedTree implements LogContent<EntryChange> {
   private readonly cache: PageCache;
   private readonly root: PageRef | null;
   private readonly loads = new Map<string, Promise<void>>();
+  /** The number of changes that have dropped a block object: so far, at the last checkpoint, and at the stored one. */
+  private readonly drops = { applied: 0, captured: 0, stored: 0 };
 
   /** `cache` is shared by all trees of the process. */
   constructor(store: BlockStore, root: PageRef | null, cache: PageCache) {
@@ -74,6 +76,11 @@ export class PagedTree implements LogContent<EntryChange> {
   /** Number of entries that are not absent. */
   get blocks(): number {
     return this.tree.blocks;
+  }
+
+  /** True if the stored checkpoint or the journal refers to a block object that the map has dropped since. */
+  get hasDroppedBlocks(): boolean {
+    return this.drops.applied > this.drops.stored;
   }
 
   /** Returns the generation of a block's object, 0 for none, `PARTIAL`, or `MISSING` (then call `load` first). */
@@ -120,21 +127,44 @@ export class PagedTree implements LogContent<EntryChange> {
 
   /** Returns false if a page is not loaded; the caller then uses `apply`. */
   applyNow(change: EntryChange): boolean {
-    return this.tree.apply(change) === null;
+    return this.applyToTree(change) === null;
   }
 
   checkpoint(generation: Generation, firstSequence: number): Checkpoint {
+    this.drops.captured = this.drops.applied;
     return this.tree.checkpoint(generation, firstSequence);
   }
 
   written(checkpoint: Checkpoint): void {
+    this.drops.stored = this.drops.captured;
     this.tree.written(checkpoint);
   }
 
   /** Applies a change, loading the pages that it needs. */
   async apply(change: EntryChange): Promise<void> {
-    for (let missing = this.tree.apply(change); missing !== null; missing = this.tree.apply(change))
+    for (let missing = this.applyToTree(change); missing !== null; missing = this.applyToTree(change))
       await this.loadPage(missing);
+  }
+
+  private applyToTree(change: EntryChange): MissingPage | null {
+    const { blocks } = this.tree;
+    const replaces = this.replacesObject(change);
+    const missing = this.tree.apply(change);
+    if (missing === null && (replaces || this.tree.blocks < blocks)) this.drops.applied++;
+    return missing;
+  }
+
+  /** Returns true if the new entry lacks a block object of the present one. */
+  private replacesObject(change: EntryChange): boolean {
+    if (change.kind !== 'plain' && change.kind !== 'partial') return false;
+    const present = this.tree.generationOf(change.index);
+    if (present === MISSING) return false;
+    const newBase = change.kind === 'partial' ? change.base : ABSENT;
+    const isKept = (generation: number) =>
+      generation === ABSENT || generation === change.generation || generation === newBase;
+    if (present !== PARTIAL) return !isKept(present);
+    const { generation, base } = this.tree.partial(change.index);
+    return !isKept(generation) || !isKept(base);
   }
 
   private loadPage(ref: MissingPage): Promise<void> {

@@ -228,6 +228,8 @@ export const FORWARDED_METHODS = {
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, ...SCAN, level: 4 }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
+  /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
+  checkpointForGc: method<{ timeoutMs: number }>({ ...SMALL_QUERY, timeoutMs: 10_000, level: 4 }),
   /** Returns the progress of the GC cycle on this node, or null if none runs. */
   collection: method<None, GcProgress | null>(QUERY),
 };

@@ -21,6 +21,7 @@ import {
 } from './device.ts';
 import { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 import { SessionServer } from './forwarding/session-server.ts';
+import { GcCheckpoints } from './gc-checkpoints.ts';
 import { type HandOverResult, handOverVolume } from './handover.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
@@ -61,6 +62,7 @@ export class Volumes implements DeviceDirectory {
   readonly sessions: SessionServer;
   readonly loads: VolumeLoads;
   private readonly context: VolumeContext;
+  private readonly gcCheckpoints: GcCheckpoints;
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly idsByName = new Map<string, VolumeId>();
   private readonly open = new Map<VolumeId, Volume>();
@@ -68,6 +70,7 @@ export class Volumes implements DeviceDirectory {
 
   constructor(context: VolumeContext) {
     this.context = context;
+    this.gcCheckpoints = new GcCheckpoints(context);
     this.loads = new VolumeLoads(context.clock);
     this.sessions = new SessionServer({ volumeById: (id) => this.volumeById(id) }, context.log);
   }
@@ -333,6 +336,11 @@ export class Volumes implements DeviceDirectory {
         return (await owned?.map.checkpoint()) ?? null;
       }),
     );
+  }
+
+  /** Lets the next GC cycle free the blocks that the volumes of this node have overwritten or discarded. */
+  checkpointForGc(timeoutMs: number): Promise<void> {
+    return this.gcCheckpoints.run(this.open.values(), timeoutMs);
   }
 
   /** Runs `work` on a volume. If the volume was not open, closes it again afterwards. */

@@ -1,7 +1,8 @@
 /**
  * Finds what each volume, each snapshot and the object index keeps from garbage collection, by the collector's rules
  * (`gc/collector.ts`): its log, its checkpointed tree, everything that its journal mentions, and everything in its open
- * generations except superseded pages.
+ * generations except superseded pages. An owner checkpoints before a cycle (`volume/gc-checkpoints.ts`), so an owned
+ * volume keeps only the blocks of its current map.
  */
 import {
   ArchipelagoError,
@@ -22,6 +23,7 @@ import { decodePage } from '../core/page.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { visitLeaf } from '../core/walk.ts';
 import { damageOf } from '../log-damage.ts';
+import { storedJournal } from '../stored-map.ts';
 import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
 import { type Inventory, ItemSet } from './inventory.ts';
 import { NO_RUNS, type Runs } from './runs.ts';
@@ -72,6 +74,13 @@ export interface Footprint {
   readonly problem: string | null;
 }
 
+/** The entries that a journal has replaced or dropped. */
+interface Changes {
+  readonly blocks: readonly number[];
+  /** A shrink has dropped all entries from this one on. */
+  readonly droppedFrom: number;
+}
+
 export class Marking {
   private readonly options: MarkingOptions;
   private readonly inventory: Inventory;
@@ -116,8 +125,12 @@ export class Marking {
   private isCurrent(record: VolumeRecord): boolean {
     const footprint = this.footprints.get(logOf(record));
     if (footprint === undefined || footprint.problem !== null) return false;
-    const { epoch, openGenerations } = footprint.record;
-    return epoch === record.epoch && openGenerations.join() === record.openGenerations.join();
+    const { epoch, owner, openGenerations } = footprint.record;
+    return (
+      epoch === record.epoch &&
+      owner?.node === record.owner?.node &&
+      openGenerations.join() === record.openGenerations.join()
+    );
   }
 
   private async markTable(table: VolumeRecord): Promise<void> {
@@ -149,10 +162,18 @@ export class Marking {
     const add = (kind: CollectedKind, generation: Generation, index: number) =>
       addKnownOnly ? inventory.addIfKnown(kind, generation, index, own) : inventory.add(kind, generation, index, own);
     const addBlock = (generation: Generation, index: number) => add('object', generation, index);
+    const replayed = log !== null && !isTable && record.owner !== null ? storedJournal(log, id) : null;
+    const changes = { blocks: [...(replayed?.blocks.keys() ?? [])], droppedFrom: replayed?.droppedFrom ?? Infinity };
+    const isChanged = changes.blocks.length > 0 || changes.droppedFrom < Infinity;
+    let tree = NO_RUNS;
     if (isTable) await this.walkTable(root, add);
-    const tree = isTable || root === null ? NO_RUNS : await this.subtreeOf(root);
-    if (log !== null) {
-      inventory.addLog(id, own);
+    else if (root !== null && isChanged) await this.addUnchanged(root, changes, own);
+    else if (root !== null) tree = await this.subtreeOf(root);
+    if (log !== null) inventory.addLog(id, own);
+    if (replayed !== null) {
+      for (const { generation, index } of [...replayed.blocks.values()].flat())
+        if (generation > 0) addBlock(generation, index);
+    } else if (log !== null) {
       const visitKeys = isTable ? (bytes: Uint8Array) => visitKeyChanges(bytes, addBlock) : undefined;
       visitJournalReferences(log.segments, id, header?.segment ?? 0, addBlock, visitKeys);
     }
@@ -192,6 +213,28 @@ export class Marking {
     if (page instanceof Leaf) visitLeaf(page, (generation, index) => inventory.add('object', generation, index, set));
     else for (const child of page.children) if (child !== null) set.runs.addAll(await this.subtreeOf(child));
     return inventory.retain(set.runs.build());
+  }
+
+  /** Adds the pages at and below `ref`, and the blocks of the entries that the journal has not changed. */
+  private async addUnchanged(ref: PageRef, changes: Changes, set: ItemSet): Promise<void> {
+    const { inventory } = this;
+    const page = decodePage(ref, await this.readPage(ref));
+    inventory.add('page', ref.generation, ref.sequence, set);
+    if (page instanceof Leaf) {
+      const changed = new Set(changes.blocks);
+      visitLeaf(page, (generation, index, block) => {
+        if (block < changes.droppedFrom && !changed.has(block)) inventory.add('object', generation, index, set);
+      });
+      return;
+    }
+    const bySlot = Map.groupBy(changes.blocks, (block) => page.slotOf(block));
+    for (const [slot, child] of page.children.entries()) {
+      if (child === null || page.firstOf(slot) >= changes.droppedFrom) continue;
+      const blocks = bySlot.get(slot) ?? [];
+      const isChanged = blocks.length > 0 || page.firstOf(slot + 1) > changes.droppedFrom;
+      if (isChanged) await this.addUnchanged(child, { ...changes, blocks }, set);
+      else set.runs.addAll(await this.subtreeOf(child));
+    }
   }
 
   private async walkTable(

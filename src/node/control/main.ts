@@ -186,7 +186,7 @@ class ControlProcess {
       stateOf: (name) => this.links.call(name, 'drainState', {}),
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
-    this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose, jobs });
+    this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, links, propose, jobs });
     this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose, jobs });
     this.backup = new BackupWriter({
       ...shared,

@@ -126,6 +126,7 @@ export function serviceMethods(
     checkIndex: (request) => data().index.call('checkIndex', request),
     repairIndex: (request) => data().index.call('repairIndex', request),
     indexProgress: () => data().index.progress('indexProgress'),
+    checkpointForGc: ({ timeoutMs }) => data().volumes.checkpointForGc(timeoutMs),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),

@@ -74,6 +74,7 @@ export class Node {
       jobs: { add: () => 'gc' },
       livenessEpoch: () => this.life.livenessEpoch,
       request,
+      links: () => ({ call: (node, method, parameters) => this.call(node)(method, parameters) }),
       propose,
     });
     this.backups = new BackupWriter({

@@ -18,9 +18,12 @@ import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { DataMethods, GcResult } from '../../protocol.ts';
 import { repeatUntil } from '../../tasks.ts';
+import type { ClusterLinks } from '../cluster-links.ts';
 
 /** The delay after a removal, which others often follow, and before the retry of an unfinished cycle. */
 const SOON_MS = 3000;
+/** The time for the checkpoints before a cycle. It is shorter than the timeout of the call. */
+const CHECKPOINTS_MS = 8000;
 /** Older nodes lack the error code `cancelled`, and would apply a record that contains it differently. */
 const CANCELLED_LEVEL = 4;
 
@@ -32,6 +35,7 @@ export interface GcScheduleOptions {
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
+  readonly links: () => Pick<ClusterLinks, 'call'>;
   readonly propose: <Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
   ) => Promise<CommandValues[Type]>;
@@ -172,6 +176,7 @@ export class GcSchedule {
   private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
     const { request, clock } = this.options;
     const { signal } = job;
+    await this.requestCheckpoints();
     if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
     const ended = new AbortController();
     // If either call fails, the data process has exited, and its cycle has ended with it.
@@ -200,6 +205,15 @@ export class GcSchedule {
   private recordable(reason: ArchipelagoError): ErrorBody {
     const isKnown = reason.code !== 'cancelled' || this.options.registry.level >= CANCELLED_LEVEL;
     return { ...reason.toBody(), ...(!isKnown && { code: 'conflict' }) };
+  }
+
+  private async requestCheckpoints(): Promise<void> {
+    const { registry, links } = this.options;
+    const nodes = registry.nodes().filter(({ alive }) => alive);
+    // The cycle does not depend on the checkpoints. It only frees less without those of a node.
+    await Promise.allSettled(
+      nodes.map(({ name }) => links().call(name, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS })),
+    );
   }
 
   private now(): string {

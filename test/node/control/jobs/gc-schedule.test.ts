@@ -19,6 +19,7 @@ class ScheduledNode {
   readonly cycles: { resolve: (collected: GcResult) => void; reject: (error: Error) => void }[] = [];
   readonly jobs = new JobTable({ node: 'a', runId: '00000000', clock: this.clock, log: silentLog });
   stops = 0;
+  checkpoints: () => Promise<void> = async () => undefined;
   private alive = true;
 
   constructor(intervalMs = INTERVAL_MS) {
@@ -29,6 +30,7 @@ class ScheduledNode {
       registry: this.story.registry,
       livenessEpoch: () => (this.alive ? (1 as LivenessEpoch) : null),
       request: (method) => this.request(method) as Promise<never>,
+      links: () => ({ call: () => this.checkpoints() as Promise<never> }),
       propose: <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => this.propose<Type>(command),
       jobs: this.jobs,
       clock: this.clock,
@@ -153,4 +155,14 @@ it('records why a cycle ended early', async () => {
   await node.pass(INTERVAL_MS);
   await node.end(2, { code: 'corrupt', message: 'a map cannot be read', hint: null });
   expect(node.record.last).toMatchObject({ freedObjects: 2, error: { code: 'corrupt' } });
+});
+
+it('a cycle waits for the checkpoints of the owners, and also runs if they fail', async () => {
+  const node = new ScheduledNode();
+  const { promise, reject } = Promise.withResolvers<void>();
+  node.checkpoints = () => promise;
+  node.schedule.leaderChanged(true);
+  expect(await node.pass(INTERVAL_MS)).toBe(0);
+  reject(new ArchipelagoError('timeout', 'the node does not respond'));
+  expect(await node.pass(0)).toBe(1);
 });
