@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { ceph } from '../../chaos/ceph/cluster.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../src/api/admin.ts';
@@ -28,10 +28,6 @@ describe('volume du', { timeout: 240_000 }, () => {
   beforeAll(() => {
     client = new AdminClient(cluster().node('n1').adminSocket, systemClock);
     api = client.request;
-  });
-  const errors: number[] = [];
-  afterAll(() => {
-    if (process.env['ARCHIPELAGO_TEST_VERBOSE']) console.log(`worst of ${errors.length}: ${Math.max(...errors)}`);
   });
 
   /** Asks du(1) or the OSD, which share no code with the scan. */
@@ -86,7 +82,6 @@ describe('volume du', { timeout: 240_000 }, () => {
     await collect();
     const freed = before - (await storeBytes());
     const error = Math.abs(predicted.exclusiveBytes! - freed);
-    if (aboutBytes > 0) errors.push(error / freed);
     const figures = `${predicted.name}: predicted ${predicted.exclusiveBytes}, freed ${freed}`;
     expect(error, figures).toBeLessThanOrEqual(Math.max(0.05 * freed, NOISE_BYTES));
     expect(Math.abs(freed - aboutBytes), figures).toBeLessThan(160 * KIB);
@@ -111,7 +106,8 @@ describe('volume du', { timeout: 240_000 }, () => {
     for (const offset of [0, 100 * MIB, 200 * MIB]) await fill('small', offset, MIB);
     await api('resizeVolume', { name: 'small', body: { size: 128 * MIB, shrink: true } });
     await collect();
-    await expectRemovalFrees('small', 2 * MIB);
+    // The dropped blocks stay allocated while their generation is open.
+    await expectRemovalFrees('small', 3 * MIB);
   });
 
   it('follows a chain of clones through the removal of their ancestors, a revert and a crash', async () => {

@@ -2,6 +2,7 @@
  * The scrub process runs one scrub or one space scan, or hashes one snapshot. It reads the store directly and at a low
  * priority, away from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
  */
+import { flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import { checkFileStore } from '../../blocker/index.ts';
 import { PageCache, type ScanProgress } from '../../mapper/index.ts';
@@ -72,6 +73,8 @@ const handlers: Handlers<ScrubProcessMethods> = {
 const channel: Channel<ScrubProcessMethods, ScrubParentMethods> = new Channel(process, handlers, SCRUB_PARENT, clock);
 
 lowerCpuPriority();
+// Node would write the cache only at a normal exit.
+flushCompileCache();
 
 // A read that the store does not complete would delay a normal exit.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));

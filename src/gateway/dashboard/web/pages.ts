@@ -2,9 +2,11 @@
 import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
+import { AccountsPage } from './pages/accounts/list.ts';
 import { EventsPage } from './pages/events.ts';
 import { NodesPage } from './pages/nodes/page.ts';
 import { OverviewPage } from './pages/overview.ts';
+import { SpacePage } from './pages/space.ts';
 import { TokensPage } from './pages/tokens.ts';
 import { VolumePage } from './pages/volumes/detail.ts';
 import { FamilyPage } from './pages/volumes/family.ts';
@@ -27,5 +29,7 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/volumes/:id/family', view: FamilyPage },
   { path: '/nodes', view: NodesPage, link: { text: 'Nodes', icon: 'node' } },
   { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
+  { path: '/space', view: SpacePage, link: { text: 'Space', icon: 'space' } },
+  { path: '/accounts', view: AccountsPage, link: { text: 'Accounts', icon: 'account' } },
   { path: '/tokens', view: TokensPage, link: { text: 'Tokens', icon: 'token' }, needs: 'listTokens' },
 ];

@@ -1,5 +1,6 @@
 /** Runs one call in a scrub process of its own. */
 import { fork } from 'node:child_process';
+import { getCompileCacheDir } from 'node:module';
 import { onAbort } from '../../../api/job.ts';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import { Channel, type Handlers, type ParametersOf, type ResultOf } from '../../../rpc/index.ts';
@@ -15,9 +16,10 @@ export async function runScrubProcess<Name extends keyof ScrubProcessMethods>(
   parameters: ParametersOf<ScrubProcessMethods, Name>,
   { handlers, clock, signal }: { handlers: Partial<Handlers<ScrubParentMethods>>; clock: Clock; signal: AbortSignal },
 ): Promise<ResultOf<ScrubProcessMethods, Name>> {
+  const cache = getCompileCacheDir();
   const child = fork(new URL('../../scrub/main.ts', import.meta.url), {
     execArgv: [...DATA_NODE_FLAGS],
-    env: { ...BYTES_ENVIRONMENT, ...process.env },
+    env: { ...BYTES_ENVIRONMENT, ...process.env, ...(cache && { NODE_COMPILE_CACHE: cache }) },
   });
   const { promise: failure, reject } = Promise.withResolvers<never>();
   child.on('error', (error) => reject(ArchipelagoError.from(error, `starting ${SCRUB_PROCESS.name}`)));

@@ -11,6 +11,8 @@ const BURST_MS = 10_000;
 /** Beyond the burst, the pause is this multiple of the scan before it. */
 const PAUSE_FACTOR = 2;
 const MAX_PAUSE_MS = 60_000;
+/** The cost of starting a process. It is fixed, because a busy host delays a start without gaining from a pause. */
+const START_MS = 400;
 const MAX_LABEL_KEYS = 16;
 const MAX_REQUESTS = 256;
 const KEPT_SCANS = 4;
@@ -40,6 +42,8 @@ class Scan<Result> {
   labelKeys: string[] = [];
   coversStore = false;
   startedMs = Number.NEGATIVE_INFINITY;
+  /** The time of the first progress report. */
+  readingMs: number | null = null;
   readonly jobs = new Set<WaitingJob>();
   readonly controller = new AbortController();
   readonly outcome = Promise.withResolvers<Result>();
@@ -119,9 +123,10 @@ export class SpaceScans<Result> {
       scan.startedMs = clock.nowMs();
       await this.perform(scan);
       this.running = null;
-      const cost = (clock.nowMs() - scan.startedMs) * (1 + PAUSE_FACTOR);
-      const paidMs = Math.max(this.readyMs, scan.startedMs - BURST_MS * PAUSE_FACTOR) + cost;
-      this.readyMs = Math.min(paidMs, clock.nowMs() + MAX_PAUSE_MS);
+      const nowMs = clock.nowMs();
+      const costMs = START_MS + nowMs - (scan.readingMs ?? nowMs);
+      const paidMs = Math.max(this.readyMs, scan.startedMs - BURST_MS * PAUSE_FACTOR) + costMs * (1 + PAUSE_FACTOR);
+      this.readyMs = Math.min(paidMs, nowMs + MAX_PAUSE_MS);
     }
     this.isWorking = false;
   }
@@ -129,6 +134,7 @@ export class SpaceScans<Result> {
   private async perform(scan: Scan<Result>): Promise<void> {
     const { labelKeys, coversStore, controller, outcome } = scan;
     const report = (progress: ScanProgress) => {
+      scan.readingMs ??= this.clock.nowMs();
       for (const job of [...scan.jobs, ...(this.queued?.jobs ?? [])]) job.progress = progress;
     };
     try {

@@ -1,0 +1,163 @@
+/** The dialogs that change accounts and their users. `changed` reloads the page's data. */
+import type { AccountView, KeyView, S3KeysView, UserView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatBytes, parseSize, plural } from '../../format.ts';
+import {
+  Checkbox,
+  confirmAction,
+  Dialog,
+  Field,
+  FormDialog,
+  type FormValues,
+  html,
+  Notice,
+  Snippet,
+  showDialog,
+  toast,
+} from '../../ui.ts';
+
+type Changed = () => Promise<unknown>;
+
+const RIGHTS = [
+  ['owner', 'Owner: full access to the account'],
+  ['member', 'Member: only what container ACLs grant'],
+  ['operator', 'Operator: access to all accounts'],
+];
+const SIZE_UNITS = ['', ...'KMGTP'];
+
+export const fullName = ({ account, user }: Pick<UserView, 'account' | 'user'>) => `${account}:${user}`;
+
+/** Without `existing`, the user is the first of a new account. */
+export function addUser(existing: AccountView | null, changed: Changed): void {
+  const onSubmit = async ({ account = existing?.account, user, rights, reuse }: FormValues) => {
+    const flags = { operator: rights === 'operator', member: rights === 'member', reuse: reuse === 'on' };
+    showKey(await api('addUser', { body: { account: account!, user: user!, ...flags } }));
+    await changed();
+  };
+  const title = existing === null ? 'Create an account' : `Add a user to ${existing.account}`;
+  showDialog(html`<${FormDialog} title=${title} action=${existing === null ? 'Create' : 'Add'} onSubmit=${onSubmit}>
+    ${
+      existing === null &&
+      html`<${Field} label="Account" name="account" required maxlength="64"
+        hint="Letters, digits, dots, hyphens and underscores." />`
+    }
+    <${Field} label="User" name="user" required initial=${existing?.users ? '' : 'admin'} />
+    <${Field} label="Rights" name="rights" options=${RIGHTS} />
+    ${
+      existing?.users === 0 &&
+      html`<${Checkbox} name="reuse" required label="Take over the objects and volumes of this account"
+        hint="Its temporary URL keys are deleted." />`
+    }
+  <//>`);
+}
+
+function showKey(view: KeyView): void {
+  showDialog(html`<${Dialog} wide title="Keys of ${fullName(view)}">
+    <${Notice} tone="warning">Copy the Swift key now. It is shown only once.<//>
+    <${Snippet} caption label="Swift user" text=${fullName(view)} />
+    <${Snippet} caption label="Swift key" text=${view.key} />
+    ${view.authUrl === null ? noGateway() : html`<${Snippet} caption label="Swift auth URL" text=${view.authUrl} />`}
+    ${view.s3 && s3Snippets(view.s3)}
+  <//>`);
+}
+
+export async function showS3Keys({ account, user }: UserView): Promise<void> {
+  const view = await api('issueS3Keys', { account, user });
+  showDialog(html`<${Dialog} wide title="S3 keys of ${fullName(view)}">
+    ${view.s3.endpoint === null && noGateway()}${s3Snippets(view.s3)}
+  <//>`);
+}
+
+function s3Snippets({ accessKey, secretKey, endpoint }: S3KeysView) {
+  return html`<${Snippet} caption label="S3 access key" text=${accessKey} />
+    <${Snippet} caption label="S3 secret key" text=${secretKey} />
+    ${endpoint !== null && html`<${Snippet} caption label="S3 endpoint" text=${endpoint} />`}`;
+}
+
+function noGateway() {
+  return html`<${Notice}>This node has no object gateway. Set <code>objects.listen</code> in its node.toml.<//>`;
+}
+
+export function replaceKey({ account, user }: UserView, changed: Changed): void {
+  confirmAction({
+    title: `Replace the key of ${fullName({ account, user })}?`,
+    body: 'The old key, its tokens, its S3 secret key and its presigned URLs stop working at once.',
+    action: 'Replace',
+    danger: true,
+    async run() {
+      showKey(await api('changeKey', { account, user, body: {} }));
+      await changed();
+    },
+  });
+}
+
+export function removeUser({ account, user }: UserView, isLast: boolean, changed: Changed): void {
+  const name = fullName({ account, user });
+  const rest = isLast ? ' This is its last user, so only operators can access them then.' : '';
+  confirmAction({
+    title: `Remove ${name}?`,
+    body: `The user's keys stop working at once. The account keeps its objects and volumes.${rest}`,
+    action: 'Remove',
+    danger: true,
+    async run() {
+      await api('removeUser', { account, user });
+      toast(`Removed ${name}.`);
+      await changed();
+    },
+  });
+}
+
+/** Reads the quota again, because the list has null for an unknown limit too. */
+export async function editQuota({ account }: AccountView, changed: Changed): Promise<void> {
+  const { quotaBytes, quotaObjects, usedBytes, usedObjects } = await api('getQuota', { account });
+  const onSubmit = async (values: FormValues) => {
+    const bytes = parseLimit(values['bytes']!, parseSize, 'the size must be a whole number with K, M, G, T or P');
+    const objects = parseLimit(values['objects']!, parseCount, 'the number of objects must be a whole number');
+    await api('setQuota', { account, body: { bytes, objects } });
+    toast(`Changed the quota of ${account}.`);
+    await changed();
+  };
+  showDialog(html`<${FormDialog} title="Quota of ${account}" action="Save" onSubmit=${onSubmit}>
+    <p class="muted">A quota limits objects, not volumes. An empty field means no limit.</p>
+    <${Field} label="Size" name="bytes" initial=${quotaBytes === null ? '' : exactSize(quotaBytes)}
+      hint="Such as 500G or 2T. In use: ${formatBytes(usedBytes)}." />
+    <${Field} label="Objects" name="objects" inputmode="numeric" initial=${String(quotaObjects ?? '')}
+      hint="In use: ${plural(usedObjects, 'object')}." />
+  <//>`);
+}
+
+function parseLimit(text: string, parse: (text: string) => number | null, rule: string): number | null {
+  if (text.trim() === '') return null;
+  const limit = parse(text.trim());
+  if (limit === null) throw new Error(rule);
+  return limit;
+}
+
+const parseCount = (text: string) => (/^\d{1,15}$/.test(text) ? Number(text) : null);
+
+/** Returns the shortest text that `parseSize` reads as exactly this size. */
+function exactSize(bytes: number): string {
+  const unit = bytes === 0 ? 0 : SIZE_UNITS.findLastIndex((_, power) => bytes % 1024 ** power === 0);
+  return `${bytes / 1024 ** unit}${SIZE_UNITS[unit]}`;
+}
+
+export function purgeAccount({ account, users, objects, bytes }: AccountView, changed: Changed): void {
+  const stored = objects === null ? 'all objects' : `${plural(objects, 'object')} (${formatBytes(bytes)})`;
+  confirmAction({
+    title: `Purge ${account}?`,
+    body: html`<p>This deletes ${plural(users, 'user')} and ${stored} for good. Volumes stay, without the account.</p>
+      <p class="muted">Keep this tab open until it has finished. If it is interrupted, purge the account again.</p>`,
+    action: 'Purge',
+    danger: true,
+    typed: account,
+    async run() {
+      try {
+        for (let resume = false, done = false; !done; resume = true)
+          ({ done } = await api('purgeAccount', { account, body: { resume } }));
+        toast(`Purged ${account}.`);
+      } finally {
+        await changed();
+      }
+    },
+  });
+}
