@@ -107,7 +107,7 @@ export const tokenOperations = {
   },
   listAudit: {
     route: 'GET /v1/audit',
-    summary: 'List the recent changes and refusals of all responding nodes; needs no quorum',
+    summary: 'List the recent changes and refusals of all responding nodes',
     role: 'admin',
     query: (z) =>
       z.strictObject({

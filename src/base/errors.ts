@@ -35,7 +35,7 @@ const CODES = {
   corrupt: { exit: 1, http: 500 },
   /** A disk or wire format is newer than this program. */
   'unsupported-version': { exit: 1, http: 500 },
-  /** A token is missing or wrong, or the peer is not a member. */
+  /** A token is missing or invalid, its role is insufficient, or the peer is not a member. */
   forbidden: { exit: 1, http: 403 },
   /** This node, or the node in question, was permanently removed from the cluster. */
   removed: { exit: 1, http: 403 },

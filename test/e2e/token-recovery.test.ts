@@ -48,8 +48,8 @@ requireTools(['root', 'mount', 'umount'])('a full store', () => {
     const [root, leaked] = [await createToken(cluster, 'root', 'admin'), await createToken(cluster, 'leaked', 'admin')];
     fillUp(join(store, 'filler'));
     const removal = await send('n2', root, 'DELETE /v1/tokens/leaked');
-    console.log(removal.text);
-    expect(removal.status).toBe(200);
+    // The store's reserve has space for the backup.
+    expect(removal).toMatchObject({ status: 200, json: { backedUp: true } });
     for (const node of cluster.names) expect((await send(node, leaked, 'GET /v1/cluster')).status).toBe(403);
     rmSync(join(store, 'filler'));
   });

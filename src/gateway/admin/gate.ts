@@ -122,8 +122,8 @@ export class Gate {
       await this.slots.acquire(principal, ended);
       onAbort(ended, this.options.protect(request));
     }
-    // A change would wait for a quorum, and could then take effect after its token was revoked.
-    await this.options.authenticator.catchUp(principal, role !== 'reader' && isChange(request));
+    // A node that is cut off must neither start a change nor disclose a secret for a token that was revoked meanwhile.
+    await this.options.authenticator.catchUp(principal, role !== 'reader');
     checkValid(principal, reply);
     this.endWithCredential(reply, principal, ended);
   }

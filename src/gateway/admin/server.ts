@@ -171,7 +171,6 @@ function sendError(thrown: unknown, request: FastifyRequest, reply: FastifyReply
       { err: thrown, method: request.method, url: redactTokens(request.url), requestId: request.id },
       'a request failed',
     );
-  if (error.httpStatus === 401) reply.header('www-authenticate', 'Bearer');
   if (error.httpStatus === 401) reply.headers({ 'www-authenticate': 'Bearer', connection: 'close' });
   const { code, message, hint } = error;
   const body = {

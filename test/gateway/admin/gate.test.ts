@@ -105,13 +105,17 @@ describe('a node without a quorum', () => {
     expect((await status).status).toBe(200);
   });
 
-  it('starts no change, because its token may have been revoked', async () => {
+  it.each([
+    ['POST', '/v1/volumes'],
+    ['GET', '/v1/cluster/backup'],
+    ['GET', '/v1/audit'],
+  ])('refuses %s %s, because the token may have been revoked', async (method, path) => {
     const { raft, clock, admin, caller } = await startNode();
     Object.assign(raft, { hasQuorum: false, leader: null });
-    const creation = caller('anna', 'admin').ask('POST', '/v1/volumes', DISK);
+    const response = caller('anna', 'admin').ask(method, path, method === 'POST' ? DISK : undefined);
     await waitFor(() => expect(raft.barriers).toBe(1));
     clock.advance(5000);
-    const { status, headers } = await creation;
+    const { status, headers } = await response;
     expect([status, headers['www-authenticate'], admin.calls]).toEqual([503, undefined, []]);
   });
 });

@@ -1,9 +1,11 @@
 /** Every route of the real HTTP server, with every kind of credential. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { FastifyInstance } from 'fastify';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { SESSION_OPERATIONS } from '../../../src/api/sessions.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { ROUTES } from '../../../src/gateway/admin/routes.ts';
 import { generateToken } from '../../../src/gateway/admin/token-format.ts';
@@ -51,6 +53,7 @@ const EXPECTED = {
     'POST /v1/imports',
     'POST /v1/imports/:name/finish',
     'POST /v1/jobs/:id/cancel',
+    'POST /v1/jobs/:id/progress',
     'POST /v1/scrub',
     'DELETE /v1/scrub',
     'POST /v1/snapshots/:name/clone',
@@ -193,3 +196,29 @@ it.each(['/unknown', '/v1/volumes/%E0%A4%A', '//healthz', '/healthz/../v1/tokens
     if (!path.startsWith('/assets')) expect(await statusOf('GET', path, undefined, {})).toBe(403);
   },
 );
+
+it('has every route and its role in docs/reference/routes.md', () => {
+  const summaries = new Map([
+    ...ROUTES.map(({ method, path, summary }) => [`${method} ${path}`, summary] as const),
+    ...Object.values(SESSION_OPERATIONS).map(({ route, summary }) => [route, summary] as const),
+    ['GET /', "The dashboard's page"],
+    ['GET /assets/*', "The dashboard's scripts and styles"],
+    ['GET /healthz', 'Liveness probe'],
+    ['GET /readyz', 'Readiness probe'],
+    ['GET /metrics', 'Metrics for Prometheus'],
+    ['GET /v1/openapi.json', 'The OpenAPI document'],
+  ]);
+  const sections = Object.entries(EXPECTED).flatMap(([access, routes]) => [
+    `\n## ${access === 'public' ? 'Without a token' : `Role ${access}`}\n\n| Route | Purpose |\n|---|---|`,
+    ...routes.map((route) => `| \`${route}\` | ${summaries.get(route)} |`),
+  ]);
+  const text = [
+    '# Routes and roles\n',
+    'Each [role](../guides/security.md#tokens-and-roles) includes the ones before it. `HEAD` needs the role of `GET`.',
+    'Some [parameters](../guides/security.md#operators-and-tenants) of volume operations need the role admin.',
+    ...sections,
+  ].join('\n');
+  // To regenerate the document: UPDATE_DOCS=1 npm test -- admin/roles
+  if (process.env['UPDATE_DOCS']) writeFileSync('docs/reference/routes.md', `${text}\n`);
+  expect(readFileSync('docs/reference/routes.md', 'utf8')).toBe(`${text}\n`);
+});
