@@ -4,10 +4,9 @@ import { OPERATIONS, type OperationId } from '../../api/admin.ts';
 import type { Operation } from '../../api/operation.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
-export type Route = ReturnType<typeof createRoute>;
+export type Route = ReturnType<typeof createRoute<OperationId>>;
 
-function createRoute(id: OperationId) {
-  const operation: Operation = OPERATIONS[id];
+export function createRoute<Id extends string>(id: Id, operation: Operation) {
   const { route, summary, role = 'admin', kind = 'request', status = 200, ...schemas } = operation;
   const [method, path] = route.split(' ') as [string, string];
   const params = schemas.params?.(z) ?? z.strictObject({});
@@ -16,7 +15,7 @@ function createRoute(id: OperationId) {
   return { id, method, path, summary, role, kind, status, params, query, body, response: schemas.response(z) };
 }
 
-export const ROUTES = (Object.keys(OPERATIONS) as OperationId[]).map(createRoute);
+export const ROUTES = (Object.keys(OPERATIONS) as OperationId[]).map((id) => createRoute(id, OPERATIONS[id]));
 
 /** Returns the input of the route's handler, or throws `invalid-argument`. */
 export function parseInput(route: Route, request: { params: unknown; query: unknown; body: unknown }): object {

@@ -220,7 +220,8 @@ describe('probes, metrics and the OpenAPI document', () => {
     const operations = Object.entries<object>(json.paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
     );
-    expect(operations).toHaveLength(Object.keys(OPERATIONS).length);
+    // The others are the two probes, the metrics, the document itself, and the start and end of a session.
+    expect(operations).toHaveLength(Object.keys(OPERATIONS).length + 6);
     expect(operations).toContain('POST /v1/imports/{name}/finish');
     const create = json.paths['/v1/volumes'].post;
     expect(create.requestBody.required).toBe(true);
