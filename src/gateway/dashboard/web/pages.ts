@@ -1,9 +1,11 @@
 /** The pages of the dashboard, in the order of the navigation. */
+
 import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
 import { AccountsPage } from './pages/accounts/list.ts';
 import { EventsPage } from './pages/events.ts';
+import { JobsPage } from './pages/jobs.ts';
 import { NodesPage } from './pages/nodes/page.ts';
 import { OverviewPage } from './pages/overview.ts';
 import { SpacePage } from './pages/space.ts';
@@ -28,6 +30,7 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/volumes/:id', view: VolumePage },
   { path: '/volumes/:id/family', view: FamilyPage },
   { path: '/nodes', view: NodesPage, link: { text: 'Nodes', icon: 'node' } },
+  { path: '/jobs', view: JobsPage, link: { text: 'Jobs', icon: 'job' } },
   { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
   { path: '/space', view: SpacePage, link: { text: 'Space', icon: 'space' } },
   { path: '/accounts', view: AccountsPage, link: { text: 'Accounts', icon: 'account' } },

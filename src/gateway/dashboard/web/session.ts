@@ -35,7 +35,11 @@ function parseSession(text: string | null): Session | null {
 
 /** Returns true if the session's role may call the operation. The node checks again. */
 export function can(id: OperationId): boolean {
-  return session.value !== null && ROLES.indexOf(session.value.role) >= ROLES.indexOf(OPERATIONS[id].role);
+  return hasRole(OPERATIONS[id].role);
+}
+
+export function hasRole(required: Role): boolean {
+  return session.value !== null && ROLES.indexOf(session.value.role) >= ROLES.indexOf(required);
 }
 
 export function sessionHeaders(secret: string): Record<string, string> {

@@ -1,10 +1,12 @@
 /** What happens now, and what happened last. */
+
 import { nowMs } from '../../clock.ts';
 import { formatList, plainText, plural } from '../../format.ts';
 import { connection, events, jobs } from '../../stream.ts';
-import { Badge, Button, Card, html, Icon, Loading, Meter, Name, Time } from '../../ui.ts';
-import type { EventView, JobView } from '../../views.ts';
+import { Badge, Button, Card, html, Icon, Loading, Name, Time } from '../../ui.ts';
+import type { EventView } from '../../views.ts';
 import { tick } from '../../visibility.ts';
+import { JobSummary } from '../jobs/parts.ts';
 
 const MAX_JOBS = 4;
 const MAX_MOVES = 3;
@@ -35,11 +37,6 @@ export function Activity() {
       ${notes.length > 0 && html`<li class="muted">${notes.join(' ')}</li>`}
     </ul>
   <//>`;
-}
-
-function JobSummary({ job: { kind, target, progress } }: { job: JobView }) {
-  return html`<p>${kind} <${Name} text=${target ?? ''} /></p>
-    <${Meter} progress label=${kind} value=${progress?.done ?? 0} max=${progress?.total ?? null} />`;
 }
 
 function Move({ event: { type, time, volumes, nodes } }: { event: EventView }) {

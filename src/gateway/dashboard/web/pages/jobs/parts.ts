@@ -1,0 +1,79 @@
+/** The name, state, progress and cancellation of a job, for the jobs page and the overview. */
+import { api } from '../../api.ts';
+import { formatBytes, formatCount, formatPercent } from '../../format.ts';
+import { can, hasRole } from '../../session.ts';
+import { Button, confirmAction, describeError, html, Meter, Name, Status, toast } from '../../ui.ts';
+import type { JobView } from '../../views.ts';
+
+/** The title of each kind, and what its cancellation leaves behind. */
+const KINDS = new Map<string, readonly [string, string]>([
+  ['check', ['Check', 'A check changes nothing.']],
+  ['hash', ['Hash', 'The snapshot is not changed.']],
+  ['clone', ['Clone', 'No volume is created. Garbage collection frees what was unpacked so far.']],
+  ['objects-check', ['Object index check', 'A check changes nothing.']],
+  ['objects-repair', ['Object index repair', 'The index stays as it is.']],
+  ['drain', ['Drain', 'Volumes that have moved stay on their new nodes, and the others stay here.']],
+  ['import', ['Import', 'The incomplete volume is removed, and the import command fails.']],
+  ['export', ['Export', 'The volume is not changed, and the export command fails.']],
+  ['gc', ['Garbage collection', 'The next cycle reclaims the remaining space.']],
+  ['scrub', ['Scrub', 'The next scrub starts from the beginning.']],
+  ['usage', ['Space measurement', 'A measurement changes nothing.']],
+]);
+
+export const kindTitle = ({ kind }: JobView) => KINDS.get(kind)?.[0] ?? kind;
+
+export const jobTitle = (job: JobView) => (job.target === null ? kindTitle(job) : `${kindTitle(job)} of ${job.target}`);
+
+export function JobState({ job: { state, ok, cancelledBy } }: { job: JobView }) {
+  if (state === 'running') return html`<${Status} tone="info">${cancelledBy === null ? 'Running' : 'Cancelling'}<//>`;
+  if (state === 'failed') return html`<${Status} tone="danger">Failed<//>`;
+  if (state === 'cancelled') return html`<${Status} tone="neutral">Cancelled<//>`;
+  return ok === false ? html`<${Status} tone="warning">Found damage<//>` : html`<${Status} tone="good">Done<//>`;
+}
+
+export function progressText({ progress }: JobView): string {
+  if (progress === null) return 'Starting';
+  const { done, total, unit, phase } = progress;
+  const amount = (value: number) => (unit === 'bytes' ? formatBytes(value) : `${formatCount(value)} ${unit}`);
+  const count = total ? `${formatPercent(done / total)} of ${amount(total)}` : amount(done);
+  return phase === undefined ? count : `${count}, ${phase}`;
+}
+
+export function JobProgress({ job }: { job: JobView }) {
+  const { progress, cancelledBy } = job;
+  return html`<div>
+    <${Meter} progress label=${jobTitle(job)} value=${progress?.done ?? 0} max=${progress?.total || null} />
+    <span class="muted small nowrap">${cancelledBy === null ? progressText(job) : 'Cancelling…'}</span>
+  </div>`;
+}
+
+export const mayCancel = (job: JobView) => job.cancellable && can('cancelJob') && hasRole(job.role);
+
+export function CancelButton({ job }: { job: JobView }) {
+  if (!mayCancel(job)) return null;
+  return html`<${Button} small label="Cancel ${jobTitle(job)}" onClick=${() => confirmCancellation(job)}>Cancel<//>`;
+}
+
+export function confirmCancellation(job: JobView): void {
+  const consequence = KINDS.get(job.kind)?.[1] ?? 'The job stops at its next safe point.';
+  confirmAction({
+    title: 'Stop this job?',
+    body: html`<p><strong><${Name} wrap text=${jobTitle(job)} /></strong></p><p>${consequence}</p>`,
+    action: 'Stop job',
+    danger: true,
+    async run() {
+      const { state, error } = await api('cancelJob', { id: job.id });
+      if (state === 'cancelled') toast(`Cancelled: ${jobTitle(job)}.`);
+      else if (state === 'running') toast('The job stops at its next safe point.', 'info');
+      else if (state === 'done') toast('The job was done before it could be cancelled.', 'warning');
+      else toast(`The job has failed. ${describeError(error)}`, 'warning');
+    },
+  });
+}
+
+export function JobSummary({ job }: { job: JobView }) {
+  return html`<div class="row spread nowrap">
+      <${Name} text=${jobTitle(job)} href="#/jobs" /><${CancelButton} job=${job} />
+    </div>
+    <${JobProgress} job=${job} />`;
+}
