@@ -82,6 +82,7 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
       plainLabels.length === 0 ? 'None' : plainLabels.map((line) => html`<div>${filterLink('label', line)}</div>`),
     ],
     ['Created', html`<${Time} value=${volume.createdAt} exact />`],
+    ['Size', `${formatCount(volume.size)} bytes`],
     ['Block size', formatBytes(volume.blockSize)],
     ['Id', id],
   ];
@@ -104,7 +105,7 @@ export function SpaceCard({ volume: { id, kind, size, allocatedBytes } }: { volu
   };
   const text = isMeasuring.value ? 'Measuring…' : usage.value ? 'Measure again' : 'Measure';
   const items = [
-    ['Size', formatBytes(size), `${formatCount(size)} bytes`],
+    ['Size', formatBytes(size), 'as clients see it'],
     ['Allocated', formatBytes(allocatedBytes === null ? null : Math.min(allocatedBytes, size)), 'in whole blocks'],
     ['Exclusive', formatBytes(usage.value?.exclusiveBytes), 'a removal frees it'],
     ['Shared', formatBytes(usage.value?.sharedBytes), 'others use it too'],

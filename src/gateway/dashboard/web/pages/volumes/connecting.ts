@@ -10,7 +10,7 @@ import { isSnippetName, shellWord } from './texts.ts';
 const USES = {
   qemu: ['QEMU', 'QEMU options', 'Add these options on the host of the node. QEMU reconnects if the node restarts.'],
   libvirt: ['libvirt', 'libvirt disk', "Add this to the devices of a domain on the node's host."],
-  uri: ['NBD URI', 'NBD URI', "For nbdcopy, qemu-img and other NBD clients on the node's host."],
+  uri: ['URI', 'NBD URI', "For nbdcopy, qemu-img and other NBD clients on the node's host."],
   map: ['Device', 'map command', 'Run this as root on any host of the cluster. Add --mount DIR to mount it too.'],
   export: ['Export', 'export command', 'Run this on any host of the cluster. The image is crash-consistent.'],
 } as const;

@@ -10,6 +10,9 @@ import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 export async function removeVolume({ id }: Target): Promise<void> {
   const [volume, { clones, members }] = await Promise.all([fetchInfo(id), fetchFamily(id, 1)]);
   const { kind, clients, attached } = volume;
+  // The removal would fail, and only after it has disconnected the clients.
+  if (volume.hold.mode === 'locked')
+    throw new ApiError('in-use', `volume '${volume.name}' is locked by ${volume.hold.holder}`, 'break the lock first');
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
   const addresses = attached.length > 0 ? ` (${formatList(attached.map(({ address }) => address))})` : '';
   const remove = async () => {
@@ -39,11 +42,12 @@ export interface RevertPoint {
   createdAt: string;
 }
 
-/** The first snapshot is proposed. */
+/** Of several snapshots none is preselected, so that a repeated Enter key destroys nothing. */
 export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readonly RevertPoint[]): Promise<void> {
   const volume = await fetchInfo(id);
+  const only = snapshots.length === 1 ? snapshots[0] : undefined;
   const submit = async (values: FormValues) => {
-    const snapshot = snapshots.find((each) => each.id === values['snapshot'])!;
+    const snapshot = only ?? snapshots.find((each) => each.id === values['snapshot'])!;
     await api('revertVolume', { name: await addressOf(volume), body: { snapshot: await addressOf(snapshot) } });
     toast(`Reverted ${volume.name} to ${snapshot.name}.`);
   };
@@ -54,7 +58,11 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
       it had then. To keep those writes, take another snapshot first.
     </p>
     ${volume.clients > 0 && html`<p>It has ${plural(volume.clients, 'client')}. Stop them first, or the revert fails.</p>`}
-    <${Field} name="snapshot" label="Snapshot" options=${options} initial=${snapshots[0]?.id} required />
+    ${
+      only
+        ? html`<p>The snapshot is ${strongName(only)}, taken at ${formatDateTime(only.createdAt)}.</p>`
+        : html`<${Field} name="snapshot" label="Snapshot" options=${[['', 'Choose a snapshot'], ...options]} required />`
+    }
   <//>`);
 }
 

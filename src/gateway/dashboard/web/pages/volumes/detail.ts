@@ -112,7 +112,7 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
   const button = (text: string, action: (volume: VolumeInfoView) => void, kind?: 'primary') =>
     html`<${Button} kind=${kind} onClick=${() => action(volume)}>${text}<//>`;
   return [
-    isVolume && can('snapshotVolume') && button('Take snapshot', takeSnapshot, 'primary'),
+    isVolume && can('snapshotVolume') && button('Snapshot', takeSnapshot, 'primary'),
     isVolume && can('resizeVolume') && button('Resize', resizeVolume),
     isVolume && can('migrateVolume') && button('Migrate', migrateVolume),
     !isVolume && can('cloneSnapshot') && button('Clone', cloneSnapshot, 'primary'),

@@ -39,10 +39,7 @@ function Tree({ family }: { family: FamilyView }) {
     // A member whose children are all omitted is the center of its own page.
     const isReachable = children.length === 0 && member.kind !== 'removed';
     const target = isReachable ? familyLink(member.id) : listLink({ origin: `id:${member.id}` });
-    return item(memberLine(member, member.id === family.id), [
-      ...children.map(branch),
-      hidden > 0 && more(hidden, target),
-    ]);
+    return item(memberLine(member, family), [...children.map(branch), hidden > 0 && more(hidden, target)]);
   };
   const first = byParent.get(null) ?? [];
   let top: View[] = first.map(branch);
@@ -70,11 +67,11 @@ function more(count: number, href: string): View {
   return item(html`<a href=${href}>${formatCount(count)} more</a>`, []);
 }
 
-function memberLine({ id, name, kind, size, owner, createdAt, parentId }: FamilyMember, isOwn: boolean): View {
-  if (kind === 'removed') return html`<span class="muted"><${Icon} name="remove" /> Removed (id ${id})</span>`;
-  const role = kind === 'snapshot' ? 'Snapshot' : parentId === null ? 'Volume' : 'Clone';
+function memberLine({ id, name, kind, size, owner, createdAt, parentId }: FamilyMember, family: FamilyView): View {
+  if (kind === 'removed') return html`<${Icon} name="remove" /><span class="muted">Removed (id ${id})</span>`;
+  const role = kind === 'snapshot' ? 'Snapshot' : parentId === null && family.image === null ? 'Volume' : 'Clone';
   return html`<${Icon} name=${kind} /><${Name} text=${name} href=${volumeLink(id)} />
-    ${isOwn && html`<${Badge} tone="info">This ${kind}<//>`}
+    ${id === family.id && html`<${Badge} tone="info">This ${kind}<//>`}
     <span class="muted small member-facts">
       ${role} · ${formatBytes(size)}${owner && ` · on ${owner}`} · <${Time} value=${createdAt} />
     </span>`;

@@ -144,8 +144,8 @@ function columnsWith(statistics: Statistics | undefined): Column<Row>[] {
       hide: 'narrow',
       cell: ({ id }) => html`<${ClientsCell} id=${id} counted=${statistics?.get(id)?.clients} />`,
     },
-    { header: 'IOPS', kind: 'number', cell: ({ id }) => html`<${IopsCell} id=${id} />` },
     { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => html`<${LatencyCell} id=${id} />` },
+    { header: 'IOPS', kind: 'number', cell: ({ id }) => html`<${IopsCell} id=${id} />` },
   ];
 }
 
@@ -158,7 +158,7 @@ function nameCell({ id, name, kind, states }: Row) {
 
 function labelsCell({ labels }: Row) {
   const text = plainText(labelLines(labels).join(', ').replaceAll('archipelago/', ''));
-  return text && html`<span class="muted small"><${Name} text=${text} /></span>`;
+  return text && html`<span class="muted small row-labels"><${Name} text=${text} /></span>`;
 }
 
 function SelectionBar({ rows, selection }: { rows: readonly Row[]; selection: Selection }) {
@@ -169,7 +169,7 @@ function SelectionBar({ rows, selection }: { rows: readonly Row[]; selection: Se
     html`<${Button} small kind=${text === 'Remove' ? 'danger' : undefined} disabled=${!isEnabled}
       onClick=${() => (only ? one(only) : all(selected))}>${text}<//>`;
   return html`<div class="toolbar selection-bar" role="group" aria-label="Actions on the selection">
-    <span class="grow nowrap ${selected.length === 0 ? 'muted' : ''}" role="status">
+    <span class="selection-count ${selected.length === 0 ? 'muted' : ''}" role="status">
       ${selected.length === 0 ? 'None' : selected.length} selected
     </span>
     <div class="row">

@@ -1,0 +1,37 @@
+/** The texts of the volume forms and snippets, compared with the CLI's parser and a real shell. */
+import { execFileSync } from 'node:child_process';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import {
+  exactSize,
+  labelChanges,
+  labelLines,
+  parseLabels,
+  shellWord,
+} from '../../../src/gateway/dashboard/web/pages/volumes/texts.ts';
+import { parseSize } from '../../../src/terminal/sizes.ts';
+
+test('a size in a form is exact, so that submitting it unchanged resizes nothing', () => {
+  const sizes = [512, 1024, 1536, 10 * 2 ** 30, 10 * 2 ** 30 + 512, 2 ** 52];
+  expect(sizes.map(exactSize)).toEqual(['512', '1K', '1536', '10G', '10737418752', '4P']);
+  expect(sizes.map((size) => parseSize(exactSize(size), 'size'))).toEqual(sizes);
+});
+
+test('editing labels changes only the edited ones', () => {
+  const before = { a: ' x=y- ', constructor: '007', empty: '', separator: 'a\u2028b' };
+  const text = labelLines(before).join('\n');
+  expect(labelChanges(before, text)).toEqual({});
+  expect(labelChanges(before, `${text.replace('constructor=007', '')}\r\n toString =1\n`)).toEqual({
+    constructor: null,
+    toString: '1',
+  });
+  expect(parseLabels('a-\nb=c-')).toEqual({ a: null, b: 'c-' });
+  for (const line of ['a', '=a', '-', '=a-']) expect(() => parseLabels(line)).toThrow('KEY=VALUE');
+});
+
+test('a shell reads a quoted name as that one word', () => {
+  const name = fc.string({ unit: fc.constantFrom(...`a-=~#*?!$\`"'\\ ;&|<>(){}[]😀`), minLength: 1, maxLength: 5 });
+  const names = fc.sample(name, { seed: 1, numRuns: 500 });
+  const printed = execFileSync('sh', ['-c', `printf '%s\\n' ${names.map(shellWord).join(' ')}`], { encoding: 'utf8' });
+  expect(printed.split('\n').slice(0, -1)).toEqual(names);
+});
