@@ -2,7 +2,7 @@
 import { computed } from '@preact/signals';
 import { api } from '../api.ts';
 import { useResource } from '../resource.ts';
-import { connection, load, loadHistory } from '../stream.ts';
+import { cluster, connection, load, loadHistory } from '../stream.ts';
 import { Badge, html, LoadCharts, Page } from '../ui.ts';
 import { Activity, RecentEvents } from './overview/activity.ts';
 import { FirstSteps } from './overview/first-steps.ts';
@@ -20,6 +20,9 @@ const CONNECTION_BADGES = {
   cut: ['neutral', 'Not live'],
 } as const;
 
+/** All nodes report that they have no client. */
+const isUnused = computed(() => cluster.value?.nodes.every(({ clients }) => clients?.attached === 0) === true);
+
 export function OverviewPage() {
   const summary = useResource((signal) => api('clusterSummary', {}, signal), [], {
     refreshOn: ({ type }) => SUMMARY_EVENTS.test(type),
@@ -29,22 +32,22 @@ export function OverviewPage() {
     everyMs: SCRUB_INTERVAL_MS,
   });
   const [tone, state] = CONNECTION_BADGES[connection.value];
-  const isNew = summary.data?.volumes === 0 && summary.data.snapshots === 0;
+  // `archipelago up` creates one volume.
+  const isNew = summary.data !== undefined && summary.data.volumes + summary.data.snapshots <= 1 && isUnused.value;
   return html`<${Page} title="Overview" badges=${html`<${Badge} tone=${tone}>${state}<//>`}>
     <div class="overview">
       <${Health} summary=${summary} scrub=${scrub} />
       <${Capacity} summary=${summary.data} />
     </div>
-    ${isNew ? html`<${FirstSteps} />` : html`<${Charts} />`}
+    ${isNew && html`<${FirstSteps} />`}
+    <${Charts} />
     <div class="overview">
-      <div class="overview-column">${!isNew && html`<${BusiestVolumes} />`}<${Nodes} /></div>
+      <div class="overview-column"><${BusiestVolumes} /><${Nodes} /></div>
       <div class="overview-column"><${Activity} /><${RecentEvents} /></div>
     </div>
   <//>`;
 }
 
-const isLoadStale = computed(() => load.value === null);
-
 function Charts() {
-  return html`<${LoadCharts} samples=${loadHistory.value} stale=${isLoadStale.value} />`;
+  return html`<${LoadCharts} samples=${loadHistory.value} stale=${load.value === null} />`;
 }
