@@ -1,7 +1,7 @@
 /** Collects statistics of client I/O and store latency in this process, without allocating per request. */
 import { type Clock, type ErrorCode, type TimingStatistics, Timings } from '../base/index.ts';
 import type { IoKind, VolumeIo } from './device.ts';
-import type { VolumeCounters } from './load/counters.ts';
+import { MAX_MICROSECONDS, type VolumeCounters } from './load/counters.ts';
 
 /** Indexed by I/O kind. */
 export const IO_NAMES = ['read', 'write', 'flush', 'zero'] as const;
@@ -84,7 +84,7 @@ export class IoMeter {
     io.meter = null;
     if (code === null) {
       this.bytes[kind]! += io.length;
-      io.counters!.succeeded(kind, io.length, elapsedMs);
+      io.counters!.succeeded(kind, io.length, Math.min(elapsedMs * 1000 + 0.5, MAX_MICROSECONDS) | 0);
     } else if (!io.isAbandoned()) this.failed(io, kind, code);
   }
 

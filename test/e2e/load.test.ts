@@ -1,8 +1,10 @@
 /** The load of real nodes, compared with fio's own figures: `/v1/load`, the metrics per volume, and `top`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { LoadView } from '../../src/api/admin.ts';
+import { nodePaths } from '../../src/node/local/layout.ts';
 import { quoted } from '../../src/terminal/text.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
@@ -176,5 +178,19 @@ requireTools(['fio', 'qemu-io', 'promtool', 'script'])('the load of a cluster', 
       return String(sample.missing) === 'n2,n3' && sample;
     });
     expect(view.nodes).toMatchObject([{ name: 'n1' }]);
+  });
+
+  it('starts from zero on a restarted node, which obeys `metrics.maxVolumes`', async () => {
+    appendFileSync(nodePaths(cluster().directory, 'n2').config, '\n[metrics]\nmaxVolumes = 0\n');
+    await cluster().start('n2');
+    await cluster().ready('n2');
+    const view = await eventually('n2 reports again', async () => {
+      const sample = await load();
+      return sample.nodes.length === 2 && sample;
+    });
+    expect(view.total).toMatchObject({ readIops: 0, readBytesPerSecond: 0, p99Ms: null });
+    await qemuIo(cluster().uri('snap', 'n2'), 'read 0 64k');
+    const text = await cluster().admin('n2').metrics();
+    expect([sum(text, 'bytes_total{volume="/other"'), sum(text, 'bytes_total')]).toEqual([65_536, 65_536]);
   });
 });

@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { Prng, type VolumeId } from '../../src/base/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../src/volume/device.ts';
-import { bucketStartMs, latencyBucket, requestsIn, type VolumeCounters } from '../../src/volume/load/counters.ts';
+import {
+  bucketStartMs,
+  latencyBucket,
+  MAX_MICROSECONDS,
+  requestsIn,
+  type VolumeCounters,
+} from '../../src/volume/load/counters.ts';
 import { LoadSum } from '../../src/volume/load/rates.ts';
 import { MAX_DETACHED, VolumeLoads } from '../../src/volume/load/volume-loads.ts';
 import type { LoadQuery, LoadReport } from '../../src/volume/load/windows.ts';
@@ -22,19 +28,19 @@ function setUp() {
 }
 
 function complete(counters: VolumeCounters, count: number, kind = IO_READ, bytes = 4096, elapsedMs = 1): void {
-  for (let done = 0; done < count; done++) counters.succeeded(kind, bytes, elapsedMs);
+  for (let done = 0; done < count; done++) counters.succeeded(kind, bytes, elapsedMs * 1000);
 }
 
 const ratesOf = ({ total, intervalMs }: LoadReport) => new LoadSum().add(total, intervalMs).rates();
 
 it('puts each latency into a bucket that contains it and is at most a quarter wide', () => {
-  for (let elapsedMs = 0.0041; elapsedMs < 1_000_000; elapsedMs *= 1.07) {
-    const bucket = latencyBucket(elapsedMs);
+  for (let microseconds = 4; microseconds < MAX_MICROSECONDS; microseconds = Math.ceil(microseconds * 1.07)) {
+    const [bucket, elapsedMs] = [latencyBucket(microseconds), microseconds / 1000];
     expect(bucketStartMs(bucket)).toBeLessThanOrEqual(elapsedMs);
     expect(bucketStartMs(bucket + 1)).toBeGreaterThan(elapsedMs);
     expect(bucketStartMs(bucket + 1) / bucketStartMs(bucket)).toBeLessThan(1.2501);
   }
-  expect([latencyBucket(0), latencyBucket(86_400_000)]).toEqual([0, setUp().attach(1).latencies.length - 1]);
+  expect([latencyBucket(0), latencyBucket(MAX_MICROSECONDS)]).toEqual([0, setUp().attach(1).latencies.length - 1]);
 });
 
 describe('load windows', () => {

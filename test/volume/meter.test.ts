@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { type ArchipelagoError, TIMING_BOUNDS_MS, type VolumeId } from '../../src/base/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
-import { VolumeCounters } from '../../src/volume/load/counters.ts';
+import { FAILED, VolumeCounters } from '../../src/volume/load/counters.ts';
+import { LoadSum } from '../../src/volume/load/rates.ts';
 import { FAILURES, IoMeter } from '../../src/volume/meter.ts';
 
 class TestIo extends VolumeIo {
@@ -22,9 +23,11 @@ class TestIo extends VolumeIo {
   }
 }
 
-function begin(meter: IoMeter, kind: IoKind = IO_READ, length = 4096): TestIo {
+const newCounters = () => new VolumeCounters(1 as VolumeId);
+
+function begin(meter: IoMeter, kind: IoKind = IO_READ, length = 4096, counters = newCounters()): TestIo {
   const io = new TestIo(kind, length);
-  meter.began(io, new VolumeCounters(1 as VolumeId));
+  meter.began(io, counters);
   return io;
 }
 
@@ -56,6 +59,22 @@ it('counts failures, but not rejected or abandoned requests', () => {
   const { failures, bytes } = meter.statistics();
   expect(failures[IO_READ]).toEqual(FAILURES.map((code) => (code === 'io-error' ? 1 : 0)));
   expect(bytes[IO_READ]).toBe(0);
+});
+
+it('counts a request for its volume once, even if it is resubmitted after a failure', () => {
+  const clock = new ManualClock();
+  const meter = new IoMeter(clock);
+  const counters = newCounters();
+  const write = begin(meter, IO_WRITE, 8192, counters);
+  meter.ended(begin(meter, IO_WRITE), null);
+  meter.ended(write, 'no-space');
+  meter.began(write, counters);
+  write.kind = IO_ZERO;
+  clock.advance(2.5);
+  meter.ended(write, null);
+  const rates = new LoadSum().add({ totals: [...counters.totals], latencies: [] }).rates();
+  expect(rates).toMatchObject({ writeIops: 1, otherIops: 0, writeBytesPerSecond: 8192, writeLatencyMs: 2.5 });
+  expect(counters.totals[FAILED]).toBe(1);
 });
 
 it('reports the oldest of any number of requests in flight', () => {

@@ -83,7 +83,8 @@ export function loadLines(view: LoadView, order: Order, size = UNLIMITED): Scree
 }
 
 function missingText(nodes: readonly string[]): string {
-  return `No report from ${nodes.join(', ')}: the I/O of ${nodes.length === 1 ? 'its' : 'their'} clients is not counted.`;
+  const whose = nodes.length === 1 ? 'its' : 'their';
+  return `No report from ${nodes.join(', ')}: the I/O of ${whose} clients is not counted.`;
 }
 
 /** Drops columns, never those of the sort order, until the names have enough space. */

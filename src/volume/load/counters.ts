@@ -9,12 +9,12 @@ export const ELAPSED_MS = 8;
 export const FAILED = 12;
 export const TOTALS = 13;
 
-/** Latency buckets divide each power of two of microseconds into four. Latencies above 18 minutes share the last. */
+/** Latency buckets divide each power of two of microseconds into four. */
 const BUCKETS = 116;
-const MAX_MICROSECONDS = 2 ** 30 - 1;
+/** About 18 minutes. A longer latency counts as this one. */
+export const MAX_MICROSECONDS = 2 ** 30 - 1;
 
-export function latencyBucket(elapsedMs: number): number {
-  const microseconds = Math.min(elapsedMs * 1000, MAX_MICROSECONDS) | 0;
+export function latencyBucket(microseconds: number): number {
   if (microseconds < 4) return microseconds;
   const shift = 29 - Math.clz32(microseconds);
   return 4 * shift + (microseconds >> shift);
@@ -45,13 +45,16 @@ export class VolumeCounters {
     this.id = id;
   }
 
-  /** Only successful requests count, so that a request that is resubmitted after a failure counts once. */
-  succeeded(kind: number, bytes: number, elapsedMs: number): void {
+  /**
+   * Only successful requests count, so that a request that is resubmitted after a failure counts once. The latency must
+   * be an integer: V8 allocates a fractional argument on the heap.
+   */
+  succeeded(kind: number, bytes: number, microseconds: number): void {
     const { totals } = this;
     totals[REQUESTS + kind]!++;
     totals[BYTES + kind]! += bytes;
-    totals[ELAPSED_MS + kind]! += elapsedMs;
-    if (kind <= IO_WRITE) this.latencies[latencyBucket(elapsedMs)]!++;
+    totals[ELAPSED_MS + kind]! += microseconds / 1000;
+    if (kind <= IO_WRITE) this.latencies[latencyBucket(microseconds)]!++;
   }
 
   failed(): void {

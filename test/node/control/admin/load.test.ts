@@ -33,7 +33,7 @@ function setUp() {
     load: (limit = 50) => handlers.clusterLoad({ query: { limit, sort: 'iops' } }),
     write(node: string, id: VolumeId, count: number, elapsedMs = 1) {
       const counters = (nodes.get(node) as VolumeLoads).attach(id);
-      for (let done = 0; done < count; done++) counters.succeeded(IO_WRITE, 512, elapsedMs);
+      for (let done = 0; done < count; done++) counters.succeeded(IO_WRITE, 512, elapsedMs * 1000);
     },
     /** Runs `work` during the second that the pending requests wait for. */
     async during(work: () => void) {
