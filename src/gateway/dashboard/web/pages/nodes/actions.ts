@@ -8,7 +8,8 @@ export function confirmDrain({ name, volumes }: NodeView): void {
   confirmAction({
     title: `Drain ${name}?`,
     body: html`<p>
-        ${name} owns ${plural(volumes, 'volume')}. It hands those with clients over to other nodes, and releases the rest.
+        ${name} owns ${plural(volumes, 'volume')}. It hands those with clients over to other nodes,
+        and releases the rest.
       </p>
       <p>Its clients stay attached. A client that starts to write through it later can move a volume back.</p>`,
     action: 'Drain',

@@ -7,6 +7,7 @@ import {
   Button,
   Card,
   type Column,
+  CopyButton,
   Dialog,
   Empty,
   Field,
@@ -49,7 +50,8 @@ export function showInvite(): void {
 function showToken({ token, expiresAt }: InvitationView): void {
   showDialog(html`<${Dialog} title="Join the new node" wide>
     <p>The token is shown only now. It is valid for one use, until <${Time} value=${expiresAt} exact />.</p>
-    <${Snippet} caption label="Token" text=${token} />
+    <${Field} label="Token" rows="3" readonly value=${token} />
+    <div class="row"><${CopyButton} label="token" text=${token} /></div>
     <p>Save it as the file <code>token</code> on the new host. Run this there, with the node's name and address:</p>
     <${Snippet} label="Join command" text="archipelago cluster join - --name NAME --listen ADDRESS < token" />
   <//>`);
@@ -68,7 +70,7 @@ export function Invitations() {
   };
   const columns: Column<OpenInvitation>[] = [
     { header: 'Invitation', kind: 'main', cell: ({ id }) => html`<span class="mono">${id}</span>` },
-    { header: 'Expires', cell: ({ expiresAt }) => html`<${Time} value=${expiresAt} />` },
+    { header: 'Expires', kind: 'text', cell: ({ expiresAt }) => html`<${Time} value=${expiresAt} />` },
     {
       header: 'Actions',
       kind: 'actions',

@@ -26,15 +26,13 @@ function summarize({ nodes, leader, term, quorum, level }: ClusterView): string 
   if (connection.value !== 'live') return `${plural(nodes.length, 'node')}, as last reported.`;
   const up = nodes.filter((node) => node.up).length;
   const count = `${formatCount(up)} of ${plural(nodes.length, 'node')} ${up === 1 ? 'is' : 'are'} up.`;
-  return `${count} ${quorum ? `The leader is ${leader}, in term ${term}.` : 'There is no leader.'} Feature level ${level}.`;
+  const leadership = quorum ? `The leader is ${leader}, in term ${term}.` : 'There is no leader.';
+  return `${count} ${leadership} Feature level ${level}.`;
 }
 
 function Advice({ view: { quorum, nodes, level, latestLevel } }: { view: ClusterView }) {
-  if (!quorum) {
-    return html`<${Notice} tone="danger">
-      Without a leader, client I/O and all changes wait. A majority of the voters must be up and connected to elect one.
-    <//>`;
-  }
+  // The frame reports the lack of a quorum.
+  if (!quorum) return null;
   const down = nodes.filter(({ up }) => !up).length;
   const isUniform = nodes.every(({ version }) => version === nodes[0]?.version);
   const finish =
