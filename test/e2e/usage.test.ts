@@ -3,13 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ceph } from '../../chaos/ceph/cluster.ts';
+import type { CephCluster } from '../../chaos/ceph/cluster.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../src/api/admin.ts';
 import { AdminClient } from '../../src/api/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
-import { sharedCeph } from './support/ceph.ts';
+import { osdStoredBytes, sharedCeph } from './support/ceph.ts';
 import { shareCluster } from './support/cluster.ts';
 import { objectAccount } from './support/object-account.ts';
 import { run, runToEnd } from './support/processes.ts';
@@ -25,26 +25,21 @@ describe('volume du', { timeout: 240_000 }, () => {
   const cluster = shareCluster({ nodes: 1 });
   let client: AdminClient;
   let api: AdminClient['request'];
-  beforeAll(() => {
+  let ceph: CephCluster | null;
+  let emptyBytes: number;
+  beforeAll(async () => {
     client = new AdminClient(cluster().node('n1').adminSocket, systemClock);
     api = client.request;
-  });
+    ceph = IS_ON_CEPH ? await sharedCeph() : null;
+    emptyBytes = await storeBytes();
+  }, 60_000);
 
   /** Asks du(1) or the OSD, which share no code with the scan. */
   async function storeBytes(): Promise<number> {
-    if (!IS_ON_CEPH) {
-      const folders = ['blocks', 'pages', 'volumes'].map((name) => join(cluster().directory, 'store', name));
-      const below = await run('du', ['--summarize', '--total', '--block-size=1', ...folders]);
-      return Number(/(\d+)\s+total/.exec(below)![1]);
-    }
-    const { confFile } = await sharedCeph();
-    const pools = JSON.parse(await ceph(confFile, 'osd', 'lspools', '-f', 'json')) as { poolnum: number }[];
-    let bytes = 0;
-    for (const { poolnum } of pools) {
-      const report = await ceph(confFile, 'tell', 'osd.0', 'dump_pool_statfs', String(poolnum), '-f', 'json');
-      bytes += (JSON.parse(report) as { data_stored: number }).data_stored;
-    }
-    return bytes;
+    if (ceph !== null) return osdStoredBytes(ceph);
+    const folders = ['blocks', 'pages', 'volumes'].map((name) => join(cluster().directory, 'store', name));
+    const below = await run('du', ['--summarize', '--total', '--block-size=1', ...folders]);
+    return Number(/(\d+)\s+total/.exec(below)![1]);
   }
 
   async function collect(now = false): Promise<void> {
@@ -217,7 +212,9 @@ describe('volume du', { timeout: 240_000 }, () => {
     const byLabel = await cluster().json<UsageTotalView[]>('volume', 'du', '--by', 'label:constructor');
     expect(byLabel.map(({ name }) => name)).toEqual([null, '007']);
     const store = await cluster().json<StoreUsageView>('volume', 'du', '--store');
-    expect(Math.abs(store.totalBytes - (await storeBytes()))).toBeLessThan(IS_ON_CEPH ? 256 * KIB : 32 * KIB);
+    expect(Math.abs(emptyBytes + store.totalBytes - (await storeBytes()))).toBeLessThan(
+      IS_ON_CEPH ? 256 * KIB : 32 * KIB,
+    );
     const { stdout } = await runToEnd(process.execPath, [
       ...[cluster().launcher, 'volume', 'du', '--socket', cluster().node('n1').adminSocket],
     ]);

@@ -8,6 +8,7 @@ import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
 import { type DeviceDirectory, IoMeter } from '../../volume/index.ts';
+import { journalBootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
 import { dieOnBugs, openLog } from '../log.ts';
@@ -120,9 +121,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
     takeovers,
-    // A write that a storage server has acknowledged is durable, whichever host wrote it. Without a server, all nodes
-    // of the store share one host.
-    bootId: hasServer(config) ? config.clusterId : bootId,
+    bootId: journalBootId(config, bootId),
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
@@ -139,11 +138,6 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
   running = { ...services, meter, peers, notices, statusRecord: record, mount, net, log, servers, kept };
   return { addresses: net.addresses, store: await store.status() };
-}
-
-/** Returns true if written data is stored on another host. */
-function hasServer({ store }: NodeConfig): boolean {
-  return store.kind === 'rados' || (store.kind === 'file' && store.sharedDirectory);
 }
 
 /** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */

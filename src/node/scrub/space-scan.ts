@@ -1,10 +1,10 @@
 /** The side of a space scan that runs in the scrub process. */
-import { readFile } from 'node:fs/promises';
 import { assert, type Clock } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { type RegistryState, type ScanProgress, scanSpace } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { Caller, ParametersOf } from '../../rpc/index.ts';
+import { bootId, journalBootId } from '../boot-id.ts';
 import { SCAN_BATCH, type ScanSummary, type ScrubParentMethods, type ScrubProcessMethods } from './methods.ts';
 
 /** A scan keeps sizes and owners, and so needs more memory than GC's set of ids. It has this multiple of that. */
@@ -27,7 +27,7 @@ export async function runSpaceScan(
   const { volumes, groups, ...summary } = await scanSpace({
     store,
     meter,
-    bootId: (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim(),
+    bootId: journalBootId(config, bootId()),
     clock,
     readRegistry: () => readRegistry(request),
     labelKeys,

@@ -32,6 +32,12 @@ function osdCommand({ confFile }: CephCluster, ...command: string[]): Promise<st
   return run('ceph', ['--conf', confFile, '--admin-daemon', socket, ...command]);
 }
 
+/** Returns the bytes that the first OSD stores, without holes. `ceph df` derives STORED from the same count. */
+export async function osdStoredBytes(ceph: CephCluster): Promise<number> {
+  const counters = await osdCommand(ceph, 'perf', 'dump', 'bluestore', 'bluestore_stored');
+  return (JSON.parse(counters) as { bluestore: { bluestore_stored: number } }).bluestore.bluestore_stored;
+}
+
 /** Returns the number of client operations that the first OSD has completed. */
 export async function osdOperations(ceph: CephCluster): Promise<number> {
   return (JSON.parse(await osdCommand(ceph, 'perf', 'dump', 'osd')) as { osd: { op: number } }).osd.op;
