@@ -2,9 +2,12 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { Clock, Timer } from '../../base/index.ts';
 import { printResult } from '../../terminal/output.ts';
 import type { Link } from '../dashboard/local-server.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
+
+const FOREGROUND_POLL_MS = 1000;
 
 export function addDashboardCommand(program: Command, session: CliSession): void {
   addLeaf<{ port?: number; open: boolean }>(program, session, {
@@ -30,7 +33,7 @@ export function addDashboardCommand(program: Command, session: CliSession): void
       const interrupted = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
       dashboard.announceLink();
       if (open && hasDesktop()) openBrowser(dashboard.createOpenerUrl());
-      const stopReading = onEnter(() => dashboard.announceLink());
+      const stopReading = onEnter(clock, () => dashboard.announceLink());
       await interrupted;
       stopReading();
       await dashboard.close();
@@ -69,10 +72,17 @@ function openBrowser(url: string): void {
 }
 
 /** Calls `action` for each line on standard input. Returns a function that stops reading. */
-function onEnter(action: () => void): () => void {
+function onEnter(clock: Clock, action: () => void): () => void {
   const { stdin } = process;
-  // The kernel stops a background job that reads its terminal, as after `archipelago dashboard &`.
-  const follow = () => void (stdin.isTTY && isBackgroundJob() ? stdin.pause() : stdin.resume());
+  let poll: Timer | null = null;
+  // The kernel stops a background job that reads its terminal, as after `archipelago dashboard &`. A running job gets
+  // no signal when it returns to the foreground.
+  const follow = () => {
+    poll?.cancel();
+    poll = stdin.isTTY && isBackgroundJob() ? clock.setTimer(FOREGROUND_POLL_MS, follow) : null;
+    if (poll === null) stdin.resume();
+    else stdin.pause();
+  };
   stdin.on('error', () => {
     // The dashboard works without input, as under nohup.
   });
@@ -81,6 +91,7 @@ function onEnter(action: () => void): () => void {
   follow();
   return () => {
     process.off('SIGCONT', follow);
+    poll?.cancel();
     stdin.destroy();
   };
 }

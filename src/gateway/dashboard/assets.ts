@@ -1,7 +1,6 @@
 /** Serves the page and its assets. They contain nothing about the cluster, and need no credential. */
-import { once } from 'node:events';
+import { fork } from 'node:child_process';
 import type { IncomingMessage } from 'node:http';
-import { Worker } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Bundle } from './bundle.ts';
 import type { SignInMethod } from './page.ts';
@@ -44,22 +43,27 @@ export async function findAsset(request: IncomingMessage, signInMethod: SignInMe
 export function loadBundle(signInMethod: SignInMethod): Promise<Bundle> {
   const bundle =
     bundles.get(signInMethod) ??
-    buildInThread(signInMethod).catch((error: unknown) => {
+    buildInChild(signInMethod).catch((error: Error | string) => {
       bundles.delete(signInMethod);
-      throw ArchipelagoError.from(error, "cannot read the dashboard's files");
+      const hint = 'try again; if the error remains, install Archipelago again';
+      throw new ArchipelagoError('io-error', `cannot read the dashboard's files: ${error}`, { hint });
     });
   bundles.set(signInMethod, bundle);
   return bundle;
 }
 
-async function buildInThread(signInMethod: SignInMethod): Promise<Bundle> {
-  const worker = new Worker(new URL('bundle-thread-main.ts', import.meta.url), {
-    workerData: signInMethod,
-    // Node still marks `stripTypeScriptTypes` as experimental.
-    execArgv: ['--disable-warning=ExperimentalWarning'],
+function buildInChild(signInMethod: SignInMethod): Promise<Bundle> {
+  return new Promise((resolve, reject) => {
+    fork(new URL('bundle-main.ts', import.meta.url), [signInMethod], {
+      execArgv: [],
+      serialization: 'advanced',
+      // Node prints a warning, because `stripTypeScriptTypes` is still experimental.
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    })
+      .on('error', reject)
+      .once('message', (result: Bundle | string) => (typeof result === 'string' ? reject(result) : resolve(result)))
+      .once('disconnect', () => reject('the process that reads them has ended'));
   });
-  const [bundle] = await once(worker, 'message');
-  return bundle;
 }
 
 function withLength(headers: AssetResponse['headers'], body: Uint8Array): AssetResponse {

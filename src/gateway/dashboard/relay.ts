@@ -8,7 +8,14 @@ import { readBody, Unauthenticated } from './responses.ts';
 /** The admin API's own limit. */
 const MAX_BODY_BYTES = 1024 * 1024;
 const REQUEST_HEADERS = ['accept', 'content-type', 'last-event-id', 'prefer'];
-const RESPONSE_HEADERS = ['content-type', 'content-length', 'location', 'preference-applied', 'retry-after'];
+const RESPONSE_HEADERS = [
+  'content-type',
+  'content-length',
+  'location',
+  'preference-applied',
+  'retry-after',
+  'x-request-id',
+];
 /** While requests are in flight, the node is probed, because a stalled process keeps its connections open. */
 export const PROBE_INTERVAL_MS = 2_000;
 export const PROBE_TIMEOUT_MS = 3_000;

@@ -182,7 +182,8 @@ function describe(config: NodeConfig, user: SystemUser, created: boolean): strin
     `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME ` +
       `--listen ADDRESS${isPackaged ? '' : ` --data ${HOST_DIRECTORY}`}`,
     ...(isPackaged ? [] : ['  archipelago node enable NAME']),
-    'A first volume:',
+    'A first volume, and the dashboard:',
     '  archipelago volume create disk1 --size 10G',
+    '  archipelago dashboard',
   ].join('\n');
 }

@@ -42,6 +42,7 @@ async function foreground() {
   }
   const ended = new Promise<number | null>((resolve) => child.once('close', resolve));
   await waitFor(() => expect(said.stdout).toContain('Ctrl-C stops it'));
+  expect(said.stdout).toContain('archipelago dashboard\n');
   return { child, said, ended };
 }
 
