@@ -65,8 +65,8 @@ export function auditRecordOf(
     status,
     requestId: request.id,
   } as const;
-  // A reader's only changes are to its own sessions.
-  const isLimited = peer !== null && (hadNoEffect || principal === null || principal.role === 'reader');
+  // The only changes that need no more than a reader are signing in and out.
+  const isLimited = peer !== null && (hadNoEffect || principal === null || routeOptions.config.role === 'reader');
   const source = isLimited ? (principal?.name ?? peer.address) : null;
   if (stage === 'refused' && principal === null && !hasSessionHeader(request.headers)) {
     const message = 'refused a request with a missing or wrong bearer token';

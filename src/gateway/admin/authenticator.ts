@@ -6,6 +6,8 @@ import { hashToken, isSameHash, tokenIdOf } from './token-format.ts';
 export const TOKEN_FILE_CALLER = 'token file';
 /** How long a request that works without a quorum waits for one. */
 const BRIEF_WAIT_MS = 500;
+/** How long a node waits before it refuses a token that it does not have. */
+const UNKNOWN_WAIT_MS = 2000;
 const QUORUM_WAIT_MS = 5000;
 
 interface StoredToken {
@@ -48,7 +50,7 @@ export class Authenticator {
     const tokenId = tokenIdOf(token);
     if (tokenId === null) return null;
     // Another node may have just created it.
-    if (tokens.find(tokenId) === null) await this.catchUpBriefly();
+    if (tokens.find(tokenId) === null) await this.tryCatchUp(UNKNOWN_WAIT_MS);
     const stored = tokens.find(tokenId);
     if (stored === null || !isSameHash(hash, stored.secretHash)) return null;
     const { name, role, expiresAtMs } = stored;
@@ -67,14 +69,14 @@ export class Authenticator {
    */
   async catchUp({ name }: Principal, needsQuorum: boolean): Promise<void> {
     if (name === TOKEN_FILE_CALLER) return;
-    if (!needsQuorum) return this.catchUpBriefly();
+    if (!needsQuorum) return this.tryCatchUp(BRIEF_WAIT_MS);
     if (await this.tokens.catchUp(QUORUM_WAIT_MS)) return;
     throw new ArchipelagoError('unavailable', `this node has no quorum, so it cannot verify token '${name}'`, {
       hint: 'start the nodes that are down; `archipelago cluster status` lists them',
     });
   }
 
-  private async catchUpBriefly(): Promise<void> {
-    if (this.tokens.mayHaveQuorum()) await this.tokens.catchUp(BRIEF_WAIT_MS);
+  private async tryCatchUp(timeoutMs: number): Promise<void> {
+    if (this.tokens.mayHaveQuorum()) await this.tokens.catchUp(timeoutMs);
   }
 }

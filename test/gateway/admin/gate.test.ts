@@ -232,6 +232,15 @@ describe('the audit log', () => {
     await waitFor(() => expect(lines.at(-1)?.fields).toMatchObject({ refusals: 71 }));
   });
 
+  it('keeps the changes through a flood of sign-ins', async () => {
+    const { audit, caller } = await startNode();
+    const anna = caller('anna', 'operator');
+    await anna.ask('POST', '/v1/volumes', DISK);
+    for (let count = 0; count < 61; count++) await anna.ask('POST', '/v1/sessions');
+    const entries = [{ operation: 'createVolume' }, { operation: 'POST /v1/sessions', caller: 'anna', status: 201 }];
+    await waitFor(() => expect(audit.recent(1)).toMatchObject({ entries, suppressed: 1 }));
+  });
+
   it('stays bounded if the flood has many addresses', () => {
     const clock = new ManualClock();
     const { log, lines } = memoryLog();

@@ -222,3 +222,11 @@ it('has every route and its role in docs/reference/routes.md', () => {
   if (process.env['UPDATE_DOCS']) writeFileSync('docs/reference/routes.md', `${text}\n`);
   expect(readFileSync('docs/reference/routes.md', 'utf8')).toBe(`${text}\n`);
 });
+
+it('states the role of each operation in the OpenAPI document', async () => {
+  const { paths } = (await ask(served.socketPath, 'GET', '/v1/openapi.json')).json;
+  for (const { method, path } of ROUTES) {
+    const operation = paths[path.replace(/:(\w+)/g, '{$1}')][method.toLowerCase()];
+    expect(operation['x-role'], path).toBe(ACCESS.get(`${method} ${path}`));
+  }
+});
