@@ -63,14 +63,10 @@ export class NodeEvents {
   }
 
   async list({ limit, before, after }: Input<'listEvents'>['query'], role: Role): Promise<Output<'listEvents'>> {
-    const { recorder } = this;
-    const stale = await this.barrier().then(
-      () => false,
-      () => true,
-    );
-    // After the timeout, the response has the part of the history that the node has by then.
-    if (!stale) await withTimeout(recorder.filled(), FILL_TIMEOUT_MS, this.options.clock).catch(() => undefined);
-    const { history } = recorder;
+    const { history, isFilling } = this.recorder;
+    // Without a quorum, each further page of a listing would wait for the barrier's timeout.
+    const isOlderPage = before !== undefined && !isFilling && (history.indexIn(before) ?? Infinity) <= history.head;
+    const stale = !isOlderPage && !(await this.catchUp());
     const from = after === undefined ? history.floor : history.indexIn(after);
     const isKnown = from !== null && from <= history.head;
     const upTo = before === undefined ? history.head : (history.indexIn(before) ?? 0) - 1;
@@ -86,6 +82,18 @@ export class NodeEvents {
       stale,
       gap: !isKnown || from < history.floor,
     };
+  }
+
+  /** Returns false if there is no quorum. */
+  private async catchUp(): Promise<boolean> {
+    try {
+      await this.barrier();
+    } catch {
+      return false;
+    }
+    // After the timeout, the response has the part of the history that the node has by then.
+    await withTimeout(this.recorder.filled(), FILL_TIMEOUT_MS, this.options.clock).catch(() => undefined);
+    return true;
   }
 
   private readonly barrier = async (): Promise<void> =>

@@ -1,23 +1,21 @@
 /** A view that streams carry in addition to the changes. It is read once per node, whatever the number of clients. */
-import type { Principal } from '../../../api/roles.ts';
 import { CoalescedRuns, type Log } from '../../../base/index.ts';
 
-export interface FeedSource<Value> {
-  read(): Promise<Value>;
+export interface FeedSource {
+  /** Every client gets the same value, so it must contain only what a reader may see. */
+  read(): Promise<unknown>;
   /** If set, each value is sent, even if it equals the previous one. */
   readonly repeats?: true;
-  /** Returns the part of a value that a caller may see. */
-  viewFor?(value: Value, principal: Principal): unknown;
 }
 
-export class Feed<Value = unknown> {
+export class Feed {
   /** Null while no client includes the feed. A new object for each value that must be sent. */
-  latest: { readonly value: Value; readonly json: string } | null = null;
-  private readonly source: FeedSource<Value>;
+  latest: { readonly value: unknown; readonly json: string } | null = null;
+  private readonly source: FeedSource;
   private readonly reads: CoalescedRuns;
   private clients = 0;
 
-  constructor(source: FeedSource<Value>, changed: () => void, log: Log) {
+  constructor(source: FeedSource, changed: () => void, log: Log) {
     this.source = source;
     this.reads = new CoalescedRuns(() =>
       this.read().then(changed, (err: unknown) => log.debug({ err }, 'cannot read a view for the event streams')),
@@ -34,10 +32,6 @@ export class Feed<Value = unknown> {
 
   refresh(): void {
     if (this.clients > 0) void this.reads.run();
-  }
-
-  viewFor(value: Value, principal: Principal): unknown {
-    return this.source.viewFor === undefined ? value : this.source.viewFor(value, principal);
   }
 
   private async read(): Promise<void> {

@@ -14,6 +14,8 @@ import type { EventRecorder } from './recorder.ts';
 
 /** The limit on the admin socket, and separately on TCP, where it leaves half of the connections for requests. */
 const MAX_STREAMS = 128;
+/** The lower roles leave the last streams to the admins. */
+const MAX_STREAMS_BELOW_ADMIN = 96;
 /** The interval at which the feeds, the quorum and the credentials are checked. */
 const TICK_MS = 1000;
 const KEEP_ALIVE_MS = 15_000;
@@ -55,13 +57,8 @@ export class EventStreams {
     this.quorum = new QuorumWatch(options.barrier, this.wake);
   }
 
-  addFeed<Value>(name: FeedName, source: FeedSource<Value>): void {
+  addFeed(name: FeedName, source: FeedSource): void {
     this.feeds.set(name, new Feed(source, this.wake, this.options.log));
-  }
-
-  /** Reads a feed before its next tick, if a client includes it. */
-  refresh(name: FeedName): void {
-    this.feeds.get(name)?.refresh();
   }
 
   /** Makes the streams look for new messages, after the current event. */
@@ -88,8 +85,9 @@ export class EventStreams {
   private add(principal: Principal, cursor: EventCursor, included: readonly string[]): Client {
     const { node, clock } = this.options;
     const isLocal = ({ via }: Principal) => via === 'socket';
-    if ([...this.clients].filter((other) => isLocal(other.principal) === isLocal(principal)).length >= MAX_STREAMS) {
-      throw new ArchipelagoError('unavailable', `node ${node} has ${MAX_STREAMS} event streams, which is the limit`, {
+    const open = [...this.clients].filter((other) => isLocal(other.principal) === isLocal(principal)).length;
+    if (open >= (principal.role === 'admin' ? MAX_STREAMS : MAX_STREAMS_BELOW_ADMIN)) {
+      throw new ArchipelagoError('unavailable', `node ${node} has ${open} event streams, and accepts no more`, {
         hint: 'close some of them, or connect to another node',
       });
     }
@@ -137,7 +135,7 @@ export class EventStreams {
       const { name, feed } = included;
       if (feed.latest === null || feed.latest === included.sent) continue;
       included.sent = feed.latest;
-      messages.push({ name, data: feed.viewFor(feed.latest.value, client.principal) });
+      messages.push({ name, data: feed.latest.value });
     }
     if (isKeepAliveDue) client.keptAliveMs = nowMs;
     return messages.length > 0 || isKeepAliveDue ? messages : null;

@@ -50,6 +50,7 @@ describe('a stream', () => {
     node.hasQuorum = false;
     await pass(16);
     expect(await node.events.list({ limit: 1 }, 'reader')).toMatchObject({ stale: true });
+    expect(await node.events.list({ limit: 1, before: '0' }, 'reader')).toMatchObject({ stale: false });
     node.hasQuorum = true;
     await pass(1);
     expect(stream.messages.map(({ name }) => name)).toEqual(['stale', 'stale', 'live']);
@@ -59,7 +60,7 @@ describe('a stream', () => {
     const { cluster, node, pass } = await setUp();
     let [reads, value] = [0, 'a'];
     const read = async () => ++reads && value;
-    node.events.streams.addFeed('jobs', { read, viewFor: (jobs, { role }) => `${jobs} for ${role}` });
+    node.events.streams.addFeed('jobs', { read });
     const plain = node.follow({ after: '0' });
     await pass(2);
     expect(reads).toBe(0);
@@ -73,8 +74,8 @@ describe('a stream', () => {
     expect(reads).toBe(5);
     expect([plain, ...streams].map(({ messages }) => messages.map(({ data }) => data))).toEqual([
       [],
-      ['a for admin', 'b for admin'],
-      ['a for reader', 'b for reader'],
+      ['a', 'b'],
+      ['a', 'b'],
     ]);
   });
 
@@ -99,13 +100,16 @@ describe('a stream', () => {
     expect([revoked, other].map(({ messages }) => messages.length)).toEqual([1, 2]);
   });
 
-  it('is refused beyond the limit, which tokens cannot use up for the admin socket', async () => {
+  it('is refused beyond the limit, and leaves room for admins and the admin socket', async () => {
     const { node } = await setUp();
-    const streams = Array.from({ length: 128 }, () => node.follow({}, READER));
-    expect(() => node.follow({}, READER)).toThrow(/has 128 event streams/);
-    node.follow();
+    const streams = Array.from({ length: 96 }, () => node.follow({}, READER));
+    expect(() => node.follow({}, READER)).toThrow(/has 96 event streams/);
     streams[0]!.close();
     node.follow({}, READER);
+    const admin: Principal = { ...READER, role: 'admin' };
+    for (let open = 96; open < 128; open++) node.follow({}, admin);
+    expect(() => node.follow({}, admin)).toThrow(/has 128 event streams/);
+    node.follow();
   });
 });
 
