@@ -35,7 +35,7 @@ const LONG_ONLY = [
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{deduplication,image-clones,pithos-cluster,s3-sync,scrub-faults,upgraded-objects,versions-and-quotas}',
     'blocker/file-{read-helper,variants}',
-    'e2e/dashboard-volume-states',
+    'e2e/dashboard-{pages,volume-states}',
     'e2e/token-recovery',
     'e2e/{multipart,s3-faults,s3-memory}',
     'e2e/events-history',

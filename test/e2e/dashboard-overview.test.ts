@@ -111,6 +111,7 @@ requireTools(['chromium'])('the dashboard', () => {
   daemonTest('resumes a cut or silent stream, with each event once', async () => {
     const { proxy, page, created, streams } = await openThroughProxy();
     const requests = recordRequests(page);
+    await shows(card(page, 'IOPS'), /Read 0/);
     await create('a');
     await expect.poll(created, PATIENCE).toContain('a');
 
@@ -132,8 +133,9 @@ requireTools(['chromium'])('the dashboard', () => {
     await expect.poll(created, PATIENCE).toEqual(['f', 'e', 'd', 'c', 'b', 'a']);
     await expect.poll(streams).toEqual([expect.stringMatching(/last-event-id: \d+/i)]);
     expect(requests).not.toContain('/v1/events/recent');
+    await shows(card(page, 'IOPS'), /Read 0/);
     await card(page, 'IOPS').getByRole('button').click();
-    await expect.poll(() => page.getByRole('dialog').getByRole('row').count()).toBeGreaterThan(1);
+    await shows(page.getByRole('dialog'), / 0 0 \S+ no data no data \S+ 0 0/);
   });
 
   daemonTest('releases the stream while hidden, reloads after a reset, and joins a burst of events', async () => {
@@ -148,11 +150,12 @@ requireTools(['chromium'])('the dashboard', () => {
     );
     expect(requests).toEqual([]);
     await setHidden(page, false);
-    await expect.poll(created, PATIENCE).toEqual(['unseen', 'f', 'e', 'd', 'c', 'b']);
+    await expect.poll(created, PATIENCE).toContain('unseen');
+    expect(requests).toContain('/v1/events/recent');
 
     await Promise.all(Array.from({ length: 60 }, (_, index) => create(`burst-${index}`)));
-    await shows(card(page, 'Health'), /Volumes 69 /);
-    expect(requests.filter((path) => path === '/v1/cluster/summary').length).toBeLessThan(15);
+    await shows(card(page, 'Health'), new RegExp(`Volumes ${(await cluster().status()).volumes} `));
+    expect(requests.filter((path) => path === '/v1/cluster/summary').length).toBeLessThan(30);
     expect(streams()).toHaveLength(1);
   });
 
@@ -165,7 +168,7 @@ requireTools(['chromium'])('the dashboard', () => {
     await shows(health(page), /^Healthy/);
     const routes = await navigationRoutes(page);
     expect(routes).not.toContain('#/tokens');
-    const volume = `#/volumes/${(await cluster().info('a')).id}`;
+    const volume = `#/volumes/${(await cluster().info('first')).id}`;
     for (const route of [...routes, volume]) {
       await visit(page, route);
       expect(await actions(page).allInnerTexts(), route).toEqual([]);

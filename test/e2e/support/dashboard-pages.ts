@@ -13,7 +13,7 @@ export async function navigationRoutes(page: Page): Promise<string[]> {
 export async function visit(page: Page, route: string): Promise<void> {
   await page.evaluate(`location.hash = ${JSON.stringify(route)}`);
   await nextFrames(page);
-  await page.waitForFunction("document.querySelector('main h1') && !document.querySelector('main .loading')");
+  await page.locator('main:has(h1):not(:has(.loading))').waitFor();
 }
 
 /** Fails on a violation that axe-core finds, and if the page scrolls sideways. */

@@ -14,9 +14,9 @@ import {
   clearToasts,
   closeDialog,
   DialogHost,
-  describeError,
   Empty,
   ErrorNotice,
+  ErrorText,
   html,
   Icon,
   Logo,
@@ -89,7 +89,7 @@ function ConnectionNotice() {
     <${Notice} tone="warning">
       <strong>Connection lost. Reconnecting…</strong>
       ${sinceMs !== null && ` This page shows the state at ${formatClock(sinceMs)}.`}
-      ${error instanceof ApiError && ` ${describeError(error)}`}
+      ${error instanceof ApiError && html`<p class="connection-cause"><${ErrorText} error=${error} /></p>`}
     <//>
   </div>`;
 }

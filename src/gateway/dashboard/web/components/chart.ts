@@ -13,8 +13,8 @@ import { type Column, Table } from './table.ts';
 
 const HEIGHT_PX = 140;
 /** The time axis grows from this span to `HISTORY_MS`, so that the first samples are readable. */
-const MIN_SPAN_MS = 60_000;
-const TIME_STEPS_MS = [15, 30, 60, 120, 300].map((seconds) => 1000 * seconds);
+const MIN_SPAN_MS = 30_000;
+const TIME_STEPS_MS = [10, 15, 30, 60, 120, 300].map((seconds) => 1000 * seconds);
 const BINARY_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power);
 
 interface Series<Value> {

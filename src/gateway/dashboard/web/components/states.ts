@@ -11,6 +11,12 @@ export function describeError(error: unknown): string {
   return hint ? `${sentence(message)} ${sentence(hint)}` : sentence(message);
 }
 
+/** Like `describeError`, but sets the commands that a hint quotes as code. */
+export function ErrorText({ error }: { error: unknown }) {
+  const parts = describeError(error).split(/`(archipelago [^`]+)`/);
+  return parts.map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`));
+}
+
 export function Notice({ tone = 'info', action, children }: { tone?: Tone; action?: View; children: View }) {
   return html`<div class="notice ${tone}" role=${tone === 'danger' ? 'alert' : undefined}>
     <${Icon} name=${tone} /><div class="grow">${children}</div>${action}
@@ -19,7 +25,7 @@ export function Notice({ tone = 'info', action, children }: { tone?: Tone; actio
 
 export function ErrorNotice({ error, retry }: { error: unknown; retry?: () => unknown }) {
   const action = retry && html`<button type="button" class="button small" onClick=${retry}>Try again</button>`;
-  return html`<${Notice} tone="danger" action=${action}>${describeError(error)}<//>`;
+  return html`<${Notice} tone="danger" action=${action}><${ErrorText} error=${error} /><//>`;
 }
 
 /** `children` explain the state, and `action` is the next step. */
@@ -43,7 +49,7 @@ export function Loaded<Data>({ resource, children }: { resource: Resource<Data>;
   if (data === undefined)
     return error === null ? html`<${Loading} />` : html`<${ErrorNotice} error=${error} retry=${reload} />`;
   return [
-    error !== null && html`<${Notice} tone="warning">This may be out of date. ${describeError(error)}<//>`,
+    error !== null && html`<${Notice} tone="warning">This may be out of date. <${ErrorText} error=${error} /><//>`,
     children(data),
   ];
 }

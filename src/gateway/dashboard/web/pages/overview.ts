@@ -34,7 +34,8 @@ export function OverviewPage() {
   const [tone, state] = CONNECTION_BADGES[connection.value];
   // `archipelago up` creates one volume.
   const isNew = summary.data !== undefined && summary.data.volumes + summary.data.snapshots <= 1 && isUnused.value;
-  return html`<${Page} title="Overview" badges=${html`<${Badge} tone=${tone}>${state}<//>`}>
+  const badge = html`<${Badge} tone=${tone}>${state}<//>`;
+  return html`<${Page} title="Overview" badges=${badge} actions=${html`<${Viewpoint} />`}>
     <div class="overview">
       <${Health} summary=${summary} scrub=${scrub} />
       <${Capacity} summary=${summary.data} />
@@ -46,6 +47,17 @@ export function OverviewPage() {
       <div class="overview-column"><${Activity} /><${RecentEvents} /></div>
     </div>
   <//>`;
+}
+
+/** `archipelago dashboard` may move to another node, and the resource is loaded again with each connection. */
+function Viewpoint() {
+  const { data } = useResource((signal) => api('identity', {}, signal), []);
+  return (
+    data &&
+    html`<p class="muted small" title=${data.clusterId}>
+    Cluster ${data.clusterId.slice(0, 8)}, as seen from ${data.name}
+  </p>`
+  );
 }
 
 function Charts() {

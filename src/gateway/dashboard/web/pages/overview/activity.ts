@@ -2,10 +2,9 @@
 
 import { nowMs } from '../../clock.ts';
 import { formatList, plainText, plural } from '../../format.ts';
-import { connection, events, jobs } from '../../stream.ts';
+import { connection, events, jobs, load } from '../../stream.ts';
 import { Badge, Button, Card, html, Icon, Loading, Name, Time } from '../../ui.ts';
 import type { EventView } from '../../views.ts';
-import { tick } from '../../visibility.ts';
 import { JobSummary } from '../jobs/parts.ts';
 
 const MAX_JOBS = 4;
@@ -17,7 +16,9 @@ const MOVE_SHOWN_MS = 2 * 60_000;
 const isMove = ({ type }: EventView) => type === 'volume.migrated' || type === 'volume.takenOver';
 
 export function Activity() {
-  const since = Math.max(tick.value, nowMs()) - MOVE_SHOWN_MS;
+  // Events have the time of the node, from which the browser's clock may differ.
+  const nodeTime = load.value?.time;
+  const since = (nodeTime === undefined ? nowMs() : Date.parse(nodeTime)) - MOVE_SHOWN_MS;
   const moves = (events.value ?? []).filter((event) => isMove(event) && Date.parse(event.time) > since);
   const running = jobs.value?.jobs.filter(({ state }) => state === 'running') ?? [];
   const missing = jobs.value?.missing ?? [];
@@ -26,7 +27,7 @@ export function Activity() {
     moves.length > MAX_MOVES && `${plural(moves.length - MAX_MOVES, 'more move')} in the last two minutes.`,
     running.length > MAX_JOBS && `${plural(running.length - MAX_JOBS, 'more job')} running.`,
     !isKnown && 'The running jobs are unknown.',
-    isKnown && running.length + moves.length === 0 && 'No job is running, and no volume is moving.',
+    isKnown && running.length + moves.length + missing.length === 0 && 'No job is running, and no volume is moving.',
     isKnown && missing.length > 0 && `The jobs of ${formatList(missing)} are unknown.`,
   ].filter((note) => note !== false);
   const actions = html`<${Button} kind="quiet" small href="#/jobs">All jobs<//>`;

@@ -45,6 +45,8 @@ function NextStep({ finding: { step, command, link } }: { finding: Finding }) {
   ];
 }
 
+const atLeast = (count: number | undefined) => (count ? html`${formatCount(count)}<small> or more</small>` : '–');
+
 function Figures({ summary, scrub }: { summary: SummaryView | undefined; scrub: ScrubView | undefined }) {
   const nodes = connection.value === 'live' ? cluster.value?.nodes : undefined;
   const up = nodes?.filter((node) => node.up).length;
@@ -55,7 +57,7 @@ function Figures({ summary, scrub }: { summary: SummaryView | undefined; scrub: 
     ['Nodes up', nodes ? html`${up}<small> of ${nodes.length}</small>` : '–'],
     ['Volumes', formatCount(summary?.volumes)],
     ['Snapshots', formatCount(summary?.snapshots)],
-    ['Clients', html`${formatCount(clients)}${isPartial && html`<small> or more</small>`}`],
+    ['Clients', isPartial ? atLeast(clients) : formatCount(clients)],
     ['Last scrub', scrub === undefined ? '–' : scrub.running ? 'Running' : lastScrub],
   ]} />`;
 }

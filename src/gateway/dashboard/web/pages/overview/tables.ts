@@ -34,8 +34,8 @@ const VOLUME_COLUMNS: Column<VolumeRates>[] = [
 export function BusiestVolumes() {
   const view = load.value;
   const empty =
-    view === null
-      ? html`<${Empty} title=${connection.value === 'cut' ? 'The load is unknown' : 'Measuring…'} />`
+    view === null || view.missing.length > 0
+      ? html`<${Empty} title=${view === null && connection.value !== 'cut' ? 'Measuring…' : 'No load is known'} />`
       : html`<${Empty} icon="volume" title="No client is attached">
           The page of each volume has the commands that connect QEMU, libvirt or a host to it.
         <//>`;
