@@ -39,6 +39,7 @@ const LONG_ONLY = [
     'e2e/token-recovery',
     'e2e/{multipart,s3-faults,s3-memory}',
     'e2e/events-history',
+    'e2e/{dashboard-space,usage-faults}',
     'raft/catch-up',
     'volume/random-operations',
   ),
@@ -79,7 +80,7 @@ export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];
 /** Files of the system tier that run a second time, on Ceph. */
 export const LONG_ON_CEPH = files(
   'e2e/lost-*',
-  'e2e/{pithos-cluster,s3-clients,sharing,sync-delta,versions-and-quotas}',
+  'e2e/{pithos-cluster,s3-clients,sharing,sync-delta,usage,versions-and-quotas}',
 );
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */

@@ -12,7 +12,7 @@ const quality = (z: Zod) => ({
     .enum(['exact', 'outdated', 'upper-bound', 'unknown'])
     .describe(
       '`outdated`: volumes were created, removed or reverted since; ' +
-        '`upper-bound`: another map is unreadable and may share the exclusive bytes; `unknown`: a map is unreadable',
+        '`upper-bound`: an unreadable or unadopted map may share the exclusive bytes; `unknown`: its map is unreadable',
     ),
   note: z.string().nullable().describe('the reason, unless `accuracy` is `exact`'),
   measuredAt: timestamp(z).describe('the start of the scan, in ISO 8601; later writes may be missing'),

@@ -34,7 +34,7 @@ requireTools(['chromium'])('the dashboard', () => {
     const expectRow = (name: string, ...figures: unknown[]) =>
       expect.poll(async () => (await cells(name)).slice(1, 4), POLL).toEqual(figures);
     const eight = expect.stringMatching(/^8(\.0\d)? MiB$/);
-    await expectRow('monday', 'snapshot', '12 MiB', eight);
+    await expectRow('monday', 'Snapshot', '12 MiB', eight);
     expect(await page.getByRole('region', { name: 'Store' }).textContent()).toMatch(/Total\s*32(\.1)? MiB/);
     await expectAccessible(page);
 

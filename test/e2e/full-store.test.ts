@@ -71,4 +71,27 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mou
       }
     },
   );
+
+  daemonTest('frees the blocks of a removed snapshot that an attached guest has overwritten', async () => {
+    const disk = mountSmall('tmpfs', 64 * MIB, atTestEnd);
+    const cluster = await prepareCluster(atTestEnd);
+    await cluster.up('--nodes', '1', '--store-directory', `${disk}/store`);
+    await cluster.createVolume('disk', '1G', 'n1');
+    const guest = await NbdClient.connect(cluster.uri('disk', 'n1'));
+    await guest.write(0, randomBytes(16 * MIB));
+    await cluster.json('volume', 'snapshot', 'disk', 'before');
+    const content = randomBytes(16 * MIB);
+    await guest.write(0, content);
+    fillUp(`${disk}/foreign`);
+
+    const [usage] = await cluster.json<{ exclusiveBytes: number }[]>('volume', 'du', 'before');
+    expect(usage!.exclusiveBytes / MIB).toBeCloseTo(16, 1);
+    await cluster.json('volume', 'rm', 'before');
+    await cluster.json('gc', 'run');
+    await eventually('space is free', () => statfsSync(disk).bavail * 4096 > 15 * MIB);
+    await guest.write(16 * MIB, content.subarray(0, 4 * MIB));
+    await guest.flush();
+    expectBytes(await guest.read(0, 16 * MIB), content);
+    await guest.close();
+  });
 });

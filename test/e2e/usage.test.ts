@@ -12,7 +12,7 @@ import { systemClock } from '../../src/node/clock.ts';
 import { osdStoredBytes, sharedCeph } from './support/ceph.ts';
 import { shareCluster } from './support/cluster.ts';
 import { objectAccount } from './support/object-account.ts';
-import { run, runToEnd } from './support/processes.ts';
+import { run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
 const KIB = 1024;
@@ -215,9 +215,8 @@ describe('volume du', { timeout: 240_000 }, () => {
     expect(Math.abs(emptyBytes + store.totalBytes - (await storeBytes()))).toBeLessThan(
       IS_ON_CEPH ? 256 * KIB : 32 * KIB,
     );
-    const { stdout } = await runToEnd(process.execPath, [
-      ...[cluster().launcher, 'volume', 'du', '--socket', cluster().node('n1').adminSocket],
-    ]);
+    const socket = cluster().node('n1').adminSocket;
+    const stdout = await run(process.execPath, [cluster().launcher, 'volume', 'du', '--socket', socket]);
     expect(stdout).toMatch(/^db@2 +snapshot +64M +0 +12\.0M$/m);
     expect(stdout).toMatch(/^shared, counted once +12\.0M$/m);
 

@@ -5,6 +5,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { withJobProgress } from './jobs.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -42,7 +43,10 @@ export function addUsageCommand(volume: Command, session: CliSession): void {
   });
 }
 
-async function showUsage({ args, options, api, asJson }: CommandContext<UsageOptions>): Promise<Result> {
+async function showUsage(call: CommandContext<UsageOptions>): Promise<Result> {
+  const { args, options, api, asJson } = call;
+  const measure = <View>(work: Promise<View>) =>
+    withJobProgress('Measuring', call, { kind: 'usage', target: args[0] ?? null }, work);
   const { by, label, account } = options;
   const name = args[0] === undefined ? undefined : checkedName(args[0]);
   if (name !== undefined && (by !== undefined || options.store))
@@ -51,18 +55,18 @@ async function showUsage({ args, options, api, asJson }: CommandContext<UsageOpt
     });
   const limit = options.limit === undefined ? undefined : parseLimit(options.limit);
   if (by !== undefined) {
-    const totals = await api('usageTotals', { query: { by, limit } });
+    const totals = await measure(api('usageTotals', { query: { by, limit } }));
     warn(totals, asJson);
     return { json: totals, text: totalsTable(by, totals) };
   }
   const showsStore = options.store || (!asJson && [name, label, account].every((filter) => filter === undefined));
-  const store = showsStore ? await api('storeUsage', { query: {} }) : null;
+  const store = showsStore ? await measure(api('storeUsage')) : null;
   if (options.store && store !== null) {
     warn([store], asJson);
     return { json: store, text: storeTable(store) };
   }
   const maxAgeMs = store === null ? undefined : ANY_AGE_MS;
-  const volumes = await api('volumeUsage', { query: { name, label, account, limit, maxAgeMs } });
+  const volumes = await measure(api('volumeUsage', { query: { name, label, account, limit, maxAgeMs } }));
   warn(store === null ? volumes : [...volumes, store], asJson);
   return { json: volumes, text: [usageTable(volumes), ...(store === null ? [] : [storeTable(store)])].join('\n\n') };
 }

@@ -7,9 +7,10 @@ import type { ScanResult } from '../jobs/space-scan-child.ts';
 import { visitInSlices } from './slices.ts';
 
 const CHANGED = 'volumes or snapshots were created, removed or reverted during or after the scan';
+const UNADOPTED = 'the store may have volumes that the recovered registry lacks; run `archipelago gc adopt`';
 
 type Quality = Pick<UsageView, 'accuracy' | 'note' | 'measuredAt'>;
-type ScanRegistry = Pick<Registry, 'byId' | 'sortedRecords'>;
+type ScanRegistry = Pick<Registry, 'byId' | 'collection' | 'sortedRecords'>;
 
 export class UsageViews {
   private readonly scan: ScanResult;
@@ -108,6 +109,7 @@ export class UsageViews {
       const note = `${this.describe(this.unreadable)} cannot be read, and may share blocks that count as exclusive`;
       return { accuracy: 'upper-bound', note, measuredAt };
     }
+    if (this.registry.collection().suspended) return { accuracy: 'upper-bound', note: UNADOPTED, measuredAt };
     if (isOutdated || !isConsistent) return { accuracy: 'outdated', note: CHANGED, measuredAt };
     return { accuracy: 'exact', note: null, measuredAt };
   }

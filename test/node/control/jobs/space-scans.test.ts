@@ -1,9 +1,11 @@
-/** How requests share space scans, and how the pauses between scans limit a loop of requests. */
+/** How requests share space scans, how pauses limit a loop of requests, and how accurate an earlier scan still is. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { startJob } from '../../../../src/api/job.ts';
 import { nextTurn } from '../../../../src/base/index.ts';
+import { UsageViews } from '../../../../src/node/control/admin/usage-views.ts';
 import { type RunScan, type ScanRequest, SpaceScans } from '../../../../src/node/control/jobs/space-scans.ts';
+import { RegistryHarness } from '../../../registry/harness.ts';
 
 /** Each scan's result is its number, and the test ends it. */
 function setUp() {
@@ -93,4 +95,24 @@ it('the requests and label keys that wait for a scan are limited', async () => {
   await expect(request({ labelKeys: ['another'] }).result).rejects.toThrow('16 label keys are already waiting');
   for (let count = 16; count < 256; count++) request();
   await expect(request().result).rejects.toThrow('256 requests are already waiting');
+});
+
+it('a removal outdates only the rows that share blocks, and a recovery makes all rows upper bounds', async () => {
+  const harness = new RegistryHarness();
+  const { registry } = harness;
+  const volumes = [0, 1, 1].map((sharedBytes, place) => {
+    const { id } = harness.create(`v${place}`);
+    return { id, logId: id, isHidden: false, exclusiveBytes: 1, sharedBytes, problem: null };
+  });
+  const store = { exclusiveBytes: 3, sharedBytes: 1, objectBytes: 0, unreferencedBytes: 0 };
+  const scan = { volumes, groups: new Map(), store, status: null, isConsistent: true, measuredAt: '' };
+  const accuracies = async (of = registry) =>
+    (await (await UsageViews.of(scan, of)).volumes(() => true)).map(({ accuracy }) => accuracy);
+  expect(await accuracies()).toEqual(['exact', 'exact', 'exact']);
+  const { id, epoch } = harness.volume(volumes[2]!.id);
+  harness.do({ type: 'remove', id, epoch });
+  expect(await accuracies()).toEqual(['exact', 'outdated']);
+  const recovered = Object.create(registry) as typeof registry;
+  recovered.collection = () => ({ ...registry.collection(), suspended: true });
+  expect(await accuracies(recovered)).toEqual(['upper-bound', 'upper-bound']);
 });

@@ -39,6 +39,7 @@ const VIEWS = [
   ['account', 'Accounts'],
   ['label:', 'Labels'],
 ] as const;
+const KINDS = { volume: 'Volume', snapshot: 'Snapshot', import: 'Import' };
 
 type Row = UsageView | UsageTotalView;
 
@@ -62,7 +63,7 @@ export function SpacePage() {
     description=${data && html`Measured <${Time} value=${data.measuredAt} />.`}>
     ${error !== null && html`<${ErrorNotice} error=${error} retry=${measure} />`}
     ${data === undefined && error === null && html`<${Card}><${ScanProgress} /><//>`}
-    ${data && html`<${StoreCard} store=${data} /><${UsersCard} measuredAt=${data.measuredAt} />`}
+    ${data && html`<${StoreCard} store=${data} /><${ConsumersCard} measuredAt=${data.measuredAt} />`}
   <//>`;
 }
 
@@ -105,7 +106,7 @@ function StoreCard({ store }: { store: StoreUsageView }) {
   <//>`;
 }
 
-function UsersCard({ measuredAt }: { measuredAt: string }) {
+function ConsumersCard({ measuredAt }: { measuredAt: string }) {
   const by = query.value.get('by') ?? '';
   const key = by.startsWith('label:') ? by.slice('label:'.length) : null;
   const rows = useResource(
@@ -128,19 +129,17 @@ function UsersCard({ measuredAt }: { measuredAt: string }) {
     by === ''
       ? 'Exclusive space is what removing a volume or snapshot frees.'
       : 'Exclusive space is what removing all volumes and snapshots of a row frees. Objects are not included.';
-  return html`<${Card} flush title="Largest users" description=${description}>
-    <div class="toolbar">
-      <${Segments} label="Group by" options=${VIEWS} value=${key === null ? by : 'label:'}
-        onChange=${(by: string) => setQuery({ by })} />
-      ${
-        key !== null &&
-        html`<form class="row nowrap" onSubmit=${submit}>
-          <${Field} bare key=${key} label="Label key" placeholder="Label key" name="key" initial=${key} required
-            maxlength="63" />
-          <button class="button">Group</button>
-        </form>`
-      }
-    </div>
+  const views = html`<${Segments} label="Group by" options=${VIEWS} value=${key === null ? by : 'label:'}
+    onChange=${(by: string) => setQuery({ by })} />`;
+  return html`<${Card} flush title="Largest consumers" description=${description} actions=${views}>
+    ${
+      key !== null &&
+      html`<div class="toolbar"><form class="row nowrap" onSubmit=${submit}>
+        <${Field} bare key=${key} label="Label key" placeholder="Label key" name="key" initial=${key} required
+          maxlength="63" />
+        <button class="button">Group</button>
+      </form></div>`
+    }
     <${Loaded} resource=${rows}>${(data: Row[] | null) =>
       data === null
         ? html`<${Empty} icon="search" title="Enter a label key">Each of its values gets a row.<//>`
@@ -154,7 +153,7 @@ function UsageTable({ rows, by }: { rows: Row[]; by: string }) {
   const columns: Column<Row>[] = [
     { header: title, kind: 'main', cell: (row) => nameCell(row, by), sortBy: ({ name }) => name },
     by === ''
-      ? { header: 'Kind', hide: 'narrow', cell: (row) => 'kind' in row && row.kind }
+      ? { header: 'Kind', hide: 'narrow', cell: (row) => 'kind' in row && KINDS[row.kind] }
       : {
           header: 'Volumes',
           kind: 'number',
@@ -176,7 +175,7 @@ function UsageTable({ rows, by }: { rows: Row[]; by: string }) {
   const empty = html`<${Empty} icon="volume" title="No volumes yet" action=${toVolumes}>
     A volume takes space only for the data that is written to it.
   <//>`;
-  return html`<${Table} label="Largest users" columns=${columns} rows=${rows} empty=${empty}
+  return html`<${Table} label="Largest consumers" columns=${columns} rows=${rows} empty=${empty}
       rowKey=${(row: Row) => ('id' in row ? row.id : JSON.stringify(row.name))} />
     ${
       rows.length === ROWS &&

@@ -51,7 +51,8 @@ export function AccountsPage() {
     An account stores objects through S3 and Swift, and can own volumes.
     ${can('addUser') ? ' Create one to get its keys.' : ' An admin can create one.'}
   <//><//>`;
-  return html`<${Page} title="Accounts" actions=${create}>
+  return html`<${Page} title="Accounts" actions=${create}
+    description="The tenants of the object gateway, with their quotas and users.">
     <${Loaded} resource=${resource}>${(data: Accounts) =>
       data.accounts.length === 0 ? empty : html`<${Lists} ...${data} changed=${resource.reload} />`}<//>
   <//>`;
