@@ -121,7 +121,7 @@ function BulkResults({ title, run }: { title: string; run: Run }) {
   const stop = () => {
     run.isStopped = true;
   };
-  // "Close" comes first and gets the focus, so that a repeated Enter key cannot stop the work.
+  // "Close" comes first, so that a repeated Enter key cannot stop the work.
   const actions = html`<${Button} kind=${left === 0 ? 'primary' : undefined} onClick=${closeDialog}>Close<//>
     ${left > 0 && html`<${Button} onClick=${stop}>Stop<//>`}`;
   return html`<${Dialog} title=${title} wide actions=${actions}>
@@ -154,13 +154,16 @@ function targetList(targets: readonly Target[]): View {
 /** `prepare` turns the values of the form into the action, or throws. */
 function askThenRun(
   targets: readonly Target[],
-  verb: string,
+  verb: 'Snapshot' | 'Label' | 'Migrate',
   fields: View,
   prepare: (values: FormValues) => Omit<BulkAction, 'title'>,
 ): void {
-  const title = `${verb} ${describeTargets(targets)}`;
+  const affected = verb === 'Label' ? targets : targets.filter(({ kind }) => kind === 'volume');
+  const title = `${verb} ${describeTargets(affected)}`;
   const submit = (values: FormValues) => void runBulk(targets, { title, ...prepare(values) });
-  showDialog(html`<${FormDialog} title=${title} action=${verb} onSubmit=${submit}>${fields}${targetList(targets)}<//>`);
+  showDialog(
+    html`<${FormDialog} title=${title} action=${verb} onSubmit=${submit}>${fields}${targetList(affected)}<//>`,
+  );
 }
 
 export function snapshotAll(targets: readonly Target[]): void {

@@ -54,7 +54,7 @@ export function childrenOf({ id, members }: FamilyView): Child[] {
 }
 
 function describeHold({ mode, nodes, sticky }: HoldView): string {
-  if (mode === null) return 'Not open';
+  if (mode === null) return 'None: clients on any node may write';
   const how = { shared: 'Shared by', exclusive: 'Exclusive to', locked: 'Locked by' }[mode];
   return `${how} ${formatList(nodes)}${sticky.length > 0 ? `, sticky at ${formatList(sticky)}` : ''}`;
 }

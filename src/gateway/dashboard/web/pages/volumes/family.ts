@@ -70,7 +70,8 @@ function more(count: number, href: string): View {
 function memberLine({ id, name, kind, size, owner, createdAt, parentId }: FamilyMember, family: FamilyView): View {
   if (kind === 'removed') return html`<${Icon} name="remove" /><span class="muted">Removed (id ${id})</span>`;
   const role = kind === 'snapshot' ? 'Snapshot' : parentId === null && family.image === null ? 'Volume' : 'Clone';
-  return html`<${Icon} name=${kind} /><${Name} text=${name} href=${volumeLink(id)} />
+  return html`<span class="muted" role="img" aria-label=${kind}><${Icon} name=${kind} /></span>
+    <${Name} text=${name} href=${volumeLink(id)} />
     ${id === family.id && html`<${Badge} tone="info">This ${kind}<//>`}
     <span class="muted small member-facts">
       ${role} · ${formatBytes(size)}${owner && ` · on ${owner}`} · <${Time} value=${createdAt} />
