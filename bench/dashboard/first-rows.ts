@@ -12,12 +12,15 @@ import { interruptible } from '../support/interruptible.ts';
 
 const TARGET: Bar = { of: 'ours', limit: 300 };
 const PARALLEL_CREATIONS = 32;
+const TIMEOUT_MS = 20_000;
 
-const nameOf = (place: number) => `vm-${String(place).padStart(6, '0')}`;
+/** These names sort before that of the volume which `up` creates. */
+const nameOf = (place: number) => `disk-${String(place).padStart(6, '0')}`;
 
 /** Defines `painted(name)`, which resolves to the time of the first frame in which that volume is the first row. */
 const PAINTED_SCRIPT = `
-  window.painted = (name) => new Promise((resolve) => {
+  window.painted = (name) => new Promise((resolve, reject) => {
+    setTimeout(() => reject(new Error(name + ' did not become the first row')), ${TIMEOUT_MS});
     const observer = new MutationObserver(() => {
       if (document.querySelector('table[aria-label=Volumes] tbody a')?.textContent !== name) return;
       observer.disconnect();
@@ -40,6 +43,7 @@ export function measureFirstRows(volumes: number, runs: number): Promise<BenchRe
       const labels = { team: `team-${place % 20}` };
       await admin.request('createVolume', { body: { name: nameOf(place), size: 2 ** 33, labels } });
     });
+    note(`measuring each case ${runs} times`);
     const dashboard = await runDashboard(atEnd, cluster);
     const page = await (await launchChromium(atEnd)).newPage({ viewport: { width: 1440, height: 900 } });
     await page.goto(await dashboard.link());
