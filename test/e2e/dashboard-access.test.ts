@@ -129,6 +129,10 @@ requireTools(['chromium', 'openssl'])('access to the dashboard', () => {
       await admin.close();
     }
     expect(await cluster().info('kept')).toEqual(before);
+    // The request that the page has sent blindly is a real change, if it has a credential.
+    const headers = { authorization: `Bearer ${FILE_TOKEN}` };
+    await fetch(`http://${gateway.host}:${ADMIN_PORT}/v1/volumes/kept/lock`, { method: 'POST', headers });
+    expect(await cluster().info('kept')).not.toEqual(before);
   });
 
   daemonTest('a token from the Tokens page signs in behind a TLS proxy, until it is revoked', async () => {
