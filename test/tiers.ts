@@ -40,6 +40,7 @@ const LONG_ONLY = [
     'e2e/{multipart,s3-faults,s3-memory}',
     'e2e/events-history',
     'e2e/{dashboard-space,usage-faults}',
+    'e2e/dashboard-jobs',
     'raft/catch-up',
     'volume/random-operations',
   ),

@@ -82,3 +82,16 @@ it('a client gets an error if its snapshot was removed while it attached', async
     message: expect.stringContaining("'s' was removed"),
   });
 });
+
+it('a check reports its progress, and reads no more once its signal has aborted', async () => {
+  const { cluster, id, volumes, store } = await writtenVolume();
+  const reports: string[] = [];
+  const progress = (done: number, total: number) => void reports.push(`${done}/${total}`);
+  const controller = new AbortController();
+  const check = () => cluster.until(volumes.check(id, { signal: controller.signal, progress }));
+  await check();
+  expect([reports[0], reports.at(-1)]).toEqual(['0/4', '4/4']);
+  store.objectExists = () => Promise.reject(new Error('the check has continued'));
+  controller.abort(new Error('cancelled'));
+  await expect(check()).rejects.toThrow('cancelled');
+});

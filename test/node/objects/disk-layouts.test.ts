@@ -130,3 +130,17 @@ it('the refusal of an image with a backing file names no option of another comma
     hint: expect.stringContaining('qemu-img convert'),
   });
 });
+
+it('a cancelled clone stops unpacking, releases its blocks and creates no volume', async () => {
+  const body = { file: await upload('disk.raw.gz', compressed(1, 256)), name: 'vm', format: 'auto' } as const;
+  const job = cluster.handlers.cloneFile({ query: { ifMissing: false }, body }, null as never);
+  const write = cluster.blockStore.writeBlock.bind(cluster.blockStore);
+  const writes = vi.spyOn(cluster.blockStore, 'writeBlock').mockImplementation((...call) => {
+    job.cancel();
+    return write(...call);
+  });
+  await expect(job.result).rejects.toThrow('the clone job was stopped');
+  expect(writes.mock.calls.length).toBeLessThan(8);
+  expect([cluster.calls.count('keepGenerations'), cluster.calls.count('layOut')]).toEqual([1, 0]);
+  expect([job.progress?.phase, await cluster.admin.request('listVolumes')]).toEqual(['unpacking', []]);
+});

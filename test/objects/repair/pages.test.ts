@@ -1,6 +1,8 @@
 /** Checks and repairs of an object index that has lost pages. */
+
 import { expect, it } from 'vitest';
-import type { Generation } from '../../../src/base/index.ts';
+import { startJob } from '../../../src/api/job.ts';
+import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { CONTAINER, MAINTENANCE_MS } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';
@@ -172,3 +174,21 @@ it.each([0, 2, 'the second pass'] as const)(
     expect(await checked).toMatchObject({ ok: true, objects: SMALL });
   },
 );
+
+it('changes nothing if it is cancelled during its check, and ignores a later cancellation', async () => {
+  const { index, survivors } = await withMissingLeaf();
+  const { node, cluster } = index;
+  const [{ epoch }, { header }] = [cluster.record, index.log];
+  const cancelAt = async (step: string) => {
+    const [resume, before] = [node.calls.hold(step), node.calls.count(step)];
+    const job = startJob('repair', null, (control) => node.repairs.repair(cluster.record, control));
+    while (node.calls.count(step) === before) await settle();
+    job.cancel(new ArchipelagoError('cancelled', 'by the test'));
+    resume();
+    return job.result;
+  };
+  await expect(cancelAt('readPage')).rejects.toMatchObject({ code: 'cancelled' });
+  expect([cluster.record.epoch, index.log.header]).toEqual([epoch, header]);
+  expect(await cancelAt('openUploads')).toMatchObject({ repaired: true });
+  await index.expectObjects(survivors);
+});

@@ -163,6 +163,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   return {
     admin,
     handlers,
+    handlers,
     registry,
     raft,
     authentication,

@@ -166,3 +166,26 @@ it('a cycle waits for the checkpoints of the owners, and also runs if they fail'
   reject(new ArchipelagoError('timeout', 'the node does not respond'));
   expect(await node.pass(0)).toBe(1);
 });
+
+it.each([
+  [3, 'conflict'],
+  [4, 'cancelled'],
+])('at level %d, a cancelled job stops its cycle, which is recorded as %s and not retried', async (level, code) => {
+  const node = new ScheduledNode();
+  while (node.story.registry.level < level) node.story.do({ type: 'raiseLevel', level: node.story.registry.level + 1 });
+  node.schedule.leaderChanged(true);
+  await node.pass(INTERVAL_MS);
+  await node.pass(250);
+  const [job] = node.jobs.list(1);
+  expect(job).toMatchObject({ kind: 'gc', progress: { done: 2, total: 5, phase: 'marking' } });
+  const cancelled = node.jobs.cancel(job!.id, 'anna');
+  expect(node.stops).toBe(1);
+  await node.end(3, { code: 'unavailable', message: 'stopped', hint: null });
+  expect((await cancelled).state).toBe('cancelled');
+  const error = { code, message: expect.stringContaining('cancelled by anna') };
+  expect(node.record).toMatchObject({ running: null, last: { freedObjects: 3, error } });
+  expect([await node.pass(INTERVAL_MS - 1), await node.pass(1)]).toEqual([1, 2]);
+  const late = node.jobs.cancel(node.jobs.list(1)[0]!.id, 'anna');
+  await node.end(1);
+  expect([(await late).state, node.record.last?.error]).toEqual(['done', null]);
+});

@@ -142,3 +142,30 @@ it('reports no result before the data of a recovered cluster was adopted', async
   expect([await node.pass(1000), await node.pass(1000)]).toEqual([0, 0]);
   expect(node.registry.scrub().running?.error?.hint).toContain('gc adopt');
 });
+
+it('is a job on each leader, and the cancellation of that job ends the run', async () => {
+  const node = leader();
+  node.request();
+  await node.pass(0);
+  node.schedule.leaderChanged(false);
+  await node.pass(0);
+  node.schedule.leaderChanged(true);
+  await node.pass(0);
+  node.processes[1]!.report(HALFWAY);
+  const [current, previous] = node.jobs.list(10);
+  expect(previous).toMatchObject({ state: 'failed', error: { hint: expect.stringContaining('continues') } });
+  expect(await node.jobs.cancel(current!.id, 'anna')).toMatchObject({
+    state: 'cancelled',
+    progress: { done: HALFWAY.findings.bytes },
+  });
+  expect([await node.pass(HOUR_MS - 1), node.registry.scrub().running]).toEqual([2, null]);
+  node.request();
+  await node.pass(0);
+  node.cancel();
+  await node.pass(0);
+  node.request();
+  await node.pass(0);
+  node.processes[3]!.resolve(HALFWAY.findings);
+  await node.pass(0);
+  expect(node.jobs.list(2)).toMatchObject([{ state: 'done', ok: false }, { state: 'cancelled' }]);
+});
