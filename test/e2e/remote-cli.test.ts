@@ -30,8 +30,8 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
   daemonTest('verifies the node, obeys its role, and never uses a local cluster', async () => {
     const cluster = await startCluster({ nodes: 1 });
     const save = (name: string, text: string) => {
-      writeFileSync(join(cluster.home, name), text, { mode: 0o600 });
-      return join(cluster.home, name);
+      writeFileSync(join(cluster.directory, name), text, { mode: 0o600 });
+      return join(cluster.directory, name);
     };
     const { cert, key } = selfSignedCertificate();
     const [ca, port] = [save('cert.pem', cert), (await freePorts(1, '127.0.0.1'))[0]];
@@ -50,7 +50,7 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
       ARCHIPELAGO_CA_FILE: ca,
     };
     const run = async (line: string, env: Record<string, string> = {}, launcher = LAUNCHER) => {
-      const options = { socket: local.socketPath, cwd: cluster.home, env: { ...settings, ...env }, launcher };
+      const options = { socket: local.socketPath, cwd: cluster.directory, env: { ...settings, ...env }, launcher };
       const result = await cli(line.split(' '), options);
       expect(result.stdout + result.stderr).not.toContain(token);
       return result;

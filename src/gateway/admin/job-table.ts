@@ -121,10 +121,9 @@ export class JobTable {
     return this.find(id).result;
   }
 
-  /** Like `view`, but first waits for the end of the job, for at most `waitMs`. */
-  async wait(id: string, waitMs: number): Promise<JobView> {
-    const entry = this.find(id);
-    if (entry.job !== null && waitMs > 0) {
+  /** Returns the view at the end of the job, or after `waitMs`. */
+  private async wait(entry: Entry, waitMs: number): Promise<JobView> {
+    if (entry.job !== null) {
       const { promise, resolve } = Promise.withResolvers<void>();
       const timer = this.options.clock.setTimer(waitMs, resolve);
       entry.waiters.add(resolve);
@@ -145,7 +144,7 @@ export class JobTable {
       entry.view.cancelledBy ??= caller;
       job.cancel(new ArchipelagoError('cancelled', `job ${id} (${job.kind}) was cancelled by ${caller}`));
     }
-    const view = await this.wait(id, CANCEL_WAIT_MS);
+    const view = await this.wait(entry, CANCEL_WAIT_MS);
     if (isCancellable || view.state !== 'running' || job.signal.aborted) return view;
     throw new ArchipelagoError('conflict', `job ${id} (${job.kind}) is in a step that cannot be interrupted safely`, {
       hint: `wait for its end with \`archipelago job wait ${id}\``,

@@ -2,14 +2,14 @@
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import type { JobList, JobView } from '../../../api/jobs.ts';
 import { hasRole, type Principal } from '../../../api/roles.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, pause } from '../../../base/index.ts';
 import { type JobTable, nodeOfJob } from '../../../gateway/admin/job-table.ts';
 import type { Handlers, ParametersOf, ResultOf } from '../../../rpc/index.ts';
 import { JOB_LIST_BYTES, type JobMethods } from '../jobs/methods.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
-/** The time for a response, in addition to the time that the request asks the node to wait. */
-const RESPONSE_MS = 5000;
+/** A waiting request polls, because calls that stay open would use up the link's credit, which the leases need too. */
+const POLL_MS = 100;
 
 const mayControl = (principal: Principal, { role }: JobView) => hasRole(principal.role, role);
 
@@ -20,10 +20,15 @@ export function jobHandlers(cluster: ClusterAccess, table: JobTable) {
       : job;
   return {
     listJobs: ({ query }) => listJobs(cluster, query.limit),
-    jobInfo: async ({ id, query: { waitMs } }, { principal }) =>
-      withResult(await atJob(cluster, 'job', { id, waitMs }, waitMs + RESPONSE_MS), principal),
+    async jobInfo({ id, query: { waitMs } }, { principal, signal }) {
+      const { clock } = cluster;
+      for (const endMs = clock.nowMs() + waitMs; ; await pause(clock, POLL_MS, signal)) {
+        const job = await atJob(cluster, 'job', { id });
+        if (job.state !== 'running' || clock.nowMs() >= endMs || signal.aborted) return withResult(job, principal);
+      }
+    },
     async cancelJob({ id }, { principal }) {
-      const job = await atJob(cluster, 'job', { id, waitMs: 0 });
+      const job = await atJob(cluster, 'job', { id });
       if (!mayControl(principal, job))
         throw new ArchipelagoError('forbidden', `cancelling job ${id} (${job.kind}) requires the role '${job.role}'`, {
           hint: 'use a token with that role',
@@ -44,7 +49,7 @@ export function jobMethods(table: JobTable): Handlers<JobMethods> {
         return bytes < JOB_LIST_BYTES;
       });
     },
-    job: ({ id, waitMs }) => table.wait(id, waitMs),
+    job: ({ id }) => table.view(id),
     jobResult: ({ id }) => table.result(id),
     cancelJob: ({ id, caller }) => table.cancel(id, caller),
   };
@@ -69,7 +74,6 @@ async function atJob<Name extends Exclude<keyof JobMethods, 'jobs'>>(
   cluster: ClusterAccess,
   method: Name,
   parameters: ParametersOf<JobMethods, Name> & { id: string },
-  timeoutMs?: number,
 ): Promise<ResultOf<JobMethods, Name>> {
   const { id } = parameters;
   const node = nodeOfJob(id);
@@ -77,7 +81,7 @@ async function atJob<Name extends Exclude<keyof JobMethods, 'jobs'>>(
     new ArchipelagoError('not-found', `there is no job '${id}'`, { hint: 'list them with `archipelago job ls`' });
   if (node === null || !cluster.members().includes(node)) throw unknown();
   try {
-    return (await cluster.atNode(node, method, parameters as never, timeoutMs)) as ResultOf<JobMethods, Name>;
+    return (await cluster.atNode(node, method, parameters as never)) as ResultOf<JobMethods, Name>;
   } catch (error) {
     const { code } = ArchipelagoError.from(error, method);
     // An older node lacks the method, and has no jobs with ids.

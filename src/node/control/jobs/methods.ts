@@ -10,8 +10,8 @@ const JOB_QUERY = { timeoutMs: 5000, idempotent: true, level: 4, replyBytes: 16 
 
 export const JOB_METHODS = {
   jobs: method<{ limit: number }, JobView[]>({ ...JOB_QUERY, replyBytes: JOB_LIST_BYTES + 1024 }),
-  /** Responds at the end of the job, or after `waitMs`. The view has no result. */
-  job: method<{ id: string; waitMs: number }, JobView>(JOB_QUERY),
+  /** The view has no result. */
+  job: method<{ id: string }, JobView>(JOB_QUERY),
   jobResult: method<{ id: string }, unknown>({ timeoutMs: 30_000, idempotent: true, level: 4 }),
   cancelJob: method<{ id: string; caller: string }, JobView>({ ...JOB_QUERY, timeoutMs: 10_000 }),
 };

@@ -163,7 +163,6 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   return {
     admin,
     handlers,
-    handlers,
     registry,
     raft,
     authentication,

@@ -79,13 +79,13 @@ function MissingNodes() {
 }
 
 function Running() {
-  const empty = html`<${Empty} icon="job" title="No job is running">
+  const empty = html`<${Empty} title="No job is running">
     Checks, clones of images, drains, imports and exports appear here while they run.
   <//>`;
   const table = ({ jobs: all }: JobList) =>
     html`<${Table} label="Running jobs" stacked columns=${RUNNING} rowKey=${idOf} empty=${empty}
       rows=${all.filter(({ state }) => state === 'running')} />`;
-  const unknown = html`<${Empty} icon="job" title="The running jobs are unknown">
+  const unknown = html`<${Empty} title="The running jobs are unknown">
     The list returns when the page has reconnected.
   <//>`;
   const isCut = jobs.value !== null && connection.value !== 'live';

@@ -13,7 +13,7 @@ export function GarbageCollection() {
     toast('Garbage collection has started.');
     await status.reload();
   };
-  const action = can('collect') && html`<${Button} onClick=${start}>Start garbage collection<//>`;
+  const action = can('collect') && html`<${Button} small onClick=${start}>Start garbage collection<//>`;
   const facts = ({ last, freedBytes, cycles }: GcView) =>
     html`<${Facts} items=${[
       ['Last cycle', last === null ? 'None yet' : html`<${Time} value=${last.finishedAt} />`],
@@ -32,7 +32,7 @@ export function Scrub() {
     toast(joined ? 'A scrub is already running.' : 'The scrub has started.');
     await status.reload();
   };
-  const action = can('startScrub') && html`<${Button} onClick=${start}>Start scrub<//>`;
+  const action = can('startScrub') && html`<${Button} small onClick=${start}>Start scrub<//>`;
   const facts = ({ running, last, nextAt }: ScrubView) =>
     html`<${Facts} items=${[
       ['Last scrub', last === null ? 'None yet' : html`<${Time} value=${last.finishedAt} />`],
