@@ -5,8 +5,8 @@ import type { Socket } from 'node:net';
 const MAX_QUEUED_REQUESTS = 256;
 
 /**
- * Node passes a pipelined request on before its response has the connection, and such a response may never emit `close`.
- * The audit log, the request slots and streams depend on that event.
+ * Node passes a pipelined request on before its response has the connection, and such a response may never emit
+ * `close`. The audit log, the request slots and streams depend on that event.
  */
 export function oneAtATime(listener: RequestListener): RequestListener {
   const queued = new WeakMap<Socket, number>();

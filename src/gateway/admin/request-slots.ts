@@ -1,6 +1,6 @@
 /**
  * Limits the concurrent requests of each caller on TCP. A connection is exempt from eviction only while it has a slot,
- * and the other roles together get fewer slots than the listener has connections. An admin can therefore always connect.
+ * and the other roles together get fewer slots than the listener has connections. So an admin can always connect.
  */
 import { onAbort } from '../../api/job.ts';
 import type { Principal } from '../../api/roles.ts';
