@@ -38,8 +38,8 @@ const KINDS = [
 const KIND_OPTIONS = KINDS.map(([value, text]) => [value, text] as const);
 
 const COLUMNS: Column<EventView>[] = [
-  { header: 'Event', kind: 'text', cell: ({ message }) => plainText(message) },
   { header: 'Time', cell: ({ time }) => html`<${Time} exact value=${time} />` },
+  { header: 'Event', kind: 'text', cell: ({ message }) => plainText(message) },
   { header: 'Type', hide: 'narrow', cell: ({ type }) => html`<${Badge} tone=${TONES[type]}>${type}<//>` },
   { header: 'Volume', kind: 'actions', hide: 'medium', cell: (event) => html`<${Subject} event=${event} />` },
 ];
@@ -85,7 +85,8 @@ export function EventLog() {
 function Subject({ event: { type, volumes } }: { event: EventView }) {
   const [volume] = volumes;
   if (volume === undefined || !type.startsWith('volume.') || type === 'volume.removed') return null;
-  return html`<a href="#/volumes/${volume.id}" aria-label="Show volume ${plainText(volume.name)}">Show volume</a>`;
+  const label = `Show volume ${volume.name}`;
+  return html`<${Button} kind="quiet" small label=${label} href="#/volumes/${volume.id}">Show volume<//>`;
 }
 
 function NoEvents() {
