@@ -119,3 +119,24 @@ daemonTest("a reader's command follows over TCP, sees no token, and ends with it
   expect(command.events.filter(({ type }) => type.startsWith('token.'))).toEqual([]);
   expect(JSON.stringify(await cluster.json('events'))).toContain('Token viewer with the role reader was revoked');
 });
+
+daemonTest('a stream reports the loss of the quorum, and is reset after a recovery', async () => {
+  const cluster = await startCluster();
+  await cluster.kill('n2', 'n3');
+  const cutOff = await new EventClient().connect(cluster.node('n1').adminSocket, { query: '?include=cluster' });
+  await eventually('the stream is stale', () => cutOff.names.includes('stale'));
+  await eventually('the status has no quorum', () => JSON.stringify(cutOff.named).includes('"quorum":false'));
+
+  // After a recovery, the log index in this id is valid again.
+  await cluster.kill('n1');
+  await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
+  await cluster.up();
+  await cutOff.connect(cluster.node('n1').adminSocket);
+  await eventually('the client is reset', () => cutOff.names.includes('reset'));
+  await cluster.createVolume('recovered', '1M');
+  await hasCreated(cutOff, 'recovered');
+  expect((await cluster.json<unknown[]>('events'))[0]).toMatchObject({ type: 'cluster.recovered' });
+
+  await cluster.terminate('n1');
+  await eventually('the stream has ended with its node', () => !cutOff.isOpen);
+});

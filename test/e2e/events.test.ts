@@ -1,5 +1,4 @@
-/** The event stream of real daemons, across kills, restarts, the loss of the quorum and a recovery. */
-import { join } from 'node:path';
+/** The event stream of real daemons, across the death and the restart of the leader. */
 import { expect } from 'vitest';
 import type { EventView } from '../../src/api/events.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
@@ -111,23 +110,4 @@ daemonTest('every client sees each change once and in order, across the death of
   const listed = await cluster.json<EventView[]>('events', '--after', start);
   expect(withoutTime(listed.slice(0, end))).toEqual(withoutTime(events));
   expect((await cluster.cli(['events', '--after', 'x'])).error).toMatchObject({ code: 'not-found' });
-
-  // Without a quorum the stream says so, and still carries the cluster's status.
-  await cluster.kill(...cluster.names.filter((name) => name !== 'n1'));
-  const cutOff = await new EventClient().connect(socket('n1'), { query: '?include=cluster' });
-  await eventually('the stream is stale', () => cutOff.names.includes('stale'));
-  await eventually('the status has no quorum', () => JSON.stringify(cutOff.named).includes('"quorum":false'));
-
-  // After a recovery, the log index in this id is valid again.
-  await cluster.kill('n1');
-  await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
-  await cluster.up();
-  await cutOff.connect(socket('n1'));
-  await eventually('the client is reset', () => cutOff.names.includes('reset'));
-  await cluster.createVolume('recovered', '1M');
-  await eventually('the stream continues', () => createdNames(cutOff.events).includes('recovered'));
-  expect((await cluster.json<EventView[]>('events'))[0]).toMatchObject({ type: 'cluster.recovered' });
-
-  await cluster.terminate('n1');
-  await eventually('the stream has ended with its node', () => !cutOff.isOpen);
 });

@@ -40,7 +40,8 @@ const NODE_EVENTS = {
     before.node === null ? { type: 'node.joined', message: `${name} joined the cluster`, nodes: [name] } : null,
   startNode: ({ command: { name, version }, changes, before }, { lostOwners }) => {
     const previous = before.node?.version ?? version;
-    const sentence = `${name} started with version ${version}${previous === version ? '' : ` (previously ${previous})`}`;
+    const change = previous === version ? '' : ` (previously ${previous})`;
+    const sentence = `${name} started with version ${version}${change}`;
     const event = nodeEvent('node.started', name, sentence, recordLosses(changes, 'restarted', lostOwners));
     return { ...event, details: { ...event.details, version } };
   },

@@ -189,7 +189,7 @@ export const VOLUME_EVENTS = {
   ),
   adopt: onVolume(({ volume, previous }) => ({
     type: 'volume.adopted',
-    message: `${volume.name} was ${volume === previous ? 'adopted from the store' : 'updated from the registry backup'}`,
+    message: `${volume.name} was ${volume === previous ? 'adopted from the store' : 'updated from a registry backup'}`,
   })),
   reserveGeneration: null,
   cancelReservation: null,
