@@ -144,9 +144,9 @@ requireTools(['chromium'])('the dashboard', () => {
     await expect.poll(streams, PATIENCE).toEqual([]);
     const requests = recordRequests(page);
     await create('unseen');
-    // The node has no history for this position, and responds with `reset`.
+    // The node does not accept this position, and responds with `reset`.
     await page.route('**/v1/events?*', (route) =>
-      route.continue({ headers: { ...route.request().headers(), 'last-event-id': '1' } }),
+      route.continue({ headers: { ...route.request().headers(), 'last-event-id': 'foreign' } }),
     );
     expect(requests).toEqual([]);
     await setHidden(page, false);

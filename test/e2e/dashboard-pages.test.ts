@@ -19,8 +19,8 @@ import { atTestEnd } from './support/processes.ts';
 const IS_UPDATING = process.env['UPDATE_DOCS'] === '1';
 const SCREENSHOT = join(import.meta.dirname, '../../docs/images/dashboard.png');
 const MAX_SCREENSHOT_BYTES = 200_000;
-/** A minute of samples fills the charts. */
-const SAMPLES = IS_UPDATING ? 62 : 3;
+/** Enough samples fill the charts. */
+const SAMPLES = IS_UPDATING ? 45 : 3;
 
 async function expectAllPresentable(page: Page, moreRoutes: readonly string[] = []): Promise<void> {
   const routes = await navigationRoutes(page);

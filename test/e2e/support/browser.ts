@@ -63,7 +63,7 @@ export async function openDashboard(browser: Browser, cluster: Cluster, options:
 
 /** Fails if axe-core finds a violation in the current state of the page. */
 export async function expectAccessible(page: Page): Promise<void> {
-  await page.evaluate(`if (!window.axe) { ${axe.source} }; null`);
+  if (await page.evaluate('!window.axe')) await page.evaluate(`${axe.source}; null`);
   const { violations } = await page.evaluate<axe.AxeResults>("axe.run({ resultTypes: ['violations'] })");
   const found = violations.flatMap(({ id, nodes }) =>
     nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`),

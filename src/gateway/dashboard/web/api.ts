@@ -4,13 +4,10 @@ import type { ClientInput } from '../../../api/operation.ts';
 import { ApiError, requestJson } from './http.ts';
 import { OPERATIONS } from './operations.ts';
 import { endSession, session, sessionHeaders } from './session.ts';
-import type { JobView } from './views.ts';
 
 export { ApiError };
 
 const READ_TIMEOUT_MS = 30_000;
-
-type JobId = { [Id in OperationId]: Contract[Id] extends { kind: 'job' } ? Id : never }[OperationId];
 
 /** The input may be omitted if the operation requires none. */
 type Arguments<Id extends OperationId, Input = ClientInput<Contract[Id]>> = object extends Input
@@ -19,18 +16,12 @@ type Arguments<Id extends OperationId, Input = ClientInput<Contract[Id]>> = obje
 
 /** Calls an operation and waits for its result. Rejects with an `ApiError`. */
 export function api<Id extends Exclude<OperationId, StreamId>>(id: Id, ...[input, signal]: Arguments<Id>) {
-  return call(id, input ?? {}, {}, signal) as Promise<Output<Id>>;
-}
-
-/** Starts a job without waiting for its result. Its progress appears in the `jobs` signal. */
-export function startJob<Id extends JobId>(id: Id, ...[input, signal]: Arguments<Id>) {
-  return call(id, input ?? {}, { prefer: 'respond-async' }, signal) as Promise<JobView>;
+  return call(id, input ?? {}, signal) as Promise<Output<Id>>;
 }
 
 async function call(
   id: OperationId,
   input: { query?: object; body?: unknown },
-  headers: Record<string, string>,
   signal: AbortSignal | undefined,
 ): Promise<unknown> {
   const [method, template] = OPERATIONS[id].route.split(' ') as [string, string];
@@ -45,7 +36,7 @@ async function call(
     return await requestJson({
       method,
       path: query === '' ? path : `${path}?${query}`,
-      headers: { ...headers, ...sessionHeaders(secret) },
+      headers: sessionHeaders(secret),
       body: input.body,
       signal,
       // A job or a change, such as a migration, may take long.
