@@ -18,7 +18,7 @@ export interface Operation {
   role?: Role;
   /**
    * - `request` (default): the response is the handler's result.
-   * - `job`: the handler starts long-running work. The response is its result or, with `Prefer: respond-async`, the job.
+   * - `job`: the handler starts long work. The response is its result or, with `Prefer: respond-async`, the job.
    * - `stream`: the response is one line of JSON and stays open. What it describes exists until the connection closes.
    * - `events`: the response consists of server-sent events. `response` is the data of one that has no name.
    */

@@ -1,6 +1,6 @@
 /**
  * The part of a job that another process performs. The job's call names a task, and a second method reports the task's
- * progress and stops it. A node of version 0.3.0 ignores the name and lacks that method, so it runs the work to its end.
+ * progress and stops it. Version 0.3.0 ignores the name and lacks that method, so it runs the work to its end.
  */
 import { randomUUID } from 'node:crypto';
 import { type Job, type JobControl, onAbort, startJob } from '../api/job.ts';
@@ -51,7 +51,7 @@ export interface RemoteTask<Result> {
   readonly clock: Clock;
   readonly start: (name: TaskName) => Promise<Result>;
   readonly status: (query: TaskQuery) => Promise<TaskStatus | null>;
-  /** The task changes nothing that a user can see, so a cancelled job need not wait for a node that does not stop it. */
+  /** The task changes nothing visible, so a cancelled job need not wait for a node that does not stop it. */
   readonly isHarmless?: true;
   /** Converts the task's progress to that of the job. */
   readonly toJobProgress?: (progress: JobProgress) => JobProgress;

@@ -28,7 +28,8 @@ const TAGS: readonly (readonly [name: string, description: string, pattern: RegE
 
 const DESCRIPTION = `Every node serves this API on a Unix socket and, optionally, on TCP. A client of the socket is an \
 admin. On TCP, a request needs a token or a browser session. The roles are ${ROLES.join(', ')}; each includes the ones \
-before it, and \`x-role\` is the least role for an operation. Ids are strings, sizes are bytes, and times are ISO 8601.`;
+before it, and \`x-role\` is the least role for an operation. Ids are strings, \
+sizes are bytes, and times are ISO 8601.`;
 
 const json = (schema: JsonSchema, type = 'application/json') => ({ [type]: { schema } });
 const schemaRef = (name: string) => ({ $ref: `#/components/schemas/${name}` });

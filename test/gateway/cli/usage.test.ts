@@ -179,6 +179,7 @@ describe('completion', () => {
         'doctor',
         'events',
         'top',
+        'job',
         'gc',
         'scrub',
         'account',

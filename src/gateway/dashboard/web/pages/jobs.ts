@@ -103,7 +103,8 @@ function Finished() {
     onlyProblems.value = value;
   };
   const filter = html`<${Segments} label="Show" options=${FILTERS} value=${onlyProblems.value} onChange=${choose} />`;
-  const empty = html`<${Empty} title=${onlyProblems.value ? 'No recent job has failed or found damage' : 'No recent jobs'}>
+  const emptyTitle = onlyProblems.value ? 'No recent job has failed or found damage' : 'No recent jobs';
+  const empty = html`<${Empty} title=${emptyTitle}>
     A node keeps its finished jobs for a day, or until it restarts.
   <//>`;
   return html`<${Card} title="Finished" actions=${filter} flush>

@@ -94,6 +94,7 @@ export function JobDetails({ job: opened }: { job: JobView }) {
   const save = () => download(`${id}.json`, JSON.stringify(result.data, null, 2));
   const actions = html`${result.data != null && html`<${Button} icon="download" onClick=${save}>Download result<//>`}
     <${Button} kind="primary" onClick=${closeDialog}>Close<//>`;
+  const showResult = (value: unknown) => html`<${Result} job=${job} value=${value} />`;
   const isRunning = job.state === 'running';
   return html`<${Dialog} title=${kindTitle(job)} actions=${actions} wide>
     ${job.error && html`<${Notice} tone=${job.state === 'failed' ? 'danger' : 'info'}>${describeError(job.error)}<//>`}
@@ -109,7 +110,7 @@ export function JobDetails({ job: opened }: { job: JobView }) {
       ['Id', html`<span class="mono">${id}</span>`],
     ]} />
     ${job.state === 'done' && !hasResult && html`<p class="muted">The result needs the role ${job.role}.</p>`}
-    ${hasResult && html`<${Loaded} resource=${result}>${(value: unknown) => html`<${Result} job=${job} value=${value} />`}<//>`}
+    ${hasResult && html`<${Loaded} resource=${result}>${showResult}<//>`}
   <//>`;
 }
 
