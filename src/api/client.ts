@@ -244,10 +244,14 @@ function decode(response: IncomingMessage, text: string, address: string): unkno
   }
   if (!failed) return value;
   const body = (value as { error?: ErrorBody }).error;
-  if (response.statusCode === 401)
-    throw new ArchipelagoError('forbidden', `${address} has rejected the token: ${body?.message ?? 'HTTP 401'}`, {
-      hint: 'check ARCHIPELAGO_TOKEN or ARCHIPELAGO_TOKEN_FILE; an admin can run `archipelago token create`',
-    });
+  if (response.headers['www-authenticate'] !== undefined)
+    throw new ArchipelagoError(
+      'forbidden',
+      `${address} has rejected the token: ${body?.message ?? `HTTP ${response.statusCode}`}`,
+      {
+        hint: 'check ARCHIPELAGO_TOKEN or ARCHIPELAGO_TOKEN_FILE; an admin can run `archipelago token create`',
+      },
+    );
   if (typeof body?.code === 'string' && typeof body.message === 'string') throw ArchipelagoError.fromBody(body);
   throw new ArchipelagoError('internal', `${address} sent HTTP ${response.statusCode} with an unknown error format`);
 }

@@ -72,6 +72,7 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
     expect((await run('volume uri disk')).stdout).toBe(`nbd://${nbdAddress}/disk\n`);
     expect(await cluster.json('volume', 'uri', 'disk')).toEqual({ uri: cluster.uri('disk', 'n1') });
 
+    const volumes = await cluster.admin('n1').request('listVolumes');
     const otherCa = save('other.pem', selfSignedCertificate().cert);
     const untrusted = /^1 .*is not trusted.*\nhint: set ARCHIPELAGO_CA_FILE/s;
     expect(await failure({ ARCHIPELAGO_CA_FILE: otherCa, NODE_TLS_REJECT_UNAUTHORIZED: '0' })).toMatch(untrusted);
@@ -89,7 +90,7 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
     for (const refusal of refusals) expect(refusal).toMatch(/^2 .*only with a node on this host/);
     const vlmc = await run('list', {}, join(LAUNCHER, '../vlmc'));
     expect([vlmc.status, vlmc.stdout]).toEqual([255, expect.stringContaining('ARCHIPELAGO_URL is set')]);
-    expect(await cluster.admin('n1').request('listVolumes')).toMatchObject([{ name: 'disk', owner: { node: 'n1' } }]);
+    expect(await cluster.admin('n1').request('listVolumes')).toEqual(volumes);
     expect(local.admin.calls).toEqual([]);
     expect((await run(`volume ls --json --socket ${local.socketPath}`)).json).toEqual([]);
   });

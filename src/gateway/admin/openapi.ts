@@ -38,8 +38,8 @@ const header = (description: string) => ({ description, schema: { type: 'string'
 
 const FAILURES = {
   Invalid: 'The request is invalid: `invalid-argument`',
-  Unauthenticated: 'The token is missing, wrong, expired or revoked, or the session has ended: `forbidden`',
-  Forbidden: "The caller's role is too low: `forbidden`",
+  Unauthenticated: 'The browser session has ended: `forbidden`',
+  Forbidden: 'The token is missing, wrong, expired or revoked, or its role is too low: `forbidden`',
   NotFound: 'Something that the request names does not exist: `not-found`',
   Conflict: 'The request conflicts with the current state: `exists`, `in-use`, `conflict`, `cancelled` and others',
   Unavailable: 'There is no quorum, or a node is unreachable or busy. The request had no effect: `unavailable`',
@@ -87,12 +87,12 @@ function successesOf({ kind, status, response }: DocumentedRoute): object {
   return { [status]: { description: 'Success', content: json(schema) }, ...(kind === 'job' && { 202: accepted }) };
 }
 
-function failuresOf({ method, path, role }: DocumentedRoute): object {
+function failuresOf({ method, path }: DocumentedRoute): object {
   const isChange = method !== 'GET';
   return {
     400: responseRef('Invalid'),
     401: responseRef('Unauthenticated'),
-    ...(role !== 'reader' && { 403: responseRef('Forbidden') }),
+    403: responseRef('Forbidden'),
     ...((isChange || path.includes(':')) && { 404: responseRef('NotFound') }),
     ...(isChange && { 409: responseRef('Conflict') }),
     503: responseRef('Unavailable'),
@@ -145,7 +145,7 @@ function serverPaths(): Record<string, Record<string, object>> {
   const status = (value: string) => json(schemaOf(z.object({ status: z.literal(value) }), 'output'));
   const forAll = { description: 'Needs no token.', security: [] };
   const forReaders = { description: 'Needs the role `reader`.', 'x-role': 'reader' };
-  const unauthenticated = { 401: responseRef('Unauthenticated') };
+  const unauthenticated = { 401: responseRef('Unauthenticated'), 403: responseRef('Forbidden') };
   const [text, object] = [json({ type: 'string' }, 'text/plain'), json({ type: 'object' })];
   return {
     ...get('/healthz', 'checkAlive', 'Check that the process runs', status('alive'), forAll, {}),

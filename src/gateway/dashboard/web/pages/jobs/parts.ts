@@ -47,14 +47,14 @@ export function JobProgress({ job }: { job: JobView }) {
   </div>`;
 }
 
-export const mayCancel = (job: JobView) => job.cancellable && can('cancelJob') && hasRole(job.role);
+const mayCancel = (job: JobView) => job.cancellable && can('cancelJob') && hasRole(job.role);
 
 export function CancelButton({ job }: { job: JobView }) {
   if (!mayCancel(job)) return null;
   return html`<${Button} small label="Cancel ${jobTitle(job)}" onClick=${() => confirmCancellation(job)}>Cancel<//>`;
 }
 
-export function confirmCancellation(job: JobView): void {
+function confirmCancellation(job: JobView): void {
   const consequence = KINDS.get(job.kind)?.[1] ?? 'The job stops at its next safe point.';
   confirmAction({
     title: 'Stop this job?',
