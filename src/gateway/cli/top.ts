@@ -111,7 +111,8 @@ class LiveTop {
     const { latest, order, screen } = this;
     const { columns, rows } = screen.size;
     const time = new Date(this.clock.wallMs()).toTimeString().slice(0, 8);
-    const title = { text: `${time}  by ${order}  |  i IOPS  t throughput  l latency  q quit` };
+    const full = `${time}  by ${order}  |  i IOPS  t throughput  l latency  q quit`;
+    const title = { text: full.length <= columns ? full : `by ${order}  |  i/t/l sort  q quit` };
     const body =
       latest instanceof ArchipelagoError
         ? [{ text: `error: ${visible(latest.message)}` }, { text: 'Trying again every second.' }]
