@@ -41,6 +41,7 @@ const LONG_ONLY = [
     'e2e/events-history',
     'e2e/{dashboard-space,usage-faults}',
     'e2e/dashboard-jobs',
+    'e2e/dashboard-nodes',
     'raft/catch-up',
     'volume/random-operations',
   ),
