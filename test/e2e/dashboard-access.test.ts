@@ -176,7 +176,8 @@ requireTools(['chromium', 'openssl'])('access to the dashboard', () => {
     expect(readFileSync(join(cluster().directory, 'n3/node.log'), 'utf8')).not.toMatch(/ExperimentalWarning/);
   });
 
-  daemonTest('a session of the command survives the death of its node', async () => {
+  daemonTest('a session of the command survives the death of its node, and signing in needs no quorum', async () => {
+    const { token } = await cluster().json<{ token: string }>('token', 'create', 'ben', '--role', 'reader');
     const { origin, link } = await runDashboard(atTestEnd, cluster());
     const created = await fetch(`${origin}/v1/sessions`, { method: 'POST', body: codeBody(await link()) });
     const headers = { 'x-archipelago-session': ((await created.json()) as { secret: string }).secret };
@@ -185,6 +186,16 @@ requireTools(['chromium', 'openssl'])('access to the dashboard', () => {
     expect(await node()).toBe('n1');
     await cluster().kill('n1');
     expect(await node()).toBe('n2');
+    await cluster().kill('n2');
+    expect(await node()).toBe('n3');
+    const signIns = [
+      fetch(`${origin}/v1/sessions`, { method: 'POST', body: codeBody(await link()) }),
+      fetch(`http://${gateway.host}:${ADMIN_PORT}/v1/sessions`, {
+        method: 'POST',
+        headers: { authorization: `Bearer ${token}` },
+      }),
+    ];
+    expect((await Promise.all(signIns)).map(({ status }) => status)).toEqual([201, 201]);
   });
 });
 

@@ -157,7 +157,7 @@ function confirmRevoke(token: TokenView, action: string, reload: () => void): vo
   confirmAction({
     title: `${action} ${name}?`,
     body: html`<p>${consequence}</p>
-      ${isOwn(token) && html`<${Notice} tone="warning">You are signed in with this token, and will be signed out.<//>`}`,
+      ${isOwn(token) && html`<${Notice} tone="warning">This is your own token: you will be signed out.<//>`}`,
     action,
     danger: true,
     async run() {
