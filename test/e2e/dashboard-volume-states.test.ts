@@ -47,7 +47,7 @@ requireTools(['chromium'])('the volume pages', () => {
     await create('busy');
     const writer = await Writer.start({ uri: cluster().uri('busy', 'n2'), seed: 1, requestsPerSecond: 50 });
     const page = await open('#/volumes?search=busy');
-    await page.locator('tbody td:last-child', { hasText: /^[1-9]/ }).waitFor();
+    await page.locator('tbody td:nth-last-child(2)', { hasText: /^[1-9]/ }).waitFor();
     await page
       .locator('tbody td', { hasText: /^\d.* MiB$/ })
       .nth(1)

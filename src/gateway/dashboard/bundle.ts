@@ -5,6 +5,7 @@ import { stripTypeScriptTypes } from 'node:module';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { link } from './linker.ts';
 import { type Page, renderPage, type SignInMethod } from './page.ts';
 
 export interface Asset {
@@ -55,14 +56,17 @@ export function buildBundle(signInMethod: SignInMethod): Bundle {
   return { page: renderPage({ directory, paths: [...files.keys()], imports, signInMethod }), assets: new Map(assets) };
 }
 
+/** One script and one style sheet, because each request costs the browser milliseconds, even from its cache. */
 function ownFiles(): [string, string][] {
-  return readdirSync(WEB_DIRECTORY, { recursive: true, encoding: 'utf8' })
-    .filter((path) => extname(path) in MEDIA_TYPES && !path.endsWith('.d.ts'))
-    .sort()
-    .map((path) => {
-      const text = readFileSync(join(WEB_DIRECTORY, path), 'utf8');
-      return [path, path.endsWith('.ts') ? stripTypeScriptTypes(text) : text];
-    });
+  const read = (path: string) => readFileSync(join(WEB_DIRECTORY, path), 'utf8');
+  const styleSheets = readdirSync(WEB_DIRECTORY, { recursive: true, encoding: 'utf8' })
+    .filter((path) => extname(path) === '.css')
+    .sort();
+  return [
+    ['icon.svg', read('icon.svg')],
+    ['main.css', styleSheets.map(read).join('')],
+    ['main.ts', link('main.ts', (path) => stripTypeScriptTypes(read(path)))],
+  ];
 }
 
 function libraryFiles(): [string, string][] {

@@ -22,7 +22,8 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
       html`<${Notice} tone="danger">
         <p>
           <strong>This ${kind} is doubtful, and is not served.</strong> A recovery could not verify it:
-          ${` ${plainText(doubt)}`}. Check it; then ${accept ? 'accept' : 'ask an admin to accept'} it as it is, or remove it.
+          ${` ${plainText(doubt)}`}. Check it; then ${accept ? 'accept' : 'ask an admin to accept'} it as it is,
+          or remove it.
         </p>
         ${check && html`<div class="row notice-actions">${check}${accept}</div>`}
       <//>`,
@@ -30,8 +31,8 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
       html`<${Notice} tone="warning">
         <p>
           <strong>The store's disk has lost writes to this volume</strong> (<${Time} value=${lostWritesAt} exact />).
-          Examine that disk with dmesg and smartctl. Then check the file system in the volume, or revert it to an earlier
-          snapshot.
+          Examine that disk with dmesg and smartctl. Then check the file system in the volume, or revert it to an
+          earlier snapshot.
         </p>
       <//>`,
     hold.fenced.length > 0 &&

@@ -129,7 +129,8 @@ function BulkResults({ title, run }: { title: string; run: Run }) {
       ${
         left > 0
           ? html`<${Meter} label="Progress" progress value=${results.length - left} max=${results.length} />`
-          : html`<${Notice} tone=${countOf(results, 'failed', 'stopped') > 0 ? 'warning' : 'good'}>${summaryOf(results)}<//>`
+          : html`<${Notice}
+            tone=${countOf(results, 'failed', 'stopped') > 0 ? 'warning' : 'good'}>${summaryOf(results)}<//>`
       }
     </div>
     <${Table} label="Results" columns=${RESULT_COLUMNS} stacked rowKey=${({ target }: Result) => target.id}

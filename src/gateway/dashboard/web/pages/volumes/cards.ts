@@ -54,7 +54,7 @@ export function childrenOf({ id, members }: FamilyView): Child[] {
 }
 
 function describeHold({ mode, nodes, sticky }: HoldView): string {
-  if (mode === null) return 'None: clients on any node may write';
+  if (mode === null) return '';
   const how = { shared: 'Shared by', exclusive: 'Exclusive to', locked: 'Locked by' }[mode];
   return `${how} ${formatList(nodes)}${sticky.length > 0 ? `, sticky at ${formatList(sticky)}` : ''}`;
 }
@@ -67,13 +67,14 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
     html`<${Name} text=${text} href=${listLink({ [filter]: text })} wrap />`;
   const canBreak = can('unlockVolume') && blockingNodes(volume).length > 0;
   const holdFact = html`<div class="row">
-    ${describeHold(hold)}${canBreak && html`<${Button} small kind="danger" onClick=${() => breakLock(volume)}>Break lock<//>`}
+    ${describeHold(hold)}
+    ${canBreak && html`<${Button} small kind="danger" onClick=${() => breakLock(volume)}>Break lock<//>`}
   </div>`;
   const originFact =
     origin === null ? `id:${originId} (removed)` : html`<${Name} text=${origin} href=${volumeLink(originId!)} wrap />`;
   const items = [
     kind === 'volume' && ['Owner', owner ? `${owner.node}, epoch ${owner.epoch}` : 'None until a client attaches'],
-    kind === 'volume' && ['Open mode', holdFact],
+    hold.mode !== null && ['Open mode', holdFact],
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
     image !== null && ['Image', filterLink('image', image)],
     Boolean(account) && ['Account', filterLink('account', account!)],
@@ -133,7 +134,8 @@ export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
       header: 'Actions',
       kind: 'actions',
       cell: (client) =>
-        html`<${Button} small label="Disconnect ${client.address}" onClick=${() => disconnectClients(volume, client)}>Disconnect<//>`,
+        html`<${Button} small label="Disconnect ${client.address}"
+          onClick=${() => disconnectClients(volume, client)}>Disconnect<//>`,
     },
   ];
   // Below feature level 3, nodes count their clients but do not list them.
@@ -166,13 +168,14 @@ export function ChildrenCard({ volume, family }: { volume: VolumeInfoView; famil
     },
   ];
   const empty = html`<${Empty} title="No ${title.toLowerCase()}">
-    ${isVolume ? 'A snapshot keeps a state to clone or to revert to.' : 'A clone is a writable volume with this content.'}
+    ${isVolume ? 'A snapshot keeps a state to clone or to revert to.' : 'A clone is a writable copy of it.'}
   <//>`;
   const content = (view: FamilyView) => {
     const rows = childrenOf(view).slice(0, MAX_SHOWN_CHILDREN);
     const hasMore = view.members.some(({ id, children }) => id === volume.id && children > MAX_SHOWN_CHILDREN);
     const all = html`<a href=${listLink({ origin: `id:${volume.id}` })}>Show all ${title.toLowerCase()}</a>`;
-    return html`<${Table} label=${title} columns=${columns} rows=${rows} rowKey=${({ id }: Child) => id} empty=${empty} />
+    return html`<${Table} label=${title} columns=${columns} rows=${rows} rowKey=${({ id }: Child) => id}
+      empty=${empty} />
       ${hasMore && html`<div class="card-footer">${all}</div>`}`;
   };
   const tree = html`<${Button} small icon="family" href=${familyLink(volume.id)}>Family tree<//>`;

@@ -44,7 +44,7 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
           This destroys the last ${formatBytes(current.size - size)} of ${strongName(current)}, and leaves
           ${` ${formatBytes(size)}`}. Shrink its file system first.
         </p>
-        ${isAttached && html`<p>It has ${plural(current.clients, 'client')}, whose I/O beyond the new end will fail.</p>`}`,
+        ${isAttached && html`<p>It has ${plural(current.clients, 'client')}, whose I/O past the end will fail.</p>`}`,
       action: 'Shrink',
       danger: true,
       typed: isAttached ? current.name : undefined,
@@ -99,7 +99,8 @@ export function migrateVolume(volume: Target & Pick<VolumeView, 'owner'>): void 
   const submit = async ({ node = '' }: FormValues) => toast(`${volume.name}: ${await migrate(volume, node)}.`);
   const owner = volume.owner?.node;
   showDialog(html`<${FormDialog} title="Migrate the volume" action="Migrate" onSubmit=${submit}>
-    <p>${strongName(volume)} ${owner ? `is owned by ${owner}` : 'has no owner'}. No data is copied, and I/O continues.</p>
+    <p>${strongName(volume)} ${owner ? `is owned by ${owner}` : 'has no owner'}. No data is copied,
+      and I/O continues.</p>
     <${NodeField} except=${owner} />
   <//>`);
 }
@@ -131,6 +132,8 @@ function CheckReport({ name, ok, blocks, pages, problems }: Output<'checkVolume'
       ${strongName({ name })} has ${plural(problems.length, 'problem')} in ${read}. Restore the missing objects in the
       store, or revert the volume to an intact snapshot.
     <//>
-    <ul class="problems" tabindex="0" aria-label="Problems">${problems.map((problem) => html`<li>${plainText(problem)}</li>`)}</ul>
+    <ul class="problems" tabindex="0" aria-label="Problems">
+      ${problems.map((problem) => html`<li>${plainText(problem)}</li>`)}
+    </ul>
   <//>`;
 }

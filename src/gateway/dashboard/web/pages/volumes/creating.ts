@@ -60,7 +60,8 @@ export function cloneSnapshot(snapshot: Target): void {
     await openWhenCreated(api('cloneSnapshot', { name: await addressOf(snapshot), body }));
   };
   showDialog(html`<${FormDialog} title="Clone a snapshot" action="Clone" onSubmit=${submit}>
-    <p>The new volume starts with the content of <strong><${Name} text=${snapshot.name} wrap /></strong>. No data is copied.</p>
+    <p>The new volume starts with the content of <strong><${Name} text=${snapshot.name} wrap /></strong>.
+      No data is copied.</p>
     ${NAME_FIELD}
     <${SizeField} fallback="the size of the snapshot" />
     <${AccountField} fallback="the account of the snapshot" />
@@ -80,7 +81,7 @@ export function cloneImage(image = ''): void {
   };
   showDialog(html`<${FormDialog} title="Clone a stored image" action="Clone" onSubmit=${submit}>
     <${Field} name="file" label="Object" initial=${image} placeholder="/ACCOUNT/CONTAINER/NAME" required
-      hint="The first clone of an image such as qcow2 unpacks it, which may take minutes. It continues as a job if you close this dialog." />
+      hint="The first clone unpacks an image such as qcow2. That may take minutes, and continues as a job." />
     ${NAME_FIELD}
     <${SizeField} fallback="the size of the disk in the image" />
     <${AccountField} fallback="that of the object, unless other accounts may read it" />

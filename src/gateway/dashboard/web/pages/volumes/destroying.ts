@@ -25,7 +25,8 @@ export async function removeVolume({ id }: Target): Promise<void> {
   };
   confirmAction({
     title: `Remove the ${kind}?`,
-    body: html`<p>This destroys ${strongName(volume)} (${formatBytes(volume.size)}) and its data. It cannot be undone.</p>
+    body: html`<p>This destroys ${strongName(volume)} (${formatBytes(volume.size)}) and its data.
+      It cannot be undone.</p>
       ${clients > 0 && html`<p>It is in use: ${plural(clients, 'client')}${addresses} will be disconnected first.</p>`}
       ${clones > 0 && html`<p>It is the ancestor of ${plural(clones, 'clone')}. Clones keep their data.</p>`}
       ${kind === 'volume' && hasChildren && html`<p>Its snapshots are kept.</p>`}`,
@@ -57,11 +58,12 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
       This destroys everything that was written to ${strongName(volume)} after the snapshot, and restores the size that
       it had then. To keep those writes, take another snapshot first.
     </p>
-    ${volume.clients > 0 && html`<p>It has ${plural(volume.clients, 'client')}. Stop them first, or the revert fails.</p>`}
+    ${volume.clients > 0 && html`<p>It has ${plural(volume.clients, 'client')}. Stop them first.</p>`}
     ${
       only
         ? html`<p>The snapshot is ${strongName(only)}, taken at ${formatDateTime(only.createdAt)}.</p>`
-        : html`<${Field} name="snapshot" label="Snapshot" options=${[['', 'Choose a snapshot'], ...options]} required />`
+        : html`<${Field} name="snapshot" label="Snapshot"
+          options=${[['', 'Choose a snapshot'], ...options]} required />`
     }
   <//>`);
 }
@@ -135,7 +137,8 @@ export function acceptVolume(volume: Target): void {
   };
   confirmAction({
     title: `Accept the ${volume.kind} as it is?`,
-    body: html`<p>${strongName(volume)} will be served in its current state, which may be incomplete. Check it first.</p>`,
+    body: html`<p>${strongName(volume)} will be served in its current state, which may be incomplete.
+      Check it first.</p>`,
     action: 'Accept',
     run: () => accept(false).catch(confirmLoss),
   });

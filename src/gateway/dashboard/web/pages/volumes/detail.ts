@@ -62,15 +62,13 @@ export function VolumePage({ id }: { id: string }) {
     <${VolumeCharts} volume=${volume} onClientsChange=${info.reload} />
     <div class="columns">
       <${DetailsCard} volume=${volume} image=${family.data?.image ?? null} />
-      <${SpaceCard} volume=${volume} />
-    </div>
-    <div class="columns">
-      <${ClientsCard} volume=${volume} />
-      <${ChildrenCard} volume=${volume} family=${family} />
+      <div class="stacked-cards"><${SpaceCard} volume=${volume} /><${ClientsCard} volume=${volume} /></div>
     </div>
     <${ConnectCard} volume=${volume} owner=${volume.owner?.node} />
+    <${ChildrenCard} volume=${volume} family=${family} />
     <${ActivityCard} id=${id} />`;
-  return html`<${Page} title=${volume?.name ?? 'Volume'} parents=${[VOLUMES_PARENT]} badges=${volume && badgesOf(volume)}
+  return html`<${Page} title=${volume?.name ?? 'Volume'} parents=${[VOLUMES_PARENT]}
+    badges=${volume && badgesOf(volume)}
     description=${volume && summaryOf(volume)} actions=${volume && actionsOf(volume, family.data)}>
     <${Loaded} resource=${info}>${content}<//>
   <//>`;

@@ -24,8 +24,8 @@ export function FamilyPage({ id }: { id: string }) {
     size && `${size}${shown < total! ? `, of which the nearest ${formatCount(shown)} are shown` : ''}.`;
   const clone =
     image && can('cloneFile') && html`<${Button} icon="image" onClick=${() => cloneImage(image)}>Clone image<//>`;
-  return html`<${Page} title="Family tree" parents=${[VOLUMES_PARENT, [name, volumeLink(id)]]} description=${description}
-    actions=${clone}>
+  return html`<${Page} title="Family tree" parents=${[VOLUMES_PARENT, [name, volumeLink(id)]]}
+    description=${description} actions=${clone}>
     <${Loaded} resource=${family}>${(view: FamilyView) => html`<${Card}><${Tree} family=${view} /><//>`}<//>
   <//>`;
 }
@@ -55,7 +55,7 @@ function Tree({ family }: { family: FamilyView }) {
   }
   return html`<div class="family">
     <ul aria-label="Family tree">${top}</ul>
-    ${family.total === 1 && html`<p class="muted">It has no relatives yet. Its snapshots and their clones appear here.</p>`}
+    ${family.total === 1 && html`<p class="muted">Its snapshots and their clones will appear here.</p>`}
   </div>`;
 }
 

@@ -41,7 +41,8 @@ export function FilterBar({ filters }: { filters: Filters }) {
     if (value === undefined) return null;
     return html`<span class="filter-chip">
       <span class="muted">${text}</span><${Name} text=${value} />
-      <${Button} kind="quiet" small icon="close" label="Remove the filter ${text}" onClick=${() => clearFilters([name])} />
+      <${Button} kind="quiet" small icon="close" label="Remove the filter ${text}"
+        onClick=${() => clearFilters([name])} />
     </span>`;
   });
   const kinds = Object.entries({ '': 'Any kind', volume: 'Volumes', snapshot: 'Snapshots' });
@@ -50,7 +51,8 @@ export function FilterBar({ filters }: { filters: Filters }) {
       onChange=${(search: string) => setFilters({ search })} />
     <${Choice} name="kind" label="Kind" value=${filters.kind} options=${kinds} />
     <${OwnerChoice} value=${filters.owner} />
-    <${Choice} name="state" label="State" value=${filters.state} options=${[['', 'Any state'], ...Object.entries(STATES)]} />
+    <${Choice} name="state" label="State" value=${filters.state}
+      options=${[['', 'Any state'], ...Object.entries(STATES)]} />
     <${Button} onClick=${() => editFurtherFilters(filters)}>More filters<//>
     ${chips}
   </div>`;

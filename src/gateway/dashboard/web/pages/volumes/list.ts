@@ -72,7 +72,7 @@ export function VolumesPage() {
   const [filters, page] = [currentFilters(), currentPage()];
   const { listing, statistics } = useRows(filters, page);
   const selection: Selection = useSignal(new Set<string>());
-  const { rows = [], total } = listing.data ?? {};
+  const { rows = [], total, pageQuery } = listing.data ?? {};
   useLayoutEffect(() => {
     // A row that has left the page must not be selected when it returns.
     const visible = rows.filter(({ id }) => selection.value.has(id));
@@ -85,8 +85,10 @@ export function VolumesPage() {
     setQuery({ create: null });
     if (can('createVolume')) createVolume();
   }, [wantsCreation]);
+  const hasFailed = listing.data === undefined && listing.error !== null;
   const isFiltered = Object.keys(filters).length > 0;
-  const actions = html`${can('cloneFile') && html`<${Button} icon="image" onClick=${() => cloneImage()}>Clone image<//>`}
+  const actions = html`
+    ${can('cloneFile') && html`<${Button} icon="image" onClick=${() => cloneImage()}>Clone image<//>`}
     ${can('createVolume') && html`<${Button} kind="primary" icon="plus" onClick=${createVolume}>Create volume<//>`}`;
   const clear = html`<${Button} onClick=${() => clearFilters()}>Clear filters<//>`;
   const empty = isFiltered
@@ -96,13 +98,13 @@ export function VolumesPage() {
     ${rows.length > 0 && can('removeVolume') && html`<${SelectionBar} rows=${rows} selection=${selection} />`}
     <${Table} label="Volumes" columns=${columnsWith(statistics)} rows=${rows} rowKey=${({ id }: Row) => id}
       rowName=${({ name }: Row) => name} selection=${can('removeVolume') ? selection : undefined} empty=${empty} />
-    ${rows.length > 0 && html`<${Pager} offset=${listing.data?.pageQuery.offset} shown=${rows.length} total=${total} />`}`;
+    ${rows.length > 0 && html`<${Pager} offset=${pageQuery?.offset} shown=${rows.length} total=${total} />`}`;
   return html`<${Page} title="Volumes" actions=${actions}>
     <${MissingNodes} />
     <${Card} flush>
       <${FilterBar} filters=${filters} />
       <${Loaded} resource=${listing}>${content}<//>
-      ${listing.data === undefined && listing.error !== null && isFiltered && html`<div class="card-footer">${clear}</div>`}
+      ${hasFailed && isFiltered && html`<div class="card-footer">${clear}</div>`}
     <//>
   <//>`;
 }
@@ -144,8 +146,8 @@ function columnsWith(statistics: Statistics | undefined): Column<Row>[] {
       hide: 'narrow',
       cell: ({ id }) => html`<${ClientsCell} id=${id} counted=${statistics?.get(id)?.clients} />`,
     },
-    { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => html`<${LatencyCell} id=${id} />` },
     { header: 'IOPS', kind: 'number', cell: ({ id }) => html`<${IopsCell} id=${id} />` },
+    { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => html`<${LatencyCell} id=${id} />` },
   ];
 }
 
@@ -168,7 +170,8 @@ function SelectionBar({ rows, selection }: { rows: readonly Row[]; selection: Se
   const button = (text: string, isEnabled: boolean, one: (row: Row) => unknown, all: (rows: Row[]) => void) =>
     html`<${Button} small kind=${text === 'Remove' ? 'danger' : undefined} disabled=${!isEnabled}
       onClick=${() => (only ? one(only) : all(selected))}>${text}<//>`;
-  return html`<div class="toolbar selection-bar" role="group" aria-label="Actions on the selection">
+  return html`<div class="toolbar selection-bar ${selected.length === 0 ? 'idle' : ''}" role="group"
+    aria-label="Actions on the selection">
     <span class="selection-count ${selected.length === 0 ? 'muted' : ''}" role="status">
       ${selected.length === 0 ? 'None' : selected.length} selected
     </span>
@@ -193,7 +196,8 @@ function Pager({ offset, shown, total }: { offset: number; shown: number; total:
       document.querySelector<HTMLElement>('main')?.focus({ preventScroll: true });
       scrollTo(0, 0);
     };
-    return html`<${Button} small disabled=${target === page || target < 1 || target > last} onClick=${turn}>${text}<//>`;
+    return html`<${Button} small disabled=${target === page || target < 1 || target > last}
+      onClick=${turn}>${text}<//>`;
   };
   const buttons = [button('First', 1), button('Previous', page - 1), button('Next', page + 1), button('Last', last)];
   return html`<div class="card-footer">
