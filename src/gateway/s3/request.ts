@@ -38,7 +38,7 @@ export interface Access {
   readonly permission: core.Permission;
   /** Replaces `permission` if the request has a `versionId`. */
   readonly versionPermission?: core.Permission;
-  /** The bucket is in the caller's account, whoever has claimed its name. */
+  /** The bucket is in the caller's account, even if another account has claimed its name. */
   readonly isInOwnAccount?: true;
   /** See `openRequest`. */
   mayDefer?(request: S3Request): boolean;
