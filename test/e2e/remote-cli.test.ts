@@ -11,7 +11,7 @@ import { createToken } from './support/admin-ports.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { reconfigure } from './support/jobs.ts';
-import { atTestEnd, LAUNCHER } from './support/processes.ts';
+import { atTestEnd, LAUNCHER, runToEnd } from './support/processes.ts';
 
 const HOST_ONLY = [
   'volume import /etc/hostname new',
@@ -49,8 +49,8 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
       ARCHIPELAGO_TOKEN: token,
       ARCHIPELAGO_CA_FILE: ca,
     };
-    const run = async (line: string, env: Record<string, string> = {}, launcher = LAUNCHER) => {
-      const options = { socket: local.socketPath, cwd: cluster.directory, env: { ...settings, ...env }, launcher };
+    const run = async (line: string, env: Record<string, string> = {}) => {
+      const options = { socket: local.socketPath, cwd: cluster.directory, env: { ...settings, ...env } };
       const result = await cli(line.split(' '), options);
       expect(result.stdout + result.stderr).not.toContain(token);
       return result;
@@ -88,7 +88,9 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
 
     const refusals = await Promise.all(HOST_ONLY.map((line) => failure({}, line)));
     for (const refusal of refusals) expect(refusal).toMatch(/^2 .*only with a node on this host/);
-    const vlmc = await run('list', {}, join(LAUNCHER, '../vlmc'));
+    const vlmc = await runToEnd(join(LAUNCHER, '../vlmc'), ['list'], {
+      environment: { ...settings, ARCHIPELAGO_SOCKET: local.socketPath },
+    });
     expect([vlmc.status, vlmc.stdout]).toEqual([255, expect.stringContaining('ARCHIPELAGO_URL is set')]);
     expect(await cluster.admin('n1').request('listVolumes')).toEqual(volumes);
     expect(local.admin.calls).toEqual([]);
