@@ -45,7 +45,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
   const importing = new Map<string, () => void>();
   let nextId = 1;
   const find = (name: string): VolumeView => {
-    const volume = volumes.get(name);
+    const volume = volumes.get(name) ?? [...volumes.values()].find(({ id }) => name === `id:${id}`);
     if (volume === undefined)
       throw new ArchipelagoError('not-found', `there is no volume '${name}'`, {
         hint: '`archipelago volume ls` lists them',
