@@ -1,6 +1,7 @@
 /**
  * The time until Chromium has painted the first rows of the volume list, on a cluster of three nodes. Each figure is a
- * median. A load counts from the start of the navigation of a signed-in tab, and a search from its input event.
+ * median. A load counts from the start of the navigation of a signed-in tab, a change from the overview from its click,
+ * and a search from its input event.
  */
 import type { Page } from 'playwright-core';
 import { startCluster } from '../../chaos/process/cluster.ts';
@@ -13,6 +14,8 @@ import { interruptible } from '../support/interruptible.ts';
 const TARGET: Bar = { of: 'ours', limit: 300 };
 const PARALLEL_CREATIONS = 32;
 const TIMEOUT_MS = 20_000;
+/** The browser discards the previous page in this time. */
+const SETTLE_MS = 500;
 
 /** These names sort before that of the volume which `up` creates. */
 const nameOf = (place: number) => `disk-${String(place).padStart(6, '0')}`;
@@ -30,7 +33,8 @@ const PAINTED_SCRIPT = `
     observer.observe(document, { subtree: true, childList: true });
   });
   window.firstRows = painted('${nameOf(0)}');
-  addEventListener('input', (event) => { window.inputMs = event.timeStamp; }, true);
+  for (const type of ['input', 'click'])
+    addEventListener(type, (event) => { window.inputMs = event.timeStamp; }, true);
 `;
 
 export function measureFirstRows(volumes: number, runs: number): Promise<BenchResult[]> {
@@ -51,17 +55,19 @@ export function measureFirstRows(volumes: number, runs: number): Promise<BenchRe
     await page.addInitScript(PAINTED_SCRIPT);
     const devTools = await page.context().newCDPSession(page);
     const url = `${dashboard.origin}/#/volumes`;
-    const [cold, warm, search]: [number[], number[], number[]] = [[], [], []];
+    const [cold, warm, click, search]: [number[], number[], number[], number[]] = [[], [], [], []];
     for (let run = 0; run < runs; run++) {
       signal.throwIfAborted();
       await devTools.send('Network.clearBrowserCache');
       cold.push(await loadMs(page, url));
       warm.push(await loadMs(page, url));
       search.push(await searchMs(page, nameOf(volumes - 1 - run)));
+      click.push(await clickMs(page, dashboard.origin));
     }
     return [
       figure(`first rows of ${volumes} volumes, cold cache`, percentile(cold, 50), null, 'ms', TARGET),
       figure(`first rows of ${volumes} volumes, warm cache`, percentile(warm, 50), null, 'ms', TARGET),
+      figure(`first rows of ${volumes} volumes, from the overview`, percentile(click, 50), null, 'ms', TARGET),
       figure(`search in ${volumes} volumes`, percentile(search, 50), null, 'ms', TARGET),
     ];
   });
@@ -70,8 +76,17 @@ export function measureFirstRows(volumes: number, runs: number): Promise<BenchRe
 async function loadMs(page: Page, url: string): Promise<number> {
   // A change of the fragment alone would not load the page.
   await page.goto('about:blank');
+  await page.waitForTimeout(SETTLE_MS);
   await page.goto(url);
   return page.evaluate<number>('firstRows');
+}
+
+async function clickMs(page: Page, origin: string): Promise<number> {
+  await page.goto('about:blank');
+  await page.goto(origin);
+  await page.waitForTimeout(2 * SETTLE_MS);
+  await page.getByRole('link', { name: 'Volumes', exact: true }).first().click();
+  return page.evaluate<number>('firstRows.then((ms) => ms - inputMs)');
 }
 
 async function searchMs(page: Page, name: string): Promise<number> {

@@ -7,7 +7,6 @@ const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
 const WHOLE = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 const THREE_DIGITS = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
 const TWO_DIGITS = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 2 });
-const LIST = new Intl.ListFormat('en-GB');
 
 function formatter(format: (value: number) => string): (value: Figure) => string {
   return (value) => (typeof value === 'number' && Number.isFinite(value) ? format(value) : MISSING);
@@ -81,7 +80,8 @@ export function plural(count: number, noun: string, nouns = `${noun}s`): string 
 
 /** n1, n2 and n3; n1, n2, n3 and 5 more */
 export function formatList(items: readonly string[], limit = 3): string {
-  return LIST.format(items.length > limit + 1 ? [...items.slice(0, limit), `${items.length - limit} more`] : items);
+  const shown = items.length > limit + 1 ? [...items.slice(0, limit), `${items.length - limit} more`] : items;
+  return new Intl.ListFormat('en-GB').format(shown);
 }
 
 /** Shows bidirectional controls as code points, so that a user's text cannot reorder itself or its surroundings. */

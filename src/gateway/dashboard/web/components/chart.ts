@@ -1,7 +1,7 @@
 /** A live line chart over the last ten minutes, with its current values and the same data as a table. */
-import { useSignal } from '@preact/signals';
+import { signal, useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import UPlot from 'uplot';
+import type UPlot from 'uplot';
 import { formatClock } from '../format.ts';
 import { groupSamples, HISTORY_MS, type Sample, stepOf } from '../history.ts';
 import { html, type View } from '../html.ts';
@@ -38,6 +38,13 @@ interface ChartProps<Value> {
   headline?: View;
 }
 
+/** The page preloads the library, and evaluates it only for the first chart, so that other pages appear sooner. */
+const library = signal<typeof UPlot | null>(null);
+
+async function loadLibrary(): Promise<void> {
+  library.value = (await import('uplot')).default;
+}
+
 export function Chart<Value>(props: ChartProps<Value>) {
   const { title, samples, series, format, stale, headline } = props;
   const box = useRef<HTMLDivElement>(null);
@@ -47,19 +54,21 @@ export function Chart<Value>(props: ChartProps<Value>) {
   const hovered = useSignal<number | null>(null);
 
   useEffect(() => {
+    const Plot = library.value;
+    if (Plot === null) return void loadLibrary();
     const element = box.current!;
     const observer = new ResizeObserver(() => plot.current?.setSize({ width: element.clientWidth, height: HEIGHT_PX }));
     const onHover = (index: number | null) => {
       hovered.value = index;
     };
-    plot.current = new UPlot(plotOptions(element, latest.current, onHover), plotData(latest.current), element);
+    plot.current = new Plot(plotOptions(element, latest.current, onHover), plotData(latest.current), element);
     observer.observe(element);
     return () => {
       observer.disconnect();
       plot.current?.destroy();
       plot.current = null;
     };
-  }, [isDark.value]);
+  }, [isDark.value, library.value]);
   const lastStep = Math.floor((samples.at(-1)?.timeMs ?? 0) / stepOf(samples));
   useEffect(() => plot.current?.setData(plotData(props)), [lastStep]);
 

@@ -1,6 +1,7 @@
 /** A data table with optional sorting and selection. It adapts to the width of its container. */
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { setTimer } from '../clock.ts';
 import { plainText } from '../format.ts';
 import { html, type View } from '../html.ts';
 import { Icon } from './icon.ts';
@@ -42,11 +43,14 @@ interface Order {
   isDescending: boolean;
 }
 
-const COLLATOR = new Intl.Collator('en', { numeric: true });
+/** About one screen. */
+const FIRST_ROWS = 20;
+const OTHER_ROWS_AFTER_MS = 20;
 
 export function Table<Row>(props: TableProps<Row>) {
   const { label, rows, rowKey, empty, stacked, selection, rowName = rowKey } = props;
   const order = useSignal<Order | null>(null);
+  const limit = useRowLimit();
   if (rows.length === 0 && empty) return empty;
   const columns = props.columns.filter((column) => column !== false);
   const classes = columns.map(({ kind, hide }) => [kind, hide && `hide-${hide}`].filter(Boolean).join(' '));
@@ -66,18 +70,29 @@ export function Table<Row>(props: TableProps<Row>) {
         ${selection && html`<td class="select">${checkbox('Select all', rows.map(rowKey))}</td>`}
         ${columns.map((column, index) => html`<${Header} column=${column} classes=${classes[index]} order=${order} />`)}
       </tr></thead>
-      <tbody>${sortRows(rows, columns, order.value).map(renderRow)}</tbody>
+      <tbody>${sortRows(rows, columns, order.value).slice(0, limit).map(renderRow)}</tbody>
     </table>
   <//>`;
+}
+
+/** A new table paints its first rows before it renders the others, which takes most of the time. */
+function useRowLimit(): number {
+  const limit = useSignal(FIRST_ROWS);
+  const showAll = () => {
+    limit.value = Number.POSITIVE_INFINITY;
+  };
+  useEffect(() => setTimer(OTHER_ROWS_AFTER_MS, showAll), []);
+  return limit.value;
 }
 
 function sortRows<Row>(rows: readonly Row[], columns: Column<Row>[], order: Order | null): readonly Row[] {
   const sortBy = columns.find(({ header }) => header === order?.header)?.sortBy;
   if (order === null || sortBy === undefined) return rows;
+  const { compare } = new Intl.Collator('en', { numeric: true });
   return rows.toSorted((first, second) => {
     const [a, b] = [sortBy(first), sortBy(second)];
     if (a === null || b === null) return Number(a === null) - Number(b === null);
-    const difference = typeof a === 'number' && typeof b === 'number' ? a - b : COLLATOR.compare(`${a}`, `${b}`);
+    const difference = typeof a === 'number' && typeof b === 'number' ? a - b : compare(`${a}`, `${b}`);
     return order.isDescending ? -difference : difference;
   });
 }
