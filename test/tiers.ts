@@ -35,13 +35,8 @@ const LONG_ONLY = [
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{deduplication,image-clones,pithos-cluster,s3-sync,scrub-faults,upgraded-objects,versions-and-quotas}',
     'blocker/file-{read-helper,variants}',
-    'e2e/dashboard-{pages,volume-states}',
-    'e2e/token-recovery',
-    'e2e/{multipart,s3-faults,s3-memory}',
-    'e2e/events-history',
-    'e2e/{dashboard-space,usage-faults}',
-    'e2e/dashboard-jobs',
-    'e2e/dashboard-nodes',
+    'e2e/dashboard-{jobs,nodes,pages,space,volume-states}',
+    'e2e/{events-history,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
     'raft/catch-up',
     'volume/random-operations',
   ),
@@ -63,10 +58,15 @@ export const SYSTEM = [
   ),
   // These need no tool, but are too slow for the fast tier.
   ...files(
-    'chaos/{file-client,fleet,ownership-randomized,replay}',
+    'chaos/{damage,file-client,fleet,ownership-randomized,replay}',
     'gateway/cli/{commands,surroundings,transfer}',
+    'gateway/swift/upload-faults',
     'mapper/core/id-set',
+    'net/faults',
     'node/local/{commands,new-cluster,slow-up,up}',
+    'objects/multipart/index',
+    'support/reporter',
+    'volume/model',
   ),
 ];
 
