@@ -72,6 +72,8 @@ export class DiskLayouts {
   }
 
   private async runOnce(version: DiskVersion, maxBytes: number | null, job: Requester): Promise<DiskMap | null> {
+    // A cancelled job must not reach the retry below: it would fail and retry without ever yielding the event loop.
+    job.signal.throwIfAborted();
     const key = JSON.stringify([version.query, version.object.upload]);
     const hasOtherLimit = this.limits.has(key) && this.limits.get(key) !== maxBytes;
     const work = (control: WorkControl) => {

@@ -1,9 +1,10 @@
 /** Clones of objects that unpack to too much, or are no images. */
 import { gzipSync } from 'node:zlib';
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { ImageSink } from '../../../src/images/copy.ts';
 import { limitedSink, type UnpackLimit } from '../../../src/images/limits.ts';
 import { unpackLimits } from '../../../src/node/objects/unpack-limits.ts';
+import { SharedWork } from '../../../src/node/shared-work.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { type AccountCluster, newAccountCluster } from '../control/admin/account-cluster.ts';
 
@@ -143,4 +144,31 @@ it('a cancelled clone stops unpacking, releases its blocks and creates no volume
   expect(writes.mock.calls.length).toBeLessThan(8);
   expect([cluster.calls.count('keepGenerations'), cluster.calls.count('layOut')]).toEqual([1, 0]);
   expect([job.progress?.phase, await cluster.admin.request('listVolumes')]).toEqual(['unpacking', []]);
+});
+
+it('a cancelled clone leaves a concurrent one of another size, which then completes', async () => {
+  const file = await upload('disk.raw.gz', compressed(1, 4));
+  const clone = (name: string, size: number) =>
+    cluster.handlers.cloneFile(
+      { query: { ifMissing: false }, body: { file, name, size, format: 'auto' } },
+      null as never,
+    );
+  const writable = Promise.withResolvers<void>();
+  const write = cluster.blockStore.writeBlock.bind(cluster.blockStore);
+  vi.spyOn(cluster.blockStore, 'writeBlock').mockImplementation((...call) =>
+    writable.promise.then(() => write(...call)),
+  );
+  const { join } = SharedWork.prototype;
+  const joins = vi.spyOn(SharedWork.prototype, 'join').mockImplementation(function (this: unknown, ...call) {
+    // Endless retries would starve the event loop, and with it the timeout of this test.
+    if (joins.mock.calls.length > 10) throw new Error('the layout is joined again and again');
+    return join.apply(this, call);
+  });
+  onTestFinished(() => joins.mockRestore());
+  const [first, second] = [clone('first', 8 * MIB), clone('second', 16 * MIB)];
+  await vi.waitFor(() => expect(joins).toHaveBeenCalledTimes(2), { interval: 1, timeout: 5000 });
+  second.cancel();
+  await expect(second.result).rejects.toThrow('the clone job was stopped');
+  writable.resolve();
+  expect(await first.result).toMatchObject({ name: 'first' });
 });
