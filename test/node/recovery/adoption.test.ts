@@ -750,3 +750,20 @@ it('revokes the tokens that a newer backup lacks, and restores none', async () =
   expect(await lost.adoptAsPlanned()).toMatchObject({ revokedTokens: ['leaked'] });
   expect(here.registry.tokens().map(({ name }) => name)).toEqual(['kept', 'new']);
 });
+
+it.each([
+  [3, false],
+  [4, true],
+])('at level %i, the lineage of an adopted volume is stored: %s', async (level, isStored) => {
+  const lost = new Lost();
+  const before = lost.harness.registry;
+  before.do({ type: 'raiseLevel', level: 4 });
+  const { id, snapshot: snapshotId } = await lost.withSnapshot('disk');
+  before.do({ type: 'clone', snapshotId, name: 'copy', sizeBytes: null, createdAt: NOON });
+  await lost.copy();
+  lost.recover();
+  if (level === 4) lost.finishUpgrade();
+  await lost.adoptAsPlanned();
+  // A node of version 0.3.0 cannot decode a record with this field.
+  expect(lost.here.registry.byName('copy')!.ancestorIds).toEqual(isStored ? [id] : undefined);
+});

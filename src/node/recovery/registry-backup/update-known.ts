@@ -1,5 +1,5 @@
 /** Brings the volumes of a recovered registry up to date with a registry backup: names, larger sizes and reverts. */
-import { LOG_END_LEVEL, logOf, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import { LINEAGE_LEVEL, LOG_END_LEVEL, logOf, type Registry, type VolumeRecord } from '../../../registry/index.ts';
 
 export interface Update {
   readonly before: VolumeRecord;
@@ -48,7 +48,14 @@ function isUpdate(known: VolumeRecord, backedUp: VolumeRecord): boolean {
  * Returns the record without the fields that were valid only in its own incarnation, and without those that a registry
  * at `level` must not store.
  */
-export function withoutTransientFields({ logEnd, ...record }: VolumeRecord, level: number): VolumeRecord {
+export function withoutTransientFields(backedUp: VolumeRecord, level: number): VolumeRecord {
+  const { logEnd, image, ancestorIds, ...record } = backedUp;
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
-  return { ...record, ...unused, ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }) };
+  return {
+    ...record,
+    ...unused,
+    ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }),
+    ...(level >= LINEAGE_LEVEL && image !== undefined && { image }),
+    ...(level >= LINEAGE_LEVEL && ancestorIds !== undefined && { ancestorIds }),
+  };
 }
