@@ -7,6 +7,7 @@ import type { Job } from '../../api/job.ts';
 import type { JobView } from '../../api/jobs.ts';
 import type { Role } from '../../api/roles.ts';
 import { ArchipelagoError, abbreviate, type Clock, type Log } from '../../base/index.ts';
+import { redactTokens } from './token-format.ts';
 
 export const JOB_LIMITS = {
   running: 1000,
@@ -201,8 +202,8 @@ export class JobTable {
       ok: typeof ok === 'boolean' ? ok : null,
       error: error && {
         code: error.code,
-        message: abbreviate(error.message, MAX_ERROR_CHARACTERS),
-        hint: error.hint && abbreviate(error.hint, MAX_ERROR_CHARACTERS),
+        message: quotable(error.message, MAX_ERROR_CHARACTERS),
+        hint: error.hint && quotable(error.hint, MAX_ERROR_CHARACTERS),
       },
     };
     entry.job = null;
@@ -242,8 +243,13 @@ export class JobTable {
   }
 }
 
+/** Every role can list the jobs, and a caller may have given a token in place of a name. */
+function quotable(text: string, maxLength: number): string {
+  return abbreviate(redactTokens(text), maxLength);
+}
+
 function viewOf({ job, view }: Entry): JobView {
   if (job === null) return view;
-  const target = job.target && abbreviate(job.target, MAX_TARGET_CHARACTERS);
+  const target = job.target && quotable(job.target, MAX_TARGET_CHARACTERS);
   return { ...view, target, progress: job.progress, cancellable: job.isCancellable };
 }

@@ -6,6 +6,7 @@ import { type JobControl, onAbort, startJob } from '../../../../src/api/job.ts';
 import { type Role, SOCKET_CLIENT } from '../../../../src/api/roles.ts';
 import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
 import { JOB_LIMITS, JobTable } from '../../../../src/gateway/admin/job-table.ts';
+import { generateToken } from '../../../../src/gateway/admin/token-format.ts';
 import { jobHandlers, jobMethods } from '../../../../src/node/control/admin/jobs.ts';
 import { drainCompletely } from '../../../../src/node/control/jobs/drain.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
@@ -40,6 +41,20 @@ describe('the job table', () => {
     const views = await Promise.all(ids.map((id) => table.cancel(id, 'anna')));
     expect(views.map(({ state }) => state)).toEqual(['cancelled', 'done', 'failed']);
     expect(views[0]!.error?.message).toBe(`job ${ids[0]} (check) was cancelled by anna`);
+  });
+
+  it('hides a token that a caller has given in place of a name, because every role lists the jobs', async () => {
+    const { table } = newNode();
+    const { token, tokenId } = generateToken();
+    const failure = new ArchipelagoError('not-found', `no volume ${token}`, { hint: `create ${token}` });
+    const id = table.add(
+      startJob('check', token, () => Promise.reject(failure)),
+      { caller: 'root', role: 'operator' },
+    );
+    const hidden = `arch_${tokenId}_…`;
+    expect(table.view(id).target).toBe(hidden);
+    await settle();
+    expect(table.view(id).error).toMatchObject({ message: `no volume ${hidden}`, hint: `create ${hidden}` });
   });
 
   it('refuses to cancel a committed job that does not end soon', async () => {
