@@ -36,6 +36,7 @@ export const EVENT_TYPES = [
   'gc.started',
   'gc.finished',
   'gc.failed',
+  'gc.cancelled',
   'gc.resumed',
   'scrub.started',
   'scrub.stalled',

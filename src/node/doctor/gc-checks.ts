@@ -46,7 +46,7 @@ export async function checkGcCycles(request: AdminRequest, clock: Clock, remedie
       ];
     }
   }
-  if (last?.error == null) return [];
+  if (last?.error == null || last.error.code === 'cancelled') return [];
   const fix = last.error.hint === null ? `Find the cause in ${remedies.log(last.node)}.` : sentence(last.error.hint);
   return [
     warning(

@@ -87,6 +87,7 @@ const MAINTENANCE_EVENTS = {
   finishCollection: ({ command: { cycle, freedBytes, freedObjects, error }, value }) => {
     const event = { nodes: [value.last!.node], details: { cycle, freedBytes, freedObjects } };
     const subject = `Garbage collection cycle ${cycle}`;
+    if (error?.code === 'cancelled') return { ...event, type: 'gc.cancelled', message: `${subject} was cancelled` };
     if (error !== null) {
       const message = `${subject} failed: ${abbreviate(error.message, MAX_ERROR_CHARACTERS)}`;
       return { ...event, type: 'gc.failed', message };

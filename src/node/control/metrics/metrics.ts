@@ -224,6 +224,7 @@ export class NodeMetrics {
     const { registry, schedule } = this.sources;
     const { totals, running, wanted, cycle, last } = registry.collection();
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
+    const hasFailed = last?.error != null && last.error.code !== 'cancelled';
     return [
       counter('collection_cycles_total', 'Completed GC cycles, cluster-wide.', totals.cycles),
       counter(
@@ -244,7 +245,7 @@ export class NodeMetrics {
         wanted > cycle ? 1 : 0,
       ),
       gauge('collection_last_seconds', 'The duration of the last GC cycle, or 0 before the first.', lastMs / 1000),
-      gauge('collection_last_failed', '1 if the last GC cycle was aborted.', last?.error ? 1 : 0),
+      gauge('collection_last_failed', '1 if the last GC cycle failed.', hasFailed ? 1 : 0),
     ];
   }
 }

@@ -41,6 +41,16 @@ function setUp() {
 }
 
 describe('the events', () => {
+  it.each([
+    ['corrupt', 'gc.failed: Garbage collection cycle 1 failed: planted'],
+    ['cancelled', 'gc.cancelled: Garbage collection cycle 1 was cancelled'],
+  ] as const)('report a GC cycle that ends with the code %s', (code, event) => {
+    const { apply } = setUp();
+    apply({ type: 'beginCollection', node: 'n1', livenessEpoch: life(1), startedAt: NOON });
+    const outcome = { freedObjects: 0, freedBytes: 0, error: { code, message: 'planted', hint: null } };
+    expect(apply({ type: 'finishCollection', cycle: 1, finishedAt: NOON, ...outcome })).toEqual([event]);
+  });
+
   it("follow a volume's life", () => {
     const { harness, take, events } = setUp();
     const disk = harness.create('db').id;

@@ -101,6 +101,10 @@ it("reports the registry's current GC statistics at each scrape", async () => {
   };
   expect(await told()).toEqual(ended);
   expect(await told()).toEqual(ended);
+  const next = story.do({ type: 'beginCollection', node: 'a', livenessEpoch: story.lifeOf('a'), startedAt: AT(5) });
+  const cancelled = { freedObjects: 0, freedBytes: 0, error: { ...error, code: 'cancelled' } } as const;
+  story.do({ type: 'finishCollection', cycle: next.cycle, finishedAt: AT(6), ...cancelled });
+  expect(await told()).toMatchObject({ cycles_total: 2, last_failed: 0 });
 });
 
 it('completes although the data process and a peer are unresponsive', async () => {
