@@ -5,9 +5,8 @@
 import { flushCompileCache } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { type BlockDigest, digestOf } from '../core/hashes.ts';
-import type { DigestRequest } from './digest-thread-main.ts';
-// Puts the threads' entry point into the compile cache.
-import './digest-thread-main.ts';
+// This import also puts the threads' entry point into the compile cache.
+import { DIGEST_THREAD, type DigestRequest } from './digest-thread-main.ts';
 
 /** A smaller block costs less than the message to a thread. */
 const MIN_BYTES = 256 << 10;
@@ -56,7 +55,7 @@ class DigestThread {
   private start(): Worker {
     // A thread that finds all its modules in the cache does not load the TypeScript compiler, which takes 24 MiB.
     flushCompileCache();
-    const worker = new Worker(new URL('digest-thread-main.ts', import.meta.url));
+    const worker = new Worker(new URL('digest-thread-main.ts', import.meta.url), { workerData: DIGEST_THREAD });
     return worker.on('message', (result) => this.waiting.shift()!(result as never));
   }
 }
