@@ -54,7 +54,7 @@ requireTools(['chromium'])('the volume pages', () => {
       .waitFor();
     await link(page, 'busy').click();
     await sees(card(page, 'Clients'), 'n2');
-    await sees(card(page, 'Latency'), /\d m?s mean/);
+    await sees(card(page, 'Latency'), /\d [µm]?s mean/);
     const { epoch } = await cluster().migrate('busy', 'n3');
     await sees(page.getByRole('status'), /n2 to n3/);
     await sees(card(page, 'Details'), `n3, epoch ${epoch}`);
