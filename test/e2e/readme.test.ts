@@ -32,7 +32,9 @@ requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift']
     });
     const table = output.split('\n').filter((line) => /^(NODE|n\d) +(ROLE|voter)/.test(line));
     expect(table.map((line) => line.length <= 100)).toEqual([true, true, true, true]);
-    expect(output.match(/(?<=^Copied 1 file of 1G, transferring ).*(?=\.$)/gm)).toEqual(['64M', '64M', '4M']);
+    const transferred = output.match(/(?<=^Copied 1 file of 1G, transferring ).*(?=\.$)/gm);
+    // A random block may end in a zero byte, which an upload omits.
+    expect(transferred).toEqual([expect.stringMatching(/^64(\.0)?M$/), '64M', '4M']);
     expect(await status()).toBe(before);
   });
 });
