@@ -120,9 +120,8 @@ export interface Device extends DeviceDescription {
   /** Rejects an I/O through `done(error)`: `invalid-argument` past the end, `read-only` for a change to a snapshot. */
   submit(io: VolumeIo): void;
   /**
-   * Returns the extents from `offsetBytes` on, at sub-block granularity, covering at least one byte and at most
-   * `lengthBytes`. Adjacent extents differ in their state. Returns at most `maxExtents`; a caller that needs few should
-   * pass a low limit, because finding extents costs reads.
+   * Returns at most `maxExtents` extents from `offsetBytes` on, which cover at least one byte and at most `lengthBytes`.
+   * Adjacent extents differ in their state. A hole reads as zeros; a block with a map entry is allocated as a whole.
    */
   extents(offsetBytes: number, lengthBytes: number, maxExtents?: number): Promise<Extent[]>;
   /** Detaches the client. All its I/O must have completed. */

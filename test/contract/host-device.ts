@@ -22,7 +22,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     const client = await NbdClient.connect(cluster().uri('plain', 'n1'));
     const written = Buffer.from('archipelago\n'.repeat(MIB / 2)).subarray(0, 4 * MIB);
     expect(Buffer.compare(await client.read(64 * 1024, 4 * MIB), written)).toBe(0);
-    await run(`blkdiscard -o 65536 -l 4194304 ${device}`);
+    await run(`blkdiscard -o 0 -l 8388608 ${device}`);
     expect(await client.extents(0, 16 * MIB)).toEqual([{ lengthBytes: 16 * MIB, allocated: false }]);
     await client.write(0, Buffer.from('from elsewhere'));
     await client.close();

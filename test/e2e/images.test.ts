@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import { requireTools } from '../support/tools.ts';
-import { checksum, compare, nbdkit, nbdsh, pipeline, startCli, temporaryDirectory } from './support/clients.ts';
+import { checksum, compare, nbdkit, nbdsh, pipeline, qemuIo, startCli, temporaryDirectory } from './support/clients.ts';
 import { type Cluster, shareCluster, type VolumeInfo } from './support/cluster.ts';
 import { checkFileSystem, type DiskImage, makeDiskImage } from './support/disk-image.ts';
 import { run } from './support/processes.ts';
@@ -91,6 +91,19 @@ suite('an image of a directory tree', () => {
     // The image has some 80 MB of holes; a few small ones may be filled.
     expect(blocks * 512).toBeLessThan(size - 32 * MIB);
     await expectNoSnapshots(cluster());
+  });
+
+  it.each(['raw', 'qcow2'])('exports the zeros within allocated blocks as holes in %s', async (format) => {
+    const name = `scattered-${format}`;
+    await cluster().createVolume(name, '64M', 'n1');
+    await qemuIo(
+      cluster().uri(name, 'n1'),
+      ...Array.from({ length: 16 }, (_, block) => `write -P 7 ${4 * block + 1}M 4k`),
+    );
+    const path = join(temporaryDirectory(), name);
+    await cluster().json('volume', 'export', name, path, '--format', format);
+    await run('qemu-img', ['compare', '-f', format, '-F', 'raw', path, cluster().uri(name, 'n1')]);
+    expect(statSync(path).blocks * 512).toBeLessThan(2 * MIB);
   });
 
   it('is the same after an export and an import through pipes', async () => {

@@ -30,9 +30,9 @@ test('every node reports the extents, even while the volume moves', async () => 
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(b, 2 * BLOCK_BYTES + 1024, 1, 1024));
   const expected = [
-    { lengthBytes: 2 * BLOCK_BYTES + 1024, allocated: false },
-    { lengthBytes: 1024, allocated: true },
-    { lengthBytes: 6 * BLOCK_BYTES - 2048, allocated: false },
+    { lengthBytes: 2 * BLOCK_BYTES, allocated: false },
+    { lengthBytes: BLOCK_BYTES, allocated: true },
+    { lengthBytes: 5 * BLOCK_BYTES, allocated: false },
   ];
   for (const device of [a, b]) {
     expect(await cluster.until(device.extents(0, 8 * BLOCK_BYTES))).toEqual(expected);

@@ -2,21 +2,11 @@
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
-import { checkExtents, type ExpectedVolume } from '../../checkers/extents-are-true.ts';
 import { fillSector, SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { checkFlushFails } from '../../checkers/no-flush-after-failure.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
-import type { PendingChange, ReferenceDisk } from './reference-disk.ts';
-import {
-  BLOCK_BYTES,
-  BLOCK_SECTORS,
-  type Disk,
-  MAX_IN_FLIGHT,
-  SIZE_BYTES,
-  SimIo,
-  SUB_BLOCK_SECTORS,
-  USED_BLOCKS,
-} from './setting.ts';
+import type { PendingChange } from './reference-disk.ts';
+import { BLOCK_BYTES, BLOCK_SECTORS, type Disk, MAX_IN_FLIGHT, SIZE_BYTES, SimIo, USED_BLOCKS } from './setting.ts';
 import type { VolumeSimulation } from './simulation.ts';
 
 export function randomIo(sim: VolumeSimulation, volume: Disk): void {
@@ -105,7 +95,7 @@ export function submit(
   served.submit(io);
 }
 
-/** Checks that holes read as zeros and, while no write is in flight, that data extents do not. */
+/** Checks that a read could have returned zeros for each hole. */
 export async function checkRandomExtents(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, reference } = volume;
   const { life } = sim;
@@ -113,12 +103,14 @@ export async function checkRandomExtents(sim: VolumeSimulation, volume: Disk): P
   const [first, count] = randomRange(sim);
   const read = reference.beginRead();
   try {
-    const { changes } = reference;
-    const quiet = !reference.changing;
     const extents = await served.extents(first * SECTOR_BYTES, count * SECTOR_BYTES, 1 + sim.prng.below(8));
     if (life !== sim.life) return;
     sim.extentsFound += extents.length;
-    checkExtents(expectedVolumeOf(reference, read.start), extents, first, quiet && reference.changes === changes);
+    let at = first;
+    for (const { lengthBytes, allocated } of extents) {
+      if (!allocated) reference.checkRead(at, new Uint32Array(lengthBytes / 4), read.start);
+      at += lengthBytes / SECTOR_BYTES;
+    }
   } catch (error) {
     const { code } = error as ArchipelagoError;
     if (code !== 'stale-epoch') sim.expected(error, life);
@@ -140,17 +132,4 @@ export async function readBlock(sim: VolumeSimulation, served: ServedVolume, blo
     }),
   );
   return words;
-}
-
-function expectedVolumeOf(reference: ReferenceDisk, start: number): ExpectedVolume {
-  return {
-    subBlockSectors: SUB_BLOCK_SECTORS,
-    expectZeros: (first, count) => reference.checkRead(first, new Uint32Array((count * SECTOR_BYTES) / 4), start),
-    isZero: (first, count) =>
-      [...reference.possibleNow(range(first, first + count)).values()].every((ids) => ids.every((id) => id === 0)),
-  };
-}
-
-function range(from: number, to: number): number[] {
-  return Array.from({ length: to - from }, (_, place) => from + place);
 }

@@ -36,8 +36,6 @@ export interface PendingRead {
 }
 
 export class ReferenceDisk {
-  /** The number of changes started so far. */
-  changes = 0;
   acknowledged = 0;
   private time = 0;
   /**
@@ -60,13 +58,7 @@ export class ReferenceDisk {
     return ++this.time;
   }
 
-  /** True while a change is in flight. */
-  get changing(): boolean {
-    return this.pending.size > 0;
-  }
-
   beginChange(first: number, count: number, id: number): PendingChange {
-    this.changes++;
     const start = this.now();
     const candidates: Candidate[] = [];
     for (let sector = first; sector < first + count; sector++) {

@@ -2,7 +2,7 @@
 import type { ArchipelagoError, PageRef, Prng, VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
 import type { GcCycle } from '../../../src/mapper/gc/collector.ts';
-import { type OpenMap, SUB_BLOCKS } from '../../../src/mapper/index.ts';
+import type { OpenMap } from '../../../src/mapper/index.ts';
 import { VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
@@ -13,7 +13,6 @@ import type { SimFaults } from './store.ts';
 
 export const BLOCK_BYTES = 64 * 1024;
 export const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
-export const SUB_BLOCK_SECTORS = BLOCK_SECTORS / SUB_BLOCKS;
 /** The blocks in use: some adjacent, and some far apart in the map's tree. */
 export const USED_BLOCKS = [0, 1, 2, 700, 701, 90_000];
 /** The last block is shorter than the others. */

@@ -1,29 +1,20 @@
 /**
- * Finds the allocated extents of a volume, at sub-block granularity. A block without a map entry is a hole. Within a
- * mapped block, a sub-block is a hole if it reads as zeros: that is all that a hole guarantees, and it needs no record
- * of past writes. Data usually shows in the first bytes, so a full block costs only a few small reads. Only a sub-block
- * that starts with zeros is read to its end.
- *
- * The reads go through the volume, ordered with all other I/O. The last one completes only while the ownership still
- * holds, which validates all earlier results, including errors.
+ * Finds the allocated extents of a volume from its map alone: a block with an entry is data, even if parts of it read
+ * as zeros, and a block without one is a hole. No block object is read or fenced.
  */
-import { ArchipelagoError, isZero } from '../../base/index.ts';
-import { END, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
-import { type Extent, IO_READ, VolumeIo } from '../device.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { END, type PagedTree } from '../../mapper/index.ts';
+import { type Extent, VolumeIo } from '../device.ts';
 
-/** Bytes of a sub-block that are read first. */
-const PROBE_BYTES = 4096;
-/** Bytes examined together, which bounds the memory of one call. */
-const WINDOW_BYTES = 1 << 20;
-/** Maximum bytes of mapped blocks that one call scans. The caller requests the rest with another call. */
-const MAX_SCAN_BYTES = 128 << 20;
+/** Maximum entries that one call visits, so that it does not delay other I/O. The caller requests the rest. */
+const MAX_ENTRIES = 4096;
 
 export interface ScannedVolume {
   readonly pages: PagedTree;
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
   readonly admits: boolean;
-  submit(io: VolumeIo): void;
+  respondEmpty(io: VolumeIo): void;
 }
 
 /** The volume is stopped or has moved, so the caller must retry at the current owner. */
@@ -31,65 +22,19 @@ function notServedNow(): ArchipelagoError {
   return new ArchipelagoError('stale-epoch', 'the volume is not served here now');
 }
 
-class Reads {
-  private remaining = 0;
-  private error: ArchipelagoError | null = null;
-  private ended: (() => void) | null = null;
-
-  begin(): void {
-    this.remaining++;
-  }
-
-  end(error: ArchipelagoError | null): void {
-    this.error ??= error;
-    if (--this.remaining === 0) this.ended?.();
-  }
-
-  /** Resolves when all started reads have completed. */
-  async all(): Promise<void> {
-    if (this.remaining > 0) await new Promise<void>((resolve) => (this.ended = resolve));
-    if (this.error) throw this.error;
-  }
-}
-
-class ScanIo extends VolumeIo {
-  private readonly reads: Reads;
-
-  constructor(reads: Reads, offset: number, into: Uint8Array) {
-    super();
-    this.reads = reads;
-    this.kind = IO_READ;
-    this.offset = offset;
-    this.length = into.byteLength;
-    this.data = into;
-    this.takesHoles = true;
-  }
-
-  /** Valid once the read has completed. */
-  get zero(): boolean {
-    return this.hole || isZero(this.data);
-  }
+/** A request without a range. Like any other, it completes only while the ownership holds. */
+class OwnershipProbe extends VolumeIo {
+  readonly result = Promise.withResolvers<void>();
 
   override done(error: ArchipelagoError | null): void {
-    this.reads.end(error);
+    if (error === null) this.result.resolve();
+    else this.result.reject(error);
   }
 
   override moved(): boolean {
-    this.reads.end(notServedNow());
+    this.result.reject(notServedNow());
     return true;
   }
-}
-
-async function read(volume: ScannedVolume, pieces: readonly { offset: number; into: Uint8Array }[]): Promise<ScanIo[]> {
-  const reads = new Reads();
-  if (!volume.admits) throw notServedNow();
-  const ios = pieces.map(({ offset, into }) => {
-    reads.begin();
-    return new ScanIo(reads, offset, into);
-  });
-  for (const io of ios) volume.submit(io);
-  await reads.all();
-  return ios;
 }
 
 /** Collects extents, joining adjacent ones with the same state. */
@@ -118,61 +63,32 @@ export async function findExtents(
   lengthBytes: number,
   maxExtents: number,
 ): Promise<Extent[]> {
-  const found = new Extents(maxExtents);
-  let failure: unknown = null;
   try {
-    await scan(volume, offsetBytes, Math.min(offsetBytes + lengthBytes, volume.sizeBytes), found);
-  } catch (error) {
-    // For an owner that was paused, pages may be missing because its successor superseded them and GC removed them.
-    failure = error;
+    return await scan(volume, offsetBytes, Math.min(offsetBytes + lengthBytes, volume.sizeBytes), maxExtents);
+  } finally {
+    // This validates an error too: the successor of a paused owner may have superseded pages, and GC removed them.
+    await confirmOwnership(volume);
   }
-  await read(volume, [{ offset: offsetBytes, into: new Uint8Array(1) }]);
-  if (failure !== null) throw failure;
+}
+
+async function scan(volume: ScannedVolume, start: number, end: number, maxExtents: number): Promise<Extent[]> {
+  const { blockSizeBytes, pages } = volume;
+  const found = new Extents(maxExtents);
+  for (let at = start, entries = 0; at < end && entries < MAX_ENTRIES; ) {
+    const index = Math.floor(at / blockSizeBytes);
+    const next = await pages.nextAllocated(index);
+    const allocated = next === index;
+    const to = next === END ? end : Math.min(end, (allocated ? index + 1 : next) * blockSizeBytes);
+    if (!found.add(to - at, allocated)) break;
+    if (allocated) entries++;
+    at = to;
+  }
   return found.list;
 }
 
-async function scan(volume: ScannedVolume, offsetBytes: number, end: number, found: Extents): Promise<void> {
-  const { blockSizeBytes, pages } = volume;
-  let buffer: Uint8Array | null = null;
-  let looked = 0;
-  for (let at = offsetBytes; at < end && looked < MAX_SCAN_BYTES; ) {
-    const index = Math.floor(at / blockSizeBytes);
-    const next = await pages.nextAllocated(index);
-    if (next !== index) {
-      const to = next === END ? end : Math.min(end, next * blockSizeBytes);
-      if (!found.add(to - at, false)) return;
-      at = to;
-      continue;
-    }
-    const to = Math.min(end, (index + 1) * blockSizeBytes, (Math.floor(at / WINDOW_BYTES) + 1) * WINDOW_BYTES);
-    buffer ??= new Uint8Array(WINDOW_BYTES);
-    if (!(await scanWindow(volume, at, buffer.subarray(0, to - at), found))) return;
-    looked += to - at;
-    at = to;
-  }
-}
-
-/** Adds the extents in one window of a block. Returns false once the maximum count is reached. */
-async function scanWindow(volume: ScannedVolume, offset: number, window: Uint8Array, found: Extents): Promise<boolean> {
-  const grainBytes = Math.min(WINDOW_BYTES, volume.blockSizeBytes / SUB_BLOCKS);
-  const grains: { offset: number; bytes: Uint8Array }[] = [];
-  for (let at = 0; at < window.byteLength; ) {
-    const to = Math.min(window.byteLength, at + grainBytes - ((offset + at) % grainBytes));
-    grains.push({ offset: offset + at, bytes: window.subarray(at, to) });
-    at = to;
-  }
-  const probes = await read(
-    volume,
-    grains.map((grain) => ({ offset: grain.offset, into: grain.bytes.subarray(0, PROBE_BYTES) })),
-  );
-  const zero = probes.map((probe) => probe.zero);
-  const unsure = grains.filter(({ bytes }, place) => zero[place] && bytes.byteLength > PROBE_BYTES);
-  const rests = await read(
-    volume,
-    unsure.map((grain) => ({ offset: grain.offset + PROBE_BYTES, into: grain.bytes.subarray(PROBE_BYTES) })),
-  );
-  rests.forEach((rest, place) => {
-    if (!rest.zero) zero[grains.indexOf(unsure[place] as (typeof grains)[number])] = false;
-  });
-  return grains.every(({ bytes }, place) => found.add(bytes.byteLength, !zero[place]));
+function confirmOwnership(volume: ScannedVolume): Promise<void> {
+  if (!volume.admits) throw notServedNow();
+  const probe = new OwnershipProbe();
+  volume.respondEmpty(probe);
+  return probe.result.promise;
 }

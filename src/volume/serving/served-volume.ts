@@ -395,6 +395,12 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     return findExtents(this, offsetBytes, lengthBytes, maxExtents);
   }
 
+  /** Completes a request that needs no block, once the ownership is confirmed. Call only while `admits` is true. */
+  respondEmpty(io: VolumeIo): void {
+    this.responses.inFlight++;
+    this.responses.respond(io, null);
+  }
+
   /** Drops all cached blocks. Call only while no I/O is in flight: after a snapshot point, or when closing. */
   forgetBlocks(): void {
     this.blocks.clear();

@@ -1,10 +1,11 @@
-/** The allocated extents of a volume, exact to sub-blocks of 64 KiB, for every state of a block. */
-import { expect, test } from 'vitest';
+/** The allocated extents of a volume, and the space that zeros take, for every state of a block. */
+import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import {
   ArchipelagoError,
   type Epoch,
   type Generation,
+  isZero,
   type PageRef,
   silentLog,
   type VolumeId,
@@ -111,7 +112,7 @@ async function read(opened: Opened, offset: number, length: number): Promise<Uin
   return data;
 }
 
-/** Returns all allocated extents as [from, to], in sub-blocks. */
+/** Returns all allocated extents as [from, to], in blocks. */
 async function dataOf({ served }: { served: Pick<ServedVolume, 'extents'> }, max = 4096): Promise<string> {
   const runs: [number, number][] = [];
   for (let at = 0; at < SIZE; ) {
@@ -120,49 +121,67 @@ async function dataOf({ served }: { served: Pick<ServedVolume, 'extents'> }, max
     expect(extents.length).toBeLessThanOrEqual(max);
     for (const { lengthBytes, allocated } of extents) {
       const last = runs.at(-1);
-      if (allocated && last?.[1] === at / SUB) last[1] = (at + lengthBytes) / SUB;
-      else if (allocated) runs.push([at / SUB, (at + lengthBytes) / SUB]);
+      const to = Math.ceil((at + lengthBytes) / BLOCK);
+      if (allocated && last?.[1] === at / BLOCK) last[1] = to;
+      else if (allocated) runs.push([at / BLOCK, to]);
       at += lengthBytes;
     }
   }
   return runs.map(([from, to]) => (to === from + 1 ? `${from}` : `${from}-${to}`)).join(' ');
 }
 
-test('a plain block reports the sub-blocks that were written', async () => {
+/** Returns the sub-blocks of the first block that do not read as zeros. */
+async function nonZeroOf(opened: Opened): Promise<number[]> {
+  const data = await read(opened, 0, BLOCK);
+  return [...Array(64).keys()].filter((place) => !isZero(data.subarray(place * SUB, (place + 1) * SUB)));
+}
+
+const range = (from: number, to: number) => Array.from({ length: to - from }, (_, place) => from + place);
+
+test('a block with an entry is data as a whole', async () => {
   const volume = await open();
   expect(await dataOf(volume)).toBe('');
-  await write(volume, 0, 512);
   await write(volume, 3 * SUB + 100, 10);
-  // The last bytes of one sub-block, which therefore starts with zeros, and the first bytes of the next.
-  await write(volume, 6 * SUB - 2, 4);
   await write(volume, 2 * BLOCK, BLOCK + SUB);
-  expect(await dataOf(volume)).toBe('0 3 5-7 128-193');
-  for (const max of [1, 2, 3]) expect(await dataOf(volume, max)).toBe('0 3 5-7 128-193');
-  await zero(volume, 2 * BLOCK + 4 * SUB, 2 * SUB);
-  await zero(volume, 3 * SUB, 200);
-  expect(await dataOf(volume)).toBe('0 5-7 128-132 134-193');
+  await write(volume, SIZE - 1, 1);
+  for (const max of [1, 2, 3, 4096]) expect(await dataOf(volume, max)).toBe('0 2-4 7');
+  await zero(volume, 2 * BLOCK, BLOCK + 100);
+  expect(await dataOf(volume)).toBe('0 3 7');
 });
 
 test('a range may start and end at any offset', async () => {
   const volume = await open();
   await write(volume, BLOCK + 700, 100);
   expect(await volume.served.extents(BLOCK + 600, 150, 10)).toEqual([{ lengthBytes: 150, allocated: true }]);
-  expect(await volume.served.extents(BLOCK + 800, BLOCK, 10)).toEqual([{ lengthBytes: BLOCK, allocated: false }]);
+  expect(await volume.served.extents(BLOCK - 5, BLOCK + 12, 10)).toEqual([
+    { lengthBytes: 5, allocated: false },
+    { lengthBytes: BLOCK, allocated: true },
+    { lengthBytes: 7, allocated: false },
+  ]);
   expect(await volume.served.extents(SIZE - 5, 5, 10)).toEqual([{ lengthBytes: 5, allocated: false }]);
 });
 
-test('a clone reports its own and its shared sub-blocks, except those that it zeroed', async () => {
+test('a clone reports its own, its shared and its partial blocks, except those that it zeroed', async () => {
   const volume = await open();
-  await write(volume, 0, 4 * SUB);
-  await write(volume, BLOCK, 2 * SUB);
+  await write(volume, 0, 3 * BLOCK);
   const clone = await cloneOf(volume);
   await write(clone, 10 * SUB, 512);
-  await zero(clone, SUB, SUB);
-  await zero(clone, BLOCK, SUB + 100);
-  expect(await dataOf(clone)).toBe('0 2-4 10 65');
-  expect(await dataOf(volume)).toBe('0-4 64-66');
-  expect(await dataOf({ served: clone.snapshot })).toBe('0-4 64-66');
-  expect((await read(clone, BLOCK, SUB + 101)).findIndex((byte) => byte !== 0)).toBe(SUB + 100);
+  await zero(clone, BLOCK, BLOCK);
+  await write(clone, 5 * BLOCK, 512);
+  expect(await dataOf(clone)).toBe('0 2 5');
+  expect(await dataOf(volume)).toBe('0-3');
+  expect(await dataOf({ served: clone.snapshot })).toBe('0-3');
+});
+
+test('block status opens no block object', async () => {
+  const volume = await open();
+  await write(volume, 0, 2 * BLOCK);
+  const clone = await cloneOf(volume);
+  const opens = [vi.spyOn(volume.store, 'immutableObject'), vi.spyOn(clone.map.store, 'object')];
+  expect([await dataOf(clone), await dataOf({ served: clone.snapshot })]).toEqual(['0-2', '0-2']);
+  expect(opens.flatMap(({ mock }) => mock.calls)).toEqual([]);
+  await read(clone, 0, 1);
+  expect(opens.flatMap(({ mock }) => mock.calls)).toHaveLength(1);
 });
 
 test('zeros allocate nothing, and free existing data', async () => {
@@ -190,8 +209,8 @@ test('zeros allocate nothing, and free existing data', async () => {
   await zero(clone, 0, SUB);
   await submit(clone, IO_WRITE, 41 * SUB, new Uint8Array(SUB));
   expect(await used()).toBe(53 + 3 + 1);
-  expect(await dataOf(clone)).toBe('40 42-64');
-  expect(await dataOf(volume)).toBe('0-2 3 14-64');
+  expect(await nonZeroOf(clone)).toEqual([40, ...range(42, 64)]);
+  expect(await nonZeroOf(volume)).toEqual([0, 1, 3, ...range(14, 64)]);
 });
 
 test('a block that is zeroed piece by piece is eventually dropped', async () => {
@@ -204,7 +223,7 @@ test('a block that is zeroed piece by piece is eventually dropped', async () => 
     await write(volume, index * BLOCK + 20 * SUB, 1);
     await zero(volume, index * BLOCK + 9 * SUB, SUB);
     expect(volume.map.pages.blocks).toBe(1);
-    expect(await dataOf(volume)).toBe(`${index * 64 + 20}`);
+    expect(await dataOf(volume)).toBe(`${index}`);
     await zero(volume, index * BLOCK + 20 * SUB, SUB);
     expect(volume.map.pages.blocks).toBe(0);
     expect(await dataOf(volume)).toBe('');

@@ -109,28 +109,9 @@ export const SHARING_BUGS: readonly Bug[] = [
     hooks: {
       served(served) {
         const extents = served.extents.bind(served);
-        // Imitates code that judges a sub-block by its first byte.
+        // Imitates code that misses the entry of a block at the start of the range.
         served.extents = async (...asked) =>
-          (await extents(...asked)).map((extent) => ({
-            ...extent,
-            allocated: extent.allocated && extent.lengthBytes > 1024,
-          }));
-      },
-    },
-  },
-  {
-    name: 'zeros-called-data',
-    mistake: 'zeros are reported as data',
-    seed: 9,
-    caughtBy: 'extents-are-true',
-    hooks: {
-      served(served) {
-        const extents = served.extents.bind(served);
-        served.extents = async (...asked) =>
-          (await extents(...asked)).map((extent) => ({
-            ...extent,
-            allocated: extent.allocated || extent.lengthBytes < 20_000,
-          }));
+          (await extents(...asked)).map((extent, place) => ({ ...extent, allocated: extent.allocated && place > 0 }));
       },
     },
   },
