@@ -144,13 +144,7 @@ function openVolume(
 
 /** Releases the sticky holds of a removed node, which can no longer release them itself. */
 export function dropStickyHolds(state: State, node: string): void {
-  // Sort, so that all replicas process the volumes in the same order.
-  const ids = state.names().flatMap((name) => state.idOfName(name) ?? []);
-  for (const id of ids.sort((a, b) => a - b)) {
-    const volume = state.volume(id);
-    if (volume?.record.hold?.holders.some((holder) => holder.node === node && holder.sticky))
-      withoutHolder(state, volume, node);
-  }
+  for (const id of state.indexes.byStickyHolder.ids(node)) withoutHolder(state, volumeOf(state, id), node);
 }
 
 /**

@@ -152,22 +152,12 @@ export const objectIndexCommands = {
     (state, { id, epoch, from, to, named }) => {
       ownedObjectIndex(state, id, epoch);
       const kept = new Set(named);
-      const isUnnamed = (name: string): boolean => {
-        const snapshot = state.idOfName(name) as VolumeId;
-        const createdEpoch = hiddenSnapshotEpoch(name);
-        return (
-          createdEpoch !== null &&
-          createdEpoch < epoch &&
-          snapshot >= from &&
-          (to === null || snapshot < to) &&
-          !kept.has(snapshot)
-        );
+      const isUnnamed = (snapshot: VolumeId): boolean => {
+        if (snapshot < from || (to !== null && snapshot >= to) || kept.has(snapshot)) return false;
+        const createdEpoch = hiddenSnapshotEpoch(volumeOf(state, snapshot).record.name);
+        return createdEpoch !== null && createdEpoch < epoch;
       };
-      const dropped = state
-        .names()
-        .filter(isUnnamed)
-        .map((name) => state.idOfName(name) as VolumeId)
-        .sort((a, b) => a - b);
+      const dropped = state.indexes.byTrait.ids('hidden').filter(isUnnamed);
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },

@@ -41,9 +41,8 @@ export const recoveryCommands = {
       if (incarnation > LAST_INCARNATION) throw refusal('invalid-argument', `there is no incarnation ${incarnation}`);
       const first = incarnation * INCARNATION_RANGE;
       state.skipNumbersTo(first);
-      for (const name of state.names().sort()) {
-        const id = state.idOfName(name);
-        const volume = id === undefined ? undefined : state.volume(id);
+      for (const { id } of state.indexes.nameOrder.records()) {
+        const volume = state.volume(id);
         if (volume === undefined || volume.record.kind === 'snapshot') continue;
         const { record } = withoutOwner(volume.record);
         // Snapshots missing from this registry may have closed these generations. The next owner, which precedes any

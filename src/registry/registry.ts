@@ -8,7 +8,6 @@ import { type AppliedCommand, previousRecords } from './applied.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { checkRaise } from './membership.ts';
-import { NameOrder, placeAfter } from './name-order.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import type { GcRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
@@ -16,6 +15,7 @@ import { incarnationOf } from './recovery.ts';
 import type { ScrubRecord } from './scrub.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import type { Token } from './tokens.ts';
+import type { VolumeLookups } from './volume-indexes.ts';
 
 /** Commands for which client I/O waits until a node other than the proposer has applied them. */
 const URGENT: ReadonlySet<string> = new Set([
@@ -36,7 +36,6 @@ export type StoredListener = (changes: readonly StateChange[], index: number) =>
 export class Registry implements StateMachine {
   private state = new State();
   private readonly listeners = new Set<(change: RegistryChange) => void>();
-  private order = new NameOrder();
   private storedListener: StoredListener | null = null;
   private commandListener: ((applied: AppliedCommand) => void) | null = null;
   private busy = false;
@@ -51,7 +50,6 @@ export class Registry implements StateMachine {
     const outcome = this.exclusively(() => this.execute(decoded, term));
     const result = encodeResult(decoded.type, outcome, this.state.level);
     const { changes, events } = this.state.takeChanges();
-    for (const event of events) this.order.apply(event);
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
     if (changes.length > 0 && 'ok' in outcome)
@@ -111,8 +109,15 @@ export class Registry implements StateMachine {
    * anything.
    */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void {
-    this.state = this.exclusively(() => State.load(entries));
-    this.order = new NameOrder(this.state.allVolumes());
+    Array.from(this.loadInSlices(entries));
+  }
+
+  /** Like `load`, but yields after each slice of work. Queries see the previous state until the last step. */
+  *loadInSlices(entries: Iterable<StoredEntry>): Generator<void> {
+    const state = yield* State.load(entries);
+    this.exclusively(() => {
+      this.state = state;
+    });
     this.notify({ kind: 'reset' });
   }
 
@@ -157,9 +162,8 @@ export class Registry implements StateMachine {
 
   /** Like `volumes`, but includes hidden records. */
   *records(after = ''): IterableIterator<VolumeRecord> {
-    const sorted = this.order.records();
-    for (let place = placeAfter(sorted, after); place < sorted.length; place++) {
-      const id = this.state.idOfName(sorted[place]!.name);
+    for (const { name } of this.sortedRecords(after)) {
+      const id = this.state.idOfName(name);
       const record = id === undefined ? null : this.byId(id);
       // The volume may have been removed during the iteration.
       if (record !== null) yield record;
@@ -168,8 +172,27 @@ export class Registry implements StateMachine {
 
   /** Returns the records that `records` yields, as of this call, for a scan that spans turns of the event loop. */
   sortedRecords(after = ''): readonly VolumeRecord[] {
-    const sorted = this.order.records();
-    return after === '' ? sorted : sorted.slice(placeAfter(sorted, after));
+    return this.state.indexes.nameOrder.after(after);
+  }
+
+  /** Returns up to `limit` records with ids above `after`, in id order. Includes hidden records. */
+  recordsById(after: VolumeId, limit: number): readonly VolumeRecord[] {
+    return this.state.indexes.idOrder.after(after, limit);
+  }
+
+  /** The ids by origin, node, label and trait, and the totals. */
+  get indexes(): VolumeLookups {
+    return this.state.indexes;
+  }
+
+  /** Returns the records that exist among `ids`. */
+  byIds(ids: readonly VolumeId[]): VolumeRecord[] {
+    return ids.flatMap((id) => this.byId(id) ?? []);
+  }
+
+  /** Returns the number of volumes that a node owns or imports. The object index is not a volume. */
+  volumeCountOf(node: string): number {
+    return this.indexes.byNode.count(node) - Number(this.table()?.owner?.node === node);
   }
 
   collection(): GcRecord {
@@ -182,7 +205,7 @@ export class Registry implements StateMachine {
 
   /** Returns the volumes that a node owns or imports, ordered by id. */
   volumesOf(node: string): VolumeRecord[] {
-    return this.state.volumesOf(node).flatMap((id) => this.byId(id) ?? []);
+    return this.byIds(this.state.volumesOf(node));
   }
 
   node(name: string): NodeRecord | null {

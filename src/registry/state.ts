@@ -19,6 +19,10 @@ import type {
 } from './records.ts';
 import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
 import type { Token } from './tokens.ts';
+import { VolumeIndexes } from './volume-indexes.ts';
+
+/** A few milliseconds of decoding or indexing. */
+const ENTRIES_PER_SLICE = 256;
 
 const INITIAL_GC: GcRecord = {
   cycle: 0,
@@ -47,6 +51,7 @@ export type RegistryChange =
   | { readonly kind: 'reset' };
 
 export class State {
+  readonly indexes = new VolumeIndexes();
   private readonly volumes = new Map<VolumeId, StoredVolume>();
   private readonly idsByName = new Map<string, VolumeId>();
   private readonly nodes = new Map<string, NodeRecord>();
@@ -58,18 +63,26 @@ export class State {
   private readonly tokens = new Map<string, Token>();
   private secret: string | null = null;
   private secretForS3: string | null = null;
-  /** The volumes that each node owns or imports, so that a node start does not scan all volumes. */
-  private readonly volumesByNode = new Map<string, Set<VolumeId>>();
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
   private cycles = freeze(INITIAL_GC);
   private scrubs: ScrubRecord | null = null;
   private pendingWrites = new Map<string, Uint8Array | null>();
   private pendingEvents: RegistryChange[] = [];
 
-  /** Throws `corrupt` or `unsupported-version` for entries that this version cannot have written. */
-  static load(entries: Iterable<{ key: string; value: Uint8Array }>): State {
+  /**
+   * Builds a state from entries in any order, and yields after each slice of work. Throws `corrupt` or
+   * `unsupported-version` for entries that this version cannot have written.
+   */
+  static *load(entries: Iterable<StoredEntry>): Generator<void, State> {
     const state = new State();
-    const stored = Array.from(entries, ({ key, value }) => decodeEntry(key, value));
+    const stored: Entry[] = [];
+    const volumes: StoredVolume[] = [];
+    for (const { key, value } of entries) {
+      const entry = decodeEntry(key, value);
+      if (entry.kind === 'volume') volumes.push(entry.value);
+      else stored.push(entry);
+      if ((stored.length + volumes.length) % ENTRIES_PER_SLICE === 0) yield;
+    }
     for (const { kind, value } of stored) if (kind === 'counters') state.counters = value;
     for (const { kind, value } of stored) if (kind === 'collection') state.cycles = freeze(value);
     for (const { kind, value } of stored) if (kind === 'scrub') state.scrubs = freeze(value);
@@ -80,7 +93,11 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'token') state.tokens.set(value.tokenId, freeze(value));
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
-    for (const { kind, value } of stored) if (kind === 'volume') state.loadVolume(value);
+    // The volumes are checked against the counters and the nodes.
+    for (const volume of volumes) {
+      state.loadVolume(volume);
+      if (state.volumes.size % ENTRIES_PER_SLICE === 0) yield;
+    }
     return state;
   }
 
@@ -100,9 +117,8 @@ export class State {
       ...Array.from(this.tokens.values(), (value) => ({ kind: 'token', value }) as const),
       ...Array.from(this.users.values(), (value) => ({ kind: 'user', value }) as const),
       ...(this.secret === null ? [] : [{ kind: 'tokenSecret', value: { secret: this.secret } } as const]),
-      ...Array.from(this.volumes.values(), (value) => ({ kind: 'volume', value }) as const),
     ];
-    return encoded(all, this.level);
+    return encoded(all, [...this.volumes.values()], this.level);
   }
 
   volume(id: VolumeId): StoredVolume | undefined {
@@ -137,17 +153,9 @@ export class State {
     return [...this.invitations.values()];
   }
 
-  allVolumes(): VolumeRecord[] {
-    return Array.from(this.volumes.values(), ({ record }) => record);
-  }
-
-  names(): string[] {
-    return [...this.idsByName.keys()];
-  }
-
   /** Returns the ids of the volumes that a node owns or imports, ascending so that all replicas use the same order. */
   volumesOf(node: string): VolumeId[] {
-    return [...(this.volumesByNode.get(node) ?? [])].sort((a, b) => a - b);
+    return this.indexes.byNode.ids(node);
   }
 
   takeVolumeId(): VolumeId {
@@ -231,7 +239,8 @@ export class State {
   removeVolume(id: VolumeId): VolumeRecord {
     const volume = this.volumes.get(id);
     assert(volume !== undefined, `volume ${id} to remove is there`);
-    this.unindex(volume);
+    this.idsByName.delete(volume.record.name);
+    this.indexes.replace(volume.record, null);
     this.volumes.delete(id);
     this.pendingWrites.set(keyOf('volume', volume), null);
     this.pendingEvents.push({ kind: 'removed', volume: volume.record });
@@ -402,31 +411,19 @@ export class State {
   private index(volume: StoredVolume): StoredVolume {
     const { id, name } = volume.record;
     const previous = this.volumes.get(id);
-    if (previous !== undefined) this.unindex(previous);
+    if (previous !== undefined) this.idsByName.delete(previous.record.name);
     const frozen = freeze(volume);
     this.volumes.set(id, frozen);
     this.idsByName.set(name, id);
-    for (const node of holdersOf(volume.record)) {
-      const held = this.volumesByNode.get(node);
-      if (held === undefined) this.volumesByNode.set(node, new Set([id]));
-      else held.add(id);
-    }
+    this.indexes.replace(previous?.record ?? null, frozen.record);
     return frozen;
   }
-
-  private unindex({ record }: StoredVolume): void {
-    this.idsByName.delete(record.name);
-    for (const node of holdersOf(record)) this.volumesByNode.get(node)?.delete(record.id);
-  }
 }
 
-function* encoded(entries: readonly Entry[], level: number): Generator<StoredEntry> {
+function* encoded(entries: readonly Entry[], volumes: readonly StoredVolume[], level: number): Generator<StoredEntry> {
   for (const { kind, value } of entries)
     yield { key: keyOf(kind, value as never), value: encodeEntry(kind, value as never, level) };
-}
-
-function holdersOf({ owner, importer }: VolumeRecord): string[] {
-  return [owner?.node, importer].filter((node) => node != null);
+  for (const value of volumes) yield { key: keyOf('volume', value), value: encodeEntry('volume', value, level) };
 }
 
 /** Freezes a record recursively. */
