@@ -1,6 +1,7 @@
 /** Mistakes that the model scenario must find. Each replaces a method of the product for one run. */
 import type { Epoch } from '../../../src/base/index.ts';
-import { GcCycle, OpenMap } from '../../../src/mapper/index.ts';
+import { Marking } from '../../../src/mapper/gc/marking.ts';
+import { OpenMap } from '../../../src/mapper/index.ts';
 import { AccountRemoval } from '../../../src/node/control/admin/account-removal.ts';
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
@@ -42,7 +43,7 @@ function replace<Target extends object, Method extends (...parameters: never[]) 
   return () => Reflect.set(target, name, original);
 }
 
-const collector = GcCycle.prototype;
+const collector = Marking.prototype;
 const planner = AdoptionPlanner.prototype;
 const node = Node.prototype;
 const objects = ObjectService.prototype;
@@ -55,7 +56,7 @@ const GC_BUGS: readonly ModelBug[] = [
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
-        return (await this['options'].store.readLog(logOf(record))) ?? original(record);
+        return (await this['context'].options.store.readLog(logOf(record))) ?? original(record);
       }),
   },
   {
@@ -65,7 +66,7 @@ const GC_BUGS: readonly ModelBug[] = [
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
-        const isMissing = (await this['options'].store.readLog(logOf(record))) === null;
+        const isMissing = (await this['context'].options.store.readLog(logOf(record))) === null;
         return isMissing ? { epoch: logEpochOf(record) as Epoch, header: null, segments: [] } : original(record);
       }),
   },

@@ -66,7 +66,7 @@ export function whenOpen(plant: (owned: Owned) => void): Hooks {
 function whileCollecting(plant: (options: GcOptions) => Partial<GcOptions>): Hooks {
   return {
     collection(collection) {
-      const inside = collection as unknown as { options: GcOptions };
+      const inside = collection['context'] as { options: GcOptions };
       inside.options = { ...inside.options, ...plant(inside.options) };
     },
   };

@@ -1,21 +1,17 @@
 /** Planted bugs that each omit a rule of garbage collection. */
 import type { Generation } from '../../../../src/base/index.ts';
 import type { GcCycle } from '../../../../src/mapper/gc/collector.ts';
-import type { GcCycleStart, VolumeRecord } from '../../../../src/registry/index.ts';
+import type { Marks } from '../../../../src/mapper/gc/marks.ts';
 import type { Bug } from './bug.ts';
 
-interface Inside {
-  begun: GcCycleStart;
-  sweep(
-    kind: string,
-    reached: unknown,
-    open: ReadonlySet<Generation>,
-    superseded: ReadonlyMap<Generation, number>,
-  ): Promise<void>;
-  sweepLogs(records: readonly VolumeRecord[]): Promise<void>;
+/** Makes the sweeps of a cycle work with altered marks. */
+function alterMarks(collection: GcCycle, alter: (marks: Marks) => Partial<Marks>): void {
+  const mark = collection['mark'].bind(collection);
+  collection['mark'] = async (...parameters) => {
+    const marks = await mark(...parameters);
+    return { ...marks, ...alter(marks) };
+  };
 }
-
-const inside = (collection: GcCycle): Inside => collection as unknown as Inside;
 
 export const GC_BUGS: readonly Bug[] = [
   {
@@ -25,8 +21,7 @@ export const GC_BUGS: readonly Bug[] = [
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
-        const sweep = inside(collection).sweep.bind(collection);
-        inside(collection).sweep = (kind, reached, _open, superseded) => sweep(kind, reached, new Set(), superseded);
+        alterMarks(collection, () => ({ open: new Set() }));
       },
     },
   },
@@ -37,8 +32,7 @@ export const GC_BUGS: readonly Bug[] = [
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
-        const { begun } = inside(collection);
-        inside(collection).begun = { ...begun, nextGeneration: Number.MAX_SAFE_INTEGER as Generation };
+        alterMarks(collection, () => ({ nextGeneration: Number.MAX_SAFE_INTEGER as Generation }));
       },
     },
   },
@@ -53,14 +47,9 @@ export const GC_BUGS: readonly Bug[] = [
       'GC deletes the pages',
     hooks: {
       collection(collection) {
-        const sweep = inside(collection).sweep.bind(collection);
-        inside(collection).sweep = (kind, reached, open, superseded) =>
-          sweep(
-            kind,
-            reached,
-            open,
-            new Map([...superseded.keys()].map((generation) => [generation, Number.POSITIVE_INFINITY])),
-          );
+        alterMarks(collection, ({ superseded }) => ({
+          superseded: new Map([...superseded.keys()].map((generation) => [generation, Number.POSITIVE_INFINITY])),
+        }));
       },
     },
   },
@@ -71,8 +60,9 @@ export const GC_BUGS: readonly Bug[] = [
     caughtBy: 'all-dead-objects-freed',
     hooks: {
       collection(collection) {
-        const sweep = inside(collection).sweep.bind(collection);
-        inside(collection).sweep = async (kind, ...rest) => {
+        const storeSweep = collection['storeSweep'];
+        const sweep = storeSweep.sweep.bind(storeSweep);
+        storeSweep.sweep = async (kind, ...rest) => {
           if (kind !== 'page') await sweep(kind, ...rest);
         };
       },
@@ -85,7 +75,7 @@ export const GC_BUGS: readonly Bug[] = [
     caughtBy: 'all-dead-objects-freed',
     hooks: {
       collection(collection) {
-        inside(collection).sweepLogs = () => Promise.resolve();
+        collection['storeSweep'].sweepLogs = () => Promise.resolve();
       },
     },
   },
