@@ -1,4 +1,5 @@
 export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
+export { countBlocks, eachRange, hasBlock, nextBlock } from './core/block-ranges.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';
 export { decodeHeader } from './core/header.ts';
 export { MapBuilder, newMap } from './core/new-map.ts';

@@ -8,7 +8,7 @@
 import { ArchipelagoError, assert, CoalescedRuns, EMPTY, SECTOR_BYTES } from '../base/index.ts';
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
 import { FrameWriter, type JournalTail } from './core/journal.ts';
-import { changesGenerations, type GenerationChange } from './core/types.ts';
+import { changesGenerations, changesRegions, type GenerationChange } from './core/types.ts';
 import { needsFreeSpace, splitByFreeSpace } from './free-space.ts';
 import { OlderSegments } from './older-segments.ts';
 import {
@@ -191,7 +191,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     this.tail = this.writer.tail;
     this.appendedFrames = this.writer.frames;
     if (this.isStoreFull && needsFreeSpace(batch)) this.isStoreFull = false;
-    if (batch.changes.length > 0) {
+    // Region records concern only writers that a power failure would end, so a flush need not cover them.
+    if (!batch.changes.every(changesRegions)) {
       this.lastRecordFrame = this.appendedFrames;
       this.recordTail = this.tail;
     }

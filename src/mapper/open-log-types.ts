@@ -71,6 +71,8 @@ export interface OpenLogOptions {
   readonly bootId: string;
   /** A log that holds less than this is `corrupt`. */
   readonly expected?: ExpectedLog | null;
+  /** Returns true if the cluster's feature level allows a log to have regions. Absent for the object index. */
+  readonly allowsRegions?: () => boolean;
   /** Receives the durable end of the log. */
   readonly ends?: EndRecorder;
   readonly log: Log;

@@ -5,12 +5,19 @@
  *
  * The code between two awaits is atomic.
  */
-import { ArchipelagoError, assert, type Epoch, type Generation, type PageRef, SerialQueue } from '../base/index.ts';
-import type { VolumeStore } from '../blocker/index.ts';
+import { ArchipelagoError, assert, type Generation, type PageRef, SerialQueue } from '../base/index.ts';
+import type { Takeover, VolumeStore } from '../blocker/index.ts';
 import type { CheckpointPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
-import { applyGenerations, isLive, isUnclean, type LiveState, NO_GENERATIONS } from './core/live.ts';
-import { changesGenerations, type GenerationChange, type LoggedChange } from './core/types.ts';
+import { applyGenerations, isLive, isUnclean, type LiveState, NO_GENERATIONS, regionsOf } from './core/live.ts';
+import { INDEX_LIMIT } from './core/page.ts';
+import {
+  changesGenerations,
+  changesRegions,
+  type GenerationChange,
+  type LoggedChange,
+  type Regions,
+} from './core/types.ts';
 import { DurableEnd } from './durable-end.ts';
 import { decodeLog } from './log-damage.ts';
 import { OpenJournal } from './open-journal.ts';
@@ -48,6 +55,16 @@ export function findLog(options: OpenLogOptions, isSelfContained = false): Recov
   return { header, replay, recorded: replay.epoch ?? stored?.epoch ?? null };
 }
 
+/**
+ * Returns true if a takeover must treat the whole volume as hot, because the log that it has read may lack marks: it
+ * is not the log of the last owner, or it has lost records. After lost writes, fencing also has to copy objects that
+ * have long cooled.
+ */
+function mayLackMarks({ store, from, lost }: Takeover, { replay, recorded }: RecoveredLog): boolean {
+  // An exact store keeps one log for all owners.
+  return (recorded !== from && store.isExact !== true) || lost != null || replay.torn || replay.droppedRecords > 0;
+}
+
 export class OpenLog<Change extends ContentChange> {
   readonly store: VolumeStore;
   private readonly options: OpenLogOptions;
@@ -63,6 +80,8 @@ export class OpenLog<Change extends ContentChange> {
   private droppable: number | null = null;
   private hasHeader: boolean;
   private checkpointWanted = false;
+  /** Set before the append, because a successor can read a record even if its append fails. */
+  private hasRecordedRegions = false;
 
   /** `content` must match the header. Nothing may be recorded before `begin` has resolved. */
   protected constructor(options: OpenLogOptions, found: RecoveredLog, content: LogContent<Change>) {
@@ -81,10 +100,11 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /** Replays the journal since the last checkpoint, and starts the ownership. */
-  protected async begin({ replay, recorded }: RecoveredLog): Promise<void> {
+  protected async begin(found: RecoveredLog): Promise<void> {
     const { naming } = this.options;
+    const { replay } = found;
     for (const change of replay.changes) await this.replay(change);
-    if ('generation' in naming) await this.takeOver(naming.generation, recorded);
+    if ('generation' in naming) await this.takeOver(naming.generation, found);
     else this.continueFromHandOver(naming.nextPageSequence);
     if (!this.journal.isSmall) this.scheduleCheckpoint();
   }
@@ -94,7 +114,8 @@ export class OpenLog<Change extends ContentChange> {
    * last owner that did so. An owner that took over the log but did not get that far may have been the only one to
    * detect stale writes, so the takeover is then unclean.
    */
-  private async takeOver(generation: Generation, recorded: Epoch | null): Promise<void> {
+  private async takeOver(generation: Generation, found: RecoveredLog): Promise<void> {
+    const { recorded } = found;
     const { takeover, epoch, log } = this.options;
     const { from, quiet } = takeover;
     if (from === epoch && !quiet)
@@ -103,19 +124,34 @@ export class OpenLog<Change extends ContentChange> {
     const change: GenerationChange = isClean
       ? { kind: 'naming', generation, closeOthers: false }
       : { kind: 'takeover', generation };
+    // The records below share one frame, so a replay finds all of them or none.
+    if (!isClean && !this.isWhollyHot && mayLackMarks(takeover, found)) {
+      const everything = { kind: 'hot', first: 0, end: INDEX_LIMIT } as const;
+      this.live = applyGenerations(this.live, everything);
+      this.record(everything, null);
+    }
     this.live = applyGenerations(this.live, change);
     if (this.hasUnclean)
       log.info(
         { from, recorded, generations: this.live.uncleanGenerations },
         'block objects must be fenced against previous owners',
       );
-    await this.recordChange(change);
+    const appended = this.recordChange(change);
+    this.emptyHotSet();
+    await appended;
+  }
+
+  /** Starts an ownership without hot regions. Those of the previous owner are drained, or have become unfenced. */
+  private emptyHotSet(): void {
+    if (this.keepsRegions && this.regions.hot.length > 0)
+      this.record({ kind: 'cold', first: 0, end: INDEX_LIMIT }, null);
   }
 
   /** Continues from an owner that handed the volume over. This is recorded too, but nothing depends on the record. */
   private continueFromHandOver(nextPageSequence: number): void {
     this.live = { ...this.live, nextPageSequence: Math.max(this.live.nextPageSequence, nextPageSequence) };
     this.record({ kind: 'naming', generation: this.live.namingGeneration, closeOthers: false }, null);
+    this.emptyHotSet();
   }
 
   /** Returns true if block objects of this generation may be written in place. */
@@ -124,8 +160,8 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /**
-   * Returns true if a previous owner may still be writing block objects of this generation. Each must be fenced before
-   * its first use.
+   * Returns true if a previous owner may still be writing block objects of this generation. Each one in an unfenced
+   * region must be fenced before its first use.
    */
   isUnclean(generation: Generation): boolean {
     return isUnclean(this.live, generation);
@@ -133,6 +169,20 @@ export class OpenLog<Change extends ContentChange> {
 
   get hasUnclean(): boolean {
     return this.live.uncleanGenerations.length > 0;
+  }
+
+  get regions(): Regions {
+    return regionsOf(this.live);
+  }
+
+  /** True while the log has no hot set, so that every successor fences all blocks. */
+  get isWhollyHot(): boolean {
+    return this.live.regions === undefined && !this.hasRecordedRegions;
+  }
+
+  /** True if changes of the regions may be recorded. A recovery to a lower feature level leaves a log its regions. */
+  get keepsRegions(): boolean {
+    return !this.isWhollyHot || this.options.allowsRegions?.() === true;
   }
 
   /** Records that all block objects of unclean generations that the map references are fenced. */
@@ -160,6 +210,7 @@ export class OpenLog<Change extends ContentChange> {
 
   /** Records a change whose data is in the store. The waiter is never notified before this call returns. */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
+    this.hasRecordedRegions ||= changesRegions(change);
     this.journal.record(change, waiter);
   }
 
@@ -176,7 +227,7 @@ export class OpenLog<Change extends ContentChange> {
    */
   private applyNow(change: Change | GenerationChange): boolean {
     if (!changesGenerations(change)) return this.content.applyNow(change);
-    if (change.kind === 'fenced') this.live = applyGenerations(this.live, change);
+    if (change.kind === 'fenced' || changesRegions(change)) this.live = applyGenerations(this.live, change);
     return true;
   }
 

@@ -17,6 +17,12 @@
  *     96     live, then unclean generations, 8 each, ascending
  *    end  4  CRC-32 of all preceding bytes
  *
+ * Version 2 is for a log with regions. It has these fields between the generations and the checksum:
+ *
+ *         4  number of hot ranges
+ *         4  number of unfenced ranges
+ *            hot, then unfenced ranges, ascending: first block (8), block after the last (8)
+ *
  * In every version, the magic, version and length are at these offsets, and the checksum is last.
  */
 import {
@@ -30,9 +36,12 @@ import {
   viewOf,
   writeCounter,
 } from '../../base/index.ts';
-import type { VolumeHeader } from './types.ts';
+import { type BlockRanges, MAX_RANGES } from './block-ranges.ts';
+import { INDEX_LIMIT } from './page.ts';
+import type { Regions, VolumeHeader } from './types.ts';
 
-const HEADER_VERSION = 1;
+const HEADER_VERSION = 2;
+const VERSION_WITHOUT_REGIONS = 1;
 const MAGIC = 0x41725668;
 const LISTS_AT = 96;
 const CHECKSUM_BYTES = 4;
@@ -46,14 +55,15 @@ export interface StoredHeader {
 }
 
 export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeader): Uint8Array {
-  const { root, liveGenerations: live, uncleanGenerations: unclean } = header;
+  const { root, regions, liveGenerations: live, uncleanGenerations: unclean } = header;
   assert(live.includes(header.namingGeneration), 'the naming generation is live');
   assert(isAscending(live) && isAscending(unclean), 'generations are listed in ascending order');
-  const length = LISTS_AT + (live.length + unclean.length) * 8 + CHECKSUM_BYTES;
+  const bounds = regions ? [...regions.hot, ...regions.unfenced] : [];
+  const length = LISTS_AT + (live.length + unclean.length + bounds.length + (regions ? 1 : 0)) * 8 + CHECKSUM_BYTES;
   const bytes = new Uint8Array(length);
   const view = viewOf(bytes);
   view.setUint32(0, MAGIC);
-  view.setUint16(4, HEADER_VERSION);
+  view.setUint16(4, regions ? HEADER_VERSION : VERSION_WITHOUT_REGIONS);
   view.setUint16(6, root === null ? 0 : FLAG_ROOT);
   view.setUint32(8, length);
   writeCounter(view, 16, volume);
@@ -75,6 +85,15 @@ export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeade
       writeCounter(view, at, generation);
       at += 8;
     }
+  }
+  if (regions) {
+    view.setUint32(at, regions.hot.length / 2);
+    view.setUint32(at + 4, regions.unfenced.length / 2);
+    at += 8;
+  }
+  for (const bound of bounds) {
+    writeCounter(view, at, bound);
+    at += 8;
   }
   assert(at === length - CHECKSUM_BYTES, 'a header fills its bytes');
   view.setUint32(at, crc32(bytes.subarray(0, at)));
@@ -111,7 +130,9 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
   if (counter(16) !== volume) throw damaged(volume, `belongs to volume ${counter(16)}`);
   const liveCount = view.getUint32(88);
   const uncleanCount = view.getUint32(92);
-  if (length !== LISTS_AT + (liveCount + uncleanCount) * 8 + CHECKSUM_BYTES)
+  const regionsAt = LISTS_AT + (liveCount + uncleanCount) * 8;
+  const hasRegions = version !== VERSION_WITHOUT_REGIONS;
+  if (hasRegions ? length < regionsAt + 8 + CHECKSUM_BYTES : length !== regionsAt + CHECKSUM_BYTES)
     throw damaged(volume, 'has generation lists that do not match its length');
   const list = (from: number, count: number): Generation[] => {
     const generations = Array.from({ length: count }, (_, place) => counter(from + place * 8) as Generation);
@@ -141,8 +162,24 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
       liveGenerations,
       uncleanGenerations,
       nextPageSequence: counter(80),
+      ...(hasRegions && { regions: decodeRegions(view, regionsAt, volume) }),
     },
   };
+}
+
+function decodeRegions(view: DataView, at: number, volume: VolumeId): Regions {
+  const hotCount = view.getUint32(at);
+  const unfencedCount = view.getUint32(at + 4);
+  const endBytes = at + 8 + (hotCount + unfencedCount) * 16;
+  if (Math.max(hotCount, unfencedCount) > MAX_RANGES || view.byteLength !== endBytes + CHECKSUM_BYTES)
+    throw damaged(volume, 'has region lists that do not match its length');
+  const list = (from: number, count: number): BlockRanges => {
+    const bounds = Array.from({ length: 2 * count }, (_, place) => Number(view.getBigUint64(from + place * 8)));
+    if (!bounds.every((bound, place) => bound > (bounds[place - 1] ?? -1) && bound <= INDEX_LIMIT))
+      throw damaged(volume, 'has regions out of order');
+    return bounds;
+  };
+  return { hot: list(at + 8, hotCount), unfenced: list(at + 8 + hotCount * 16, unfencedCount) };
 }
 
 function isAscending(generations: readonly Generation[]): boolean {

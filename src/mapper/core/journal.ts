@@ -58,6 +58,9 @@
  *      7  takeover, after which the earlier generations are unclean: generation (8)
  *      8  fenced: no generation is unclean any more
  *     10  keys, in a table: length (4), then that many bytes
+ *     11  hot, from feature level 4 on like 12 and 13: first index (8), index after the last (8)
+ *     12  cold: like 11
+ *     13  fenced below: index (8)
  *
  * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
  * is last.
@@ -84,8 +87,26 @@ export const RECORD_PLACED_PARTIAL = 6;
 export const RECORD_TAKEOVER = 7;
 export const RECORD_FENCED = 8;
 export const RECORD_KEYS = 10;
+export const RECORD_HOT = 11;
+export const RECORD_COLD = 12;
+export const RECORD_FENCED_BELOW = 13;
 /** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
-export const RECORD_BYTES: readonly (number | undefined)[] = [undefined, 9, 17, 33, 9, 10, 41, 9, 1, undefined, 5];
+export const RECORD_BYTES: readonly (number | undefined)[] = [
+  undefined,
+  9,
+  17,
+  33,
+  9,
+  10,
+  41,
+  9,
+  1,
+  undefined,
+  5,
+  17,
+  17,
+  9,
+];
 const RECORD_BYTES_MAX = 41;
 
 const FIRST_BUFFER_BYTES = 4096;
@@ -283,6 +304,14 @@ export class FrameWriter {
       case 'fenced':
         view.setUint8(at, RECORD_FENCED);
         this.at = at + 1;
+        break;
+      case 'hot':
+      case 'cold':
+        assert(change.first >= 0 && change.first < change.end && change.end <= INDEX_LIMIT, 'a range has valid blocks');
+        this.addNumbers(change.kind === 'hot' ? RECORD_HOT : RECORD_COLD, change.first, change.end);
+        break;
+      case 'fencedBelow':
+        this.addNumbers(RECORD_FENCED_BELOW, change.index, -1);
         break;
       case 'keys':
         this.addBytes(change.bytes);

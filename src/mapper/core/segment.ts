@@ -23,7 +23,10 @@ import {
   type JournalTail,
   RECORD_ABSENT,
   RECORD_BYTES,
+  RECORD_COLD,
   RECORD_FENCED,
+  RECORD_FENCED_BELOW,
+  RECORD_HOT,
   RECORD_KEYS,
   RECORD_NAMING,
   RECORD_PARTIAL,
@@ -214,6 +217,11 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
       return { kind: 'takeover', generation: generation(at + 1) };
     case RECORD_FENCED:
       return { kind: 'fenced' };
+    case RECORD_HOT:
+    case RECORD_COLD:
+      return { kind: kind === RECORD_HOT ? 'hot' : 'cold', first: index(), end: number(at + 9, index(), INDEX_LIMIT) };
+    case RECORD_FENCED_BELOW:
+      return { kind: 'fencedBelow', index: number(at + 1, -1, INDEX_LIMIT) };
     default: {
       assert(kind === RECORD_NAMING, 'a kind with a length is decoded');
       const closeOthers = view.getUint8(at + 9);

@@ -1,5 +1,6 @@
 /** Data types of maps: entries, the volume header and journal records. */
 import type { Generation, PageRef } from '../../base/index.ts';
+import type { BlockRanges } from './block-ranges.ts';
 
 /** Sub-blocks per block. A presence bitmap has one bit for each, so a 4 MiB block is tracked in units of 64 KiB. */
 export const SUB_BLOCKS = 64;
@@ -34,7 +35,23 @@ export interface VolumeHeader {
   readonly uncleanGenerations: readonly Generation[];
   /** The sequence number of the next page in `namingGeneration`. */
   readonly nextPageSequence: number;
+  /** From feature level 4 on. Without it, all blocks are hot, and all blocks of unclean generations are unfenced. */
+  readonly regions?: Regions;
 }
+
+/** The parts of a volume in which writes may be in flight. Each set may have more blocks than necessary. */
+export interface Regions {
+  /** The blocks whose objects the log's owner may be changing. */
+  readonly hot: BlockRanges;
+  /** The blocks whose objects an earlier owner may be changing. Empty if no generation is unclean. */
+  readonly unfenced: BlockRanges;
+}
+
+/** A change of the `Regions`. A range includes `first`, but not `end`. */
+export type RegionChange =
+  | { readonly kind: 'hot' | 'cold'; readonly first: number; readonly end: number }
+  /** All blocks below `index` are fenced. */
+  | { readonly kind: 'fencedBelow'; readonly index: number };
 
 /** One change of the map, as the journal records it. */
 export type MapChange =
@@ -51,10 +68,11 @@ export type MapChange =
    */
   | { readonly kind: 'takeover'; readonly generation: Generation }
   /** All block objects of unclean generations that the map references are fenced, so no generation is unclean. */
-  | { readonly kind: 'fenced' };
+  | { readonly kind: 'fenced' }
+  | RegionChange;
 
-/** A change of the generations that affects no entry. */
-export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' }>;
+/** A change of the generations or their regions, which affects no entry. */
+export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' }> | RegionChange;
 /** A change of entries. */
 export type EntryChange = Exclude<MapChange, GenerationChange>;
 
@@ -68,5 +86,9 @@ export interface KeysChange {
 export type LoggedChange = MapChange | KeysChange;
 
 export function changesGenerations(change: LoggedChange): change is GenerationChange {
-  return change.kind === 'naming' || change.kind === 'takeover' || change.kind === 'fenced';
+  return change.kind === 'naming' || change.kind === 'takeover' || change.kind === 'fenced' || changesRegions(change);
+}
+
+export function changesRegions(change: LoggedChange): change is RegionChange {
+  return change.kind === 'hot' || change.kind === 'cold' || change.kind === 'fencedBelow';
 }
