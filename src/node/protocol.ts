@@ -35,6 +35,7 @@ import type {
 } from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
 import type { HistoryRequest, HistoryResponse } from './control/events/recorder.ts';
+import { type Attachments, FANOUT_METHODS, type NodeReport } from './control/fanout/methods.ts';
 import { JOB_METHODS } from './control/jobs/methods.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/log-inspection.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
@@ -119,6 +120,8 @@ export type DrainState = 'serving' | 'draining' | 'drained';
 export interface Heartbeat {
   readonly node: string;
   readonly livenessEpoch: LivenessEpoch;
+  /** Absent below level 4, and until the data process is in use. */
+  readonly report?: NodeReport;
 }
 
 /** A request to the object index. */
@@ -206,6 +209,7 @@ const PROCESS_METHODS = {
   /** The node is draining. From now on it acquires the object index only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
   owned: method<None, { id: VolumeId; clients: number }[]>(ESSENTIAL),
+  attachments: method<None, Attachments | null>(QUERY),
   figures: method<None, DataStatistics>(QUERY),
   volumeSeries: method<{ limit: number }, SeriesReport>(QUERY),
   /** With `keep`, attached clients continue at the next data process. */
@@ -222,9 +226,9 @@ export const FORWARDED_METHODS = {
   changeShared: method<{ id: string }>({ timeoutMs: 5000, level: 3 }),
   // For every data process:
   /** Covers open volumes only. Older nodes ignore `ids`. */
-  stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
+  stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>({ ...QUERY, replyBytes: 4 << 20 }),
   /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
-  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
+  clients: method<ById & { name: string }, string[]>({ ...QUERY, replyBytes: 1 << 20, level: 3 }),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, ...SCAN, level: 4 }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
@@ -248,6 +252,7 @@ const LOAD_METHODS = {
 /** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
 export const NODE_METHODS = {
   ...FORWARDED_METHODS,
+  ...FANOUT_METHODS,
   ...JOB_METHODS,
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
@@ -255,7 +260,7 @@ export const NODE_METHODS = {
   drain: method<TaskName, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
   drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: 4 }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
-  measure: method<None, NodeMeasurements & { wallMs: number }>({ ...QUERY, timeoutMs: 3000, level: 4 }),
+  measure: method<None, NodeMeasurements & { wallMs: number }>({ ...SMALL_QUERY, timeoutMs: 3000, level: 4 }),
   /** Also called at level 3, where a node that lacks the method only cannot help. */
   eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: 4 }),
   /** Returns true if this node is connected to `node`. */
@@ -264,13 +269,13 @@ export const NODE_METHODS = {
   removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000 }),
   collectNow: method<None>(QUERY),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
-  releaseGenerations: method<None>({ ...QUERY, level: 4 }),
+  releaseGenerations: method<None>({ ...SMALL_QUERY, level: 4 }),
   /** Returns the latest `limit` entries of each kind in the node's audit log. */
   audit: method<{ limit: number }, Omit<AuditView, 'missing'>>({ ...QUERY, level: 4 }),
   /** Returns true once the leader's registry backup has everything committed before the call; false on a follower. */
   saveBackup: method<None, boolean>({ ...QUERY, level: 4 }),
   /** Responds once the data process has applied everything that was committed before the call. */
-  settle: method<None>(QUERY),
+  settle: method<None>(SMALL_QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */
   heartbeat: method<Heartbeat, HeartbeatResponse | null>({ ...SMALL_QUERY, essential: true }),
 };
@@ -288,6 +293,8 @@ export const CONTROL_PROCESS = {
     barrier: method<{ timeoutMs?: number }>(ESSENTIAL),
     /** Responds once the registry backup contains everything that was committed before the call. */
     copied: method<None>(ESSENTIAL),
+    /** Responds once the leader's report of this node includes these clients. */
+    registerClients: method<Attachments>(QUERY),
   },
 };
 

@@ -48,6 +48,7 @@ import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { NodeEvents } from './events/events.ts';
+import { Fanout } from './fanout/fanout.ts';
 import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
 import { ScrubSchedule } from './jobs/scrub-schedule.ts';
@@ -130,6 +131,7 @@ class ControlProcess {
   private readonly space = new StoreSpace(systemClock, () => this.child.request('storeStatus', {}));
   private readonly counts: ControlCounts;
   private readonly diagnostics: Diagnostics;
+  private readonly fanout: Fanout;
   private readonly audit: AuditLog;
   private readonly draining: Draining;
   private readonly events: NodeEvents;
@@ -155,7 +157,16 @@ class ControlProcess {
     const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
     this.jobs = new JobTable({ ...shared, runId: randomBytes(4).toString('hex') });
     this.counts = new ControlCounts(config.name);
-    this.diagnostics = new Diagnostics({ ...shared, links, dataPid: () => this.child.pid });
+    this.fanout = new Fanout({
+      ...shared,
+      renewMs: config.lease.renewMs,
+      raft,
+      links,
+      status: () => this.processStatus(),
+      attachments: () => this.child.request('attachments', {}),
+    });
+    const { relay, reports } = this.fanout;
+    this.diagnostics = new Diagnostics({ ...shared, links, relay, dataPid: () => this.child.pid });
     this.events = new NodeEvents({ ...shared, raft, links });
     this.audit = new AuditLog(shared);
     this.addresses = new LastAddresses(config.dataDirectory, log);
@@ -167,7 +178,12 @@ class ControlProcess {
       ...shared,
       pidFile: join(config.dataDirectory, DATA_PID_FILE),
       front: () => this.front,
-      handlers: { propose, barrier, copied: () => this.backup.settle() },
+      handlers: {
+        propose,
+        barrier,
+        copied: () => this.backup.settle(),
+        registerClients: (all) => reports.register(all),
+      },
       started: (channel) => this.activate(channel),
     });
     const [{ request }, { jobs }] = [this.child, this];
@@ -336,9 +352,9 @@ class ControlProcess {
   }
 
   private async serveHttp(): Promise<ExportSnapshots> {
-    const { config, raft, registry, links, log } = this;
+    const { config, raft, links, log } = this;
     const livenessEpoch = () => this.liveness.livenessEpoch;
-    const cluster = new ClusterAccess({ node: config.name, clock: systemClock, raft, registry, links, livenessEpoch });
+    const cluster = new ClusterAccess({ ...this.shared, raft, links, livenessEpoch, fanout: this.fanout });
     const exports = new ExportSnapshots(cluster);
     const handlers = adminHandlers(cluster, {
       config,
@@ -414,7 +430,8 @@ class ControlProcess {
       timing: { leaseMs: durationMs, driftMs },
       renewMs,
       raft: this.raft,
-      send: (leader, heartbeat) => this.links.call(leader, 'heartbeat', heartbeat, durationMs),
+      send: (leader, heartbeat) =>
+        this.links.call(leader, 'heartbeat', this.fanout.reports.addTo(heartbeat), durationMs),
       pingData: () => this.liveness.pingData(),
       isDataStopped: () => this.child.isStopped,
       onDeadline: (livenessEpoch, deadlineMs) => this.liveness.notifyDeadline(livenessEpoch, deadlineMs),
@@ -462,6 +479,7 @@ class ControlProcess {
   private registryChanged(change: RegistryChange): void {
     this.liveness.registryChanged(change);
     this.counts.registryChanged(change);
+    if (change.kind === 'nodeRemoved') this.fanout.reports.forget(change.name);
     this.initialLevel?.registryChanged(change);
     this.scrubSchedule.registryChanged(change);
     if (change.kind === 'collection') this.gcSchedule.changed();
@@ -487,6 +505,7 @@ class ControlProcess {
       barrier: () => this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
       handlers: {
         ...jobMethods(this.jobs),
+        ...this.fanout.methods,
         status: () => this.status(),
         drain: (task) => this.drain(task),
         drainTask: (query) => this.draining.tasks.status(query),
@@ -499,7 +518,10 @@ class ControlProcess {
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
         collectNow: () => this.gcSchedule.collectNow(),
         releaseGenerations: () => this.objectGateway.releaseGenerations(),
-        heartbeat: (heartbeat) => this.leases?.renew(heartbeat) ?? null,
+        heartbeat: (heartbeat) => {
+          this.fanout.reports.receive(heartbeat.report);
+          return this.leases?.renew(heartbeat) ?? null;
+        },
       },
     });
   }
@@ -510,18 +532,19 @@ class ControlProcess {
     return names.filter((name) => name !== this.config.name && this.links.isConnected(name));
   }
 
-  private async status(): Promise<NodeStatus> {
+  private processStatus() {
     const { pid } = this.child;
+    return { lease: this.ready, version: VERSION, control: process.pid, data: pid === null ? [] : [pid] };
+  }
+
+  private async status(): Promise<NodeStatus> {
     const store = await this.store();
     // A busy or absent data process only leaves out the client count.
     const data = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
     const [control] = advertisedAddresses(this.config, 'control', this.links.addresses);
     const nbdAddress = advertisedNbdAddress(this.config, control);
     return {
-      lease: this.ready,
-      version: VERSION,
-      control: process.pid,
-      data: pid === null ? [] : [pid],
+      ...this.processStatus(),
       nbdSocket: this.config.nbd.socket,
       ...(nbdAddress && { nbdAddress }),
       store,

@@ -70,6 +70,8 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
       },
       barrier: (parameters) => request('barrier', parameters),
       copied: () => request('copied', {}),
+      // The index process has no NBD clients.
+      registerClients: () => undefined,
       ensureOwner: ({ id }) => options.ensureOwner(id),
     };
   }

@@ -32,6 +32,7 @@ import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
 import { KeptClients } from './kept-clients.ts';
 import { maxNbdClients } from './open-files.ts';
 import { Peers } from './peers.ts';
+import { RegisteredClients } from './registered-clients.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
 import { SharedMount } from './shared-mount.ts';
 
@@ -49,6 +50,7 @@ interface DataProcess extends DataServices {
   readonly log: Log;
   readonly servers: readonly NbdServer[];
   readonly kept: KeptClients;
+  readonly registered: RegisteredClients;
 }
 
 let running: DataProcess | null = null;
@@ -71,6 +73,7 @@ const handlers: Handlers<DataMethods> = {
   lookAtShared: ({ id }) => data().mount.start(id),
   judgeShared: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
+  attachments: () => data().registered.attachments(),
   figures: statistics,
   stopClients,
   close,
@@ -131,12 +134,20 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const { volumes, routes, lease } = services;
   net.handle('bulk', routes.withFallback(volumes.sessions));
   const names = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
-  const servers = await serveNbd(config, names, log);
+  const registered = new RegisteredClients({
+    directory: names,
+    stats: () => volumes.stats(),
+    livenessEpoch: () => data().notices.livenessEpoch,
+    clientLimit: maxNbdClients(),
+    register: (attachments) => channel.request('registerClients', attachments),
+    clock: systemClock,
+  });
+  const servers = await serveNbd(config, registered, log);
   const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));
   const notices = new ControlNotices(volumes, services, peers, lease, disconnects, servers);
   const kept = new KeptClients({ front, servers, volumes, disconnects, clock: systemClock, log });
   const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
-  running = { ...services, meter, peers, notices, statusRecord: record, mount, net, log, servers, kept };
+  running = { ...services, meter, peers, notices, statusRecord: record, mount, net, log, servers, kept, registered };
   return { addresses: net.addresses, store: await store.status() };
 }
 
@@ -154,6 +165,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   notices.table(table);
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
+  data().registered.begin();
   for (const server of servers) server.begin();
   await routes.begin();
 }

@@ -57,7 +57,7 @@ export class Node {
       child: () => log,
     };
     const shared = { node: name, registry, clock, log };
-    const control = { propose, barrier: () => undefined, copied: () => this.backups.settle() };
+    const control = { propose, barrier: () => undefined, copied: () => this.backups.settle(), registerClients() {} };
     this.data = new DataProcess({ config, store, clock, registry, control });
     this.gateway = new Gateway({
       config,

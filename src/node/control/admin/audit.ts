@@ -3,10 +3,12 @@ import type { AuditEntry } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { forEachBounded } from '../../../base/index.ts';
 import { NODE_METHODS } from '../../protocol.ts';
+import { batchesOf } from '../fanout/relay.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 /** Each response can have a megabyte. */
-const PARALLEL_NODES = 32;
+const BATCH_NODES = 8;
+const PARALLEL_BATCHES = 4;
 
 export function auditHandlers(cluster: ClusterAccess) {
   return {
@@ -15,11 +17,13 @@ export function auditHandlers(cluster: ClusterAccess) {
       let suppressed = 0;
       const missing: string[] = [];
       const reachesOthers = cluster.registry.level >= NODE_METHODS.audit.level!;
-      await forEachBounded(cluster.members(), PARALLEL_NODES, async (node) => {
-        const part = reachesOthers || node === cluster.node ? await cluster.tryNode(node, 'audit', { limit }) : null;
-        if (part === null) return void missing.push(node);
-        entries = newestOfEachKind([...entries, ...part.entries], limit);
-        suppressed += part.suppressed;
+      if (!reachesOthers) missing.push(...cluster.members().filter((node) => node !== cluster.node));
+      const called = reachesOthers ? cluster.members() : [cluster.node];
+      await forEachBounded(batchesOf(called, BATCH_NODES), PARALLEL_BATCHES, async (nodes) => {
+        const parts = await cluster.tryNodes(nodes, 'audit', () => ({ limit }));
+        missing.push(...nodes.filter((_, place) => parts[place] === null));
+        entries = newestOfEachKind([...entries, ...parts.flatMap((part) => part?.entries ?? [])], limit);
+        for (const part of parts) suppressed += part?.suppressed ?? 0;
       });
       return { entries, suppressed, missing: missing.sort() };
     },

@@ -9,9 +9,10 @@ import { endOwnership } from './ending-ownership.ts';
 export async function listClients(cluster: ClusterAccess, { id, name }: VolumeRecord): Promise<ClientView[]> {
   // Older nodes lack the method.
   if (cluster.registry.level < 3) return [];
-  const listAt = async (node: string) =>
-    ((await cluster.tryNode(node, 'clients', { id, name })) ?? []).map((address) => ({ node, address }));
-  return (await Promise.all(cluster.members().map(listAt))).flat();
+  const reported = await cluster.reportedClients([id]);
+  const nodes = cluster.members().filter((node) => reported.get(node)?.length !== 0);
+  const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name }));
+  return nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => ({ node, address })));
 }
 
 /**

@@ -2,7 +2,7 @@
  * The admin handlers' access to the cluster. Registry changes are proposed on this node. Work on a volume is done by
  * its owner, or by this node if it has none. Reads wait for a quorum, so they are linearizable across nodes.
  */
-import { ArchipelagoError, type Clock, type LivenessEpoch, retryUntil } from '../../../base/index.ts';
+import { ArchipelagoError, type Clock, type LivenessEpoch, retryUntil, type VolumeId } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import {
   type Command,
@@ -14,6 +14,9 @@ import {
 import type { ParametersOf, ResultOf } from '../../../rpc/index.ts';
 import type { NodeMethods, VolumeMethods } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
+import type { Fanout } from '../fanout/fanout.ts';
+import type { MemberStatus, Outcome, RelayedMethod } from '../fanout/methods.ts';
+import { callDirectly } from '../fanout/relay.ts';
 
 const BARRIER_TIMEOUT_MS = 5000;
 const PROPOSE_TIMEOUT_MS = 10_000;
@@ -31,6 +34,8 @@ export interface ClusterAccessOptions {
   readonly links: Pick<ClusterLinks, 'call' | 'memberNames'>;
   /** This node's liveness epoch; null while its data process is starting. */
   readonly livenessEpoch: () => LivenessEpoch | null;
+  /** Without it, this node calls every member itself, as below level 4. */
+  readonly fanout?: Fanout;
 }
 
 export class ClusterAccess {
@@ -121,13 +126,45 @@ export class ClusterAccess {
     return this.atNode(node, method, parameters, timeoutMs).catch(() => null);
   }
 
+  /** Calls many nodes, over standing links. Returns the outcomes in the order of `nodes`, and never rejects. */
+  atNodes<Name extends RelayedMethod>(
+    nodes: readonly string[],
+    method: Name,
+    parameters: (node: string) => ParametersOf<NodeMethods, Name>,
+    timeoutMs = GATHER_TIMEOUT_MS,
+  ): Promise<Outcome<ResultOf<NodeMethods, Name>>[]> {
+    const { fanout, links } = this.options;
+    const request = { method, calls: nodes.map((node) => ({ node, parameters: parameters(node) })), timeoutMs };
+    return (fanout?.relay.gather(request) ?? callDirectly(links, this.clock, request)) as never;
+  }
+
+  /** Like `atNodes`, but returns the results, with null for each call that fails or times out. */
+  async tryNodes<Name extends RelayedMethod>(
+    nodes: readonly string[],
+    method: Name,
+    parameters: (node: string) => ParametersOf<NodeMethods, Name>,
+  ): Promise<(ResultOf<NodeMethods, Name> | null)[]> {
+    const outcomes = await this.atNodes(nodes, method, parameters);
+    return outcomes.map((outcome) => ('error' in outcome ? null : outcome.value));
+  }
+
+  /** See `Fanout.reportedClients`. */
+  async reportedClients(ids: readonly VolumeId[]): Promise<ReadonlyMap<string, readonly VolumeId[]>> {
+    return this.options.fanout?.reportedClients(ids) ?? new Map();
+  }
+
+  /** See `Fanout.reportedStatuses`. */
+  async reportedStatuses(): Promise<ReadonlyMap<string, MemberStatus>> {
+    return this.options.fanout?.reportedStatuses() ?? new Map();
+  }
+
   members(): string[] {
     return this.options.links.memberNames();
   }
 
   /** Waits until every responsive node has applied all commands that are committed now. */
   async settle(): Promise<void> {
-    await Promise.all(this.members().map((node) => this.tryNode(node, 'settle', {})));
+    await this.atNodes(this.members(), 'settle', () => ({}));
   }
 
   /** Returns this node's liveness epoch. Throws `unavailable` while its data process is starting. */

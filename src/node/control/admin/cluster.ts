@@ -58,12 +58,10 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
   const { leader, term, voters } = raft.status();
   // Looked up first, because a member may leave while the requests are in flight.
   const members = cluster.members().map((name) => links.member(name));
-  const statuses = new Map(
-    await Promise.all(members.map(async ({ name }) => [name, await cluster.tryNode(name, 'status', {})] as const)),
-  );
+  const { statuses, reported } = await gatherStatuses(cluster, voters);
   const counts = countVolumes(registry);
   const nodes = members.map(({ name, peerId }): NodeView => {
-    const status = statuses.get(name) ?? null;
+    const status = statuses.has(name) ? statuses.get(name)! : (reported.get(name) ?? null);
     return {
       name,
       peerId,
@@ -103,6 +101,24 @@ function countVolumes(registry: Registry): { total: number; byNode: Map<string, 
     if (kind === 'volume' && node !== undefined) counts.byNode.set(node, (counts.byNode.get(node) ?? 0) + 1);
   }
   return counts;
+}
+
+/**
+ * Calls this node and the voters, which are few and decide the quorum. Of the learners, it calls only those that have
+ * no current report at the leader.
+ */
+async function gatherStatuses(cluster: ClusterAccess, voters: readonly string[]) {
+  const members = cluster.members();
+  const call = async (nodes: readonly string[]) => {
+    const statuses = await cluster.tryNodes(nodes, 'status', () => ({}));
+    return nodes.map((node, place) => [node, statuses[place] ?? null] as const);
+  };
+  const isAlwaysCalled = (node: string) => node === cluster.node || voters.includes(node);
+  const learners = members.filter((node) => !isAlwaysCalled(node));
+  const first = call(members.filter(isAlwaysCalled));
+  const reported = learners.length === 0 ? new Map<string, never>() : await cluster.reportedStatuses();
+  const others = await call(learners.filter((node) => !reported.has(node)));
+  return { statuses: new Map([...(await first), ...others]), reported };
 }
 
 function drainBatch(cluster: ClusterAccess, node: string, job: JobControl, before: number) {

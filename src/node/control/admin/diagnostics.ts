@@ -11,6 +11,7 @@ import type { NodeConfig } from '../../config.ts';
 import { openFileLimit } from '../../data/open-files.ts';
 import { NODE_METHODS, type NodeMethods } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
+import type { Relay } from '../fanout/relay.ts';
 
 /** The feature level of the RPC method `measure`. */
 export const MEASURE_LEVEL = NODE_METHODS.measure.level!;
@@ -20,7 +21,8 @@ const MAX_SYNC_AGE_MS = 15 * 60_000;
 export interface DiagnosticsOptions {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'gc'>;
   readonly registry: Pick<Registry, 'level' | 'collection'>;
-  readonly links: () => Pick<ClusterLinks, 'memberNames' | 'call'>;
+  readonly links: () => Pick<ClusterLinks, 'memberNames'>;
+  readonly relay: Pick<Relay, 'gather'>;
   readonly dataPid: () => number | null;
   readonly clock: Clock;
 }
@@ -53,31 +55,28 @@ export class Diagnostics {
     const { config, registry, links } = this.options;
     const { wallMs: _, ...own } = this.measure();
     const peers = registry.level < MEASURE_LEVEL ? [] : links().memberNames();
-    const others = await Promise.all(
-      peers.filter((name) => name !== config.name).map((name) => this.measurePeer(name)),
-    );
+    const others = await this.measurePeers(peers.filter((name) => name !== config.name));
     const { suspended = false, wanted, cycle } = registry.collection();
     return {
       configFile: config.file,
       gc: { suspended, pending: wanted > cycle },
-      nodes: [
-        { name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 },
-        ...others.filter((node) => node !== null),
-      ],
+      nodes: [{ name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 }, ...others],
     };
   }
 
-  private async measurePeer(name: string): Promise<NodeDiagnostics | null> {
-    const { links, clock } = this.options;
-    const sentMs = clock.nowMs();
-    try {
-      const { wallMs, ...measurements } = await links().call(name, 'measure', {});
-      const roundTripMs = clock.nowMs() - sentMs;
-      return { name, ...measurements, clockOffsetMs: wallMs + roundTripMs / 2 - clock.wallMs(), roundTripMs };
-    } catch {
-      // The node is missing from the response, which `doctor` reports.
-      return null;
-    }
+  /** Omits the nodes that do not respond, which `doctor` reports. */
+  private async measurePeers(names: readonly string[]): Promise<NodeDiagnostics[]> {
+    const { relay, clock } = this.options;
+    const calls = names.map((node) => ({ node, parameters: {} }));
+    const outcomes = await relay.gather({ method: 'measure', calls, timeoutMs: NODE_METHODS.measure.timeoutMs });
+    const endMs = clock.wallMs();
+    return outcomes.flatMap((outcome, place) => {
+      if ('error' in outcome) return [];
+      const { value, roundTripMs, ageMs } = outcome;
+      const { wallMs, ...measurements } = value as ResultOf<NodeMethods, 'measure'>;
+      const clockOffsetMs = wallMs + roundTripMs / 2 - (endMs - ageMs);
+      return { name: names[place]!, ...measurements, clockOffsetMs, roundTripMs };
+    });
   }
 }
 

@@ -32,7 +32,7 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
       if (query.now && registry.table() !== null) {
         // The blocks of a gateway that does not respond wait for a later cycle.
         if (registry.level >= NODE_METHODS.releaseGenerations.level!)
-          await Promise.all(cluster.members().map((node) => cluster.tryNode(node, 'releaseGenerations', {})));
+          await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
         await files('giveUpGraves', {});
       }
       const cycle = await cluster.propose({ type: 'requestCollection' });

@@ -22,7 +22,7 @@ const SHARE_MS = 250;
  */
 const VOLUMES_PER_NODE = [2 * DEFAULT_LOAD_VOLUMES, 300];
 
-type LoadCluster = Pick<ClusterAccess, 'clock' | 'members' | 'tryNode' | 'now' | 'find' | 'registry'>;
+type LoadCluster = Pick<ClusterAccess, 'clock' | 'members' | 'atNodes' | 'now' | 'find' | 'registry'>;
 
 interface Gathered {
   readonly time: string;
@@ -100,7 +100,7 @@ class ClusterLoad {
 
   private async requestAll(query: LoadQuery): Promise<Gathered> {
     const members = this.cluster.members();
-    const responses = await Promise.all(members.map((node) => this.request(node, query)));
+    const responses = await this.request(members, query);
     const reports = responses.flatMap((report, at) => (report === null ? [] : { ...report, node: members[at]! }));
     return {
       time: this.cluster.now(),
@@ -110,14 +110,23 @@ class ClusterLoad {
     };
   }
 
-  /** Returns null if the node is unreachable or slow, is restarting, or is too old to have the method. */
-  private async request(node: string, query: LoadQuery): Promise<LoadReport | null> {
-    const call = () => this.cluster.tryNode(node, 'id' in query ? 'volumeLoad' : 'load', query);
-    const first = await call();
-    if (first === null || !('readyInMs' in first)) return first;
-    await pause(this.cluster.clock, Math.min(first.readyInMs, LOAD_WINDOW_MS));
-    const second = await call();
-    return second === null || 'readyInMs' in second ? null : second;
+  /** Returns null for a node that is unreachable or slow, is restarting, or is too old to have the method. */
+  private async request(nodes: readonly string[], query: LoadQuery): Promise<(LoadReport | null)[]> {
+    const { cluster } = this;
+    const call = (called: readonly string[]) =>
+      cluster.atNodes(called, 'id' in query ? 'volumeLoad' : 'load', () => query);
+    const outcomes = await call(nodes);
+    // The time spent waiting for a slow node counts, because a window that gets too old is discarded.
+    const pending = outcomes.flatMap((first, place) =>
+      'value' in first && 'readyInMs' in first.value ? { place, readyInMs: first.value.readyInMs - first.ageMs } : [],
+    );
+    if (pending.length > 0) {
+      const readyInMs = Math.min(Math.max(...pending.map((first) => first.readyInMs)), LOAD_WINDOW_MS);
+      if (readyInMs > 0) await pause(cluster.clock, readyInMs);
+      const seconds = await call(pending.map(({ place }) => nodes[place]!));
+      for (const [at, { place }] of pending.entries()) outcomes[place] = seconds[at]!;
+    }
+    return outcomes.map((outcome) => ('error' in outcome || 'readyInMs' in outcome.value ? null : outcome.value));
   }
 }
 

@@ -12,6 +12,7 @@ import { gatherStats } from './volume-views.ts';
 const DETACH_MS = 1_000;
 /** How long the owner may take to release the volume, and an unresponsive node to respond or lose its lease. */
 const TIMEOUT_MS = 30_000;
+const STATS_TIMEOUT_MS = 5000;
 
 export async function revertVolume(cluster: ClusterAccess, name: string, snapshotName: string): Promise<VolumeRecord> {
   const { clock, registry } = cluster;
@@ -40,7 +41,10 @@ async function attempt(cluster: ClusterAccess, record: VolumeRecord, snapshotId:
   const { id, epoch, name, owner } = record;
   // A node whose lease has expired disconnects its clients before they can continue.
   const alive = cluster.members().filter((node) => registry.node(node)?.alive);
-  const stats = await Promise.all(alive.map((node) => cluster.atNode(node, 'stats', { ids: [id] })));
+  const stats = (await cluster.atNodes(alive, 'stats', () => ({ ids: [id] }), STATS_TIMEOUT_MS)).map((outcome) => {
+    if ('error' in outcome) throw ArchipelagoError.fromBody(outcome.error);
+    return outcome.value;
+  });
   refuseClients(record, gatherStats(stats).get(id)?.clients ?? 0);
   // A client that attaches from now on makes a node the owner, under a new epoch.
   if (owner !== null && registry.level >= 3) {

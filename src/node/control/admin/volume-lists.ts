@@ -5,6 +5,7 @@ import type { VolumeRecord } from '../../../registry/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { visitInSlices } from './slices.ts';
 import { statesOf, volumeFilter } from './volume-filters.ts';
+import { requestStats } from './volume-stats.ts';
 import { type GatheredStats, gatherStats, UNKNOWN, volumeView } from './volume-views.ts';
 
 /** The store may have to read ten thousand volumes. */
@@ -45,8 +46,13 @@ export async function countVolumes(
   return { total };
 }
 
-export async function viewVolume(cluster: ClusterAccess, record: VolumeRecord): Promise<VolumeView> {
-  return volumeView(cluster.registry, record, await gather(cluster, [record]));
+/** With `isInUseCheck`, throws `unavailable` rather than omit the clients that a node has reported. */
+export async function viewVolume(
+  cluster: ClusterAccess,
+  record: VolumeRecord,
+  { isInUseCheck = false } = {},
+): Promise<VolumeView> {
+  return volumeView(cluster.registry, record, await gather(cluster, [record], true, isInUseCheck));
 }
 
 /** Collects statistics from the responsive nodes, and from the store for volumes that no node has open. */
@@ -54,11 +60,9 @@ async function gather(
   cluster: ClusterAccess,
   records: readonly VolumeRecord[],
   needsStore = true,
+  isInUseCheck = false,
 ): Promise<GatheredStats> {
-  const ids = records.map(({ id }) => id);
-  const members = ids.length === 0 ? [] : cluster.members();
-  const responses = await Promise.all(members.map((node) => cluster.tryNode(node, 'stats', { ids })));
-  const reported = responses.filter((response) => response !== null);
+  const reported = await requestStats(cluster, records, { needsBlocks: needsStore, isInUseCheck });
   const open = gatherStats(reported);
   const closed = records
     .filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null)

@@ -123,7 +123,7 @@ async function removeVolume(cluster: ClusterAccess, name: string): Promise<Volum
 
 /** Removes a volume without opening it; GC deletes its log. Returns null if a node has acquired it meanwhile. */
 export async function removeUnowned(cluster: ClusterAccess, record: VolumeRecord): Promise<VolumeView | null> {
-  const view = await viewVolume(cluster, record);
+  const view = await viewVolume(cluster, record, { isInUseCheck: true });
   refuseClients(record, view.clients);
   try {
     await cluster.propose({ type: 'remove', id: record.id, epoch: record.epoch });

@@ -4,6 +4,7 @@ import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { nextTurn, pause, type VolumeId } from '../../../../src/base/index.ts';
 import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { loadHandlers } from '../../../../src/node/control/admin/load.ts';
+import { callDirectly } from '../../../../src/node/control/fanout/relay.ts';
 import { IO_WRITE, type LoadQuery } from '../../../../src/volume/index.ts';
 import { VolumeLoads } from '../../../../src/volume/load/volume-loads.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
@@ -16,13 +17,21 @@ function setUp() {
   const { registry } = harness;
   const nodes = new Map<string, VolumeLoads | 'hung'>(['a', 'b'].map((name) => [name, new VolumeLoads(clock)]));
   const calls: string[] = [];
-  const tryNode = async (node: string, _method: string, query: LoadQuery) => {
+  const call = async (node: string, _method: string, query: LoadQuery) => {
     calls.push(node);
     const loads = nodes.get(node)!;
-    return loads === 'hung' ? pause(clock, TIMEOUT_MS).then(() => null) : loads.windows.report(query);
+    return loads === 'hung'
+      ? pause(clock, TIMEOUT_MS).then(() => Promise.reject(new Error('no response')))
+      : loads.windows.report(query);
   };
   const find = async (name: string) => registry.byName(name);
-  const access = { clock, registry, tryNode, find, members: () => [...nodes.keys()], now: () => '' };
+  const atNodes = (called: string[], method: 'load', parameters: () => LoadQuery) =>
+    callDirectly({ call } as never, clock, {
+      method,
+      calls: called.map((node) => ({ node, parameters: parameters() })),
+      timeoutMs: TIMEOUT_MS,
+    });
+  const access = { clock, registry, atNodes, find, members: () => [...nodes.keys()], now: () => '' };
   const handlers = loadHandlers(access as unknown as ClusterAccess);
   return {
     clock,
