@@ -57,7 +57,7 @@ export interface DataStarted {
 
 /** The full registry state. It is sent at activation, and when Raft installs a snapshot. */
 export interface RegistryTable {
-  readonly volumes: VolumeRecord[];
+  readonly volumes: readonly VolumeRecord[];
   readonly nodes: NodeRecord[];
   /** The cluster's feature level. */
   readonly level: number;
@@ -143,6 +143,8 @@ const SCAN = { timeoutMs: 24 * 3_600_000, idempotent: true };
  * only with its response or with the other process.
  */
 export const ESSENTIAL = { timeoutMs: Number.POSITIVE_INFINITY, essential: true };
+/** An essential call whose parameter `volumes` has all records of the registry. */
+export const WITH_VOLUMES = { ...ESSENTIAL, longList: 'volumes' };
 
 type ById = { id: VolumeId };
 
@@ -197,8 +199,8 @@ const STORE_METHODS = {
 const PROCESS_METHODS = {
   /** Must be the first call. */
   start: method<StartData, DataStarted>(ESSENTIAL),
-  activate: method<Activate>(ESSENTIAL),
-  table: method<RegistryTable>(ESSENTIAL),
+  activate: method<Activate>(WITH_VOLUMES),
+  table: method<RegistryTable>(WITH_VOLUMES),
   registry: method<RegistryNotice>(ESSENTIAL),
   lease: method<LeaseNotice>(ESSENTIAL),
   liveness: method<LivenessNotice>(ESSENTIAL),

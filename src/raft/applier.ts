@@ -53,18 +53,21 @@ export class Applier {
 
   /** Replaces all state with the stored entries. */
   load(entries: readonly StateEntry[]): void {
+    Array.from(this.loadInSlices(entries));
+  }
+
+  /** Like `load`, but yields between the slices of a state machine that has them. */
+  *loadInSlices(entries: readonly StateEntry[]): Generator<void> {
     this.sessions.clear();
     this.changes = new Map();
     this.changedSessions.clear();
     this.pendingBytes = 0;
-    const user: StateEntry[] = [];
     for (const { key, value } of entries) {
-      const name = key.slice(2);
-      if (key.startsWith('u/')) user.push({ key: name, value });
-      else if (key.startsWith('c/')) this.loadSession(name, value);
-      else this.loadResult(key, name, value);
+      if (key.startsWith('c/')) this.loadSession(key.slice(2), value);
+      else if (!key.startsWith('u/')) this.loadResult(key, key.slice(2), value);
     }
-    this.machine.load(user);
+    if (this.machine.loadInSlices) yield* this.machine.loadInSlices(machineEntries(entries));
+    else this.machine.load([...machineEntries(entries)]);
   }
 
   /** Applies a command entry. */
@@ -176,6 +179,10 @@ export class Applier {
 /** Returns the storage key for a key of the state machine. */
 export function machineKey(key: string): string {
   return `u/${key}`;
+}
+
+function* machineEntries(entries: readonly StateEntry[]): Generator<StateEntry> {
+  for (const { key, value } of entries) if (key.startsWith('u/')) yield { key: key.slice(2), value };
 }
 
 function resultKey(clientId: string, sequence: number): string {

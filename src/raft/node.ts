@@ -2,7 +2,7 @@
  * The shell around the core: feeds it messages and ticks, and carries out its effects on storage, transport and state
  * machine. Events are handled one at a time on the event loop. Only disk writes run concurrently, one batch at a time.
  */
-import { ArchipelagoError, assert, type Timer } from '../base/index.ts';
+import { ArchipelagoError, assert, pause, type Timer } from '../base/index.ts';
 import { Applier } from './applier.ts';
 import { CommitNotifier } from './commit-notifier.ts';
 import type { Members } from './core/configuration.ts';
@@ -99,7 +99,7 @@ export class RaftNode {
     const storage = await (options.openStorage?.() ?? LevelStorage.open({ id, directory, bootstrap, log }));
     try {
       const applier = new Applier(options.stateMachine);
-      applier.load(await storage.readState());
+      for (const _ of applier.loadInSlices(await storage.readState())) await pause(options.clock, 0);
       return new RaftNode(options, storage, applier);
     } catch (error) {
       await storage.close();
@@ -560,7 +560,8 @@ export class RaftNode {
     const newest = ready.hardState ?? hardState;
     await this.storage.install(received.staging, snapshot, newest);
     if (newest !== null) this.durableVote = newest;
-    this.applier.load(await this.storage.readState());
+    // The last slice replaces the state, and no event falls between it and the lines below.
+    for (const _ of this.applier.loadInSlices(await this.storage.readState())) await pause(this.options.clock, 0);
     this.options.onLoaded?.(snapshot.index);
     this.installation = null;
     if (this.state !== 'running') return;

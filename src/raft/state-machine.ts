@@ -42,4 +42,9 @@ export interface StateMachine {
    * be retained.
    */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void;
+  /**
+   * Replaces `load` for a state that takes long to load. The member lets the event loop run after each step of the
+   * iteration, and applies no command meanwhile. The last step must replace the state.
+   */
+  loadInSlices?(entries: Iterable<{ key: string; value: Uint8Array }>): Iterable<void>;
 }

@@ -12,6 +12,8 @@ export interface MethodOptions {
   readonly essential?: boolean;
   /** The link credit to reserve for the response, in place of the codec's sizes. */
   readonly replyBytes?: number;
+  /** The parameter that may be a long list. A `Channel` sends it in parts, and the handler receives it whole. */
+  readonly longList?: string;
 }
 
 export interface Method<Parameters = unknown, Result = unknown> extends MethodOptions {

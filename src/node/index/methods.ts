@@ -3,7 +3,14 @@ import type { Epoch, VolumeId } from '../../base/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { CONTROL_PROCESS, DATA_PROCESS, ESSENTIAL, type IndexCall, type LeaseNotice } from '../protocol.ts';
+import {
+  CONTROL_PROCESS,
+  DATA_PROCESS,
+  ESSENTIAL,
+  type IndexCall,
+  type LeaseNotice,
+  WITH_VOLUMES,
+} from '../protocol.ts';
 
 /** The index process's socket in the node's directory. Its name must not be longer than `admin.sock`. */
 export const INDEX_SOCKET = 'index.sock';
@@ -35,7 +42,7 @@ export const INDEX_PROCESS = {
   methods: {
     /** Must precede all methods but `ping`. Returns the path of the socket on which the process listens, if any. */
     start: method<StartIndex, { socket: string | null }>(ESSENTIAL),
-    activate: method<IndexState>(ESSENTIAL),
+    activate: method<IndexState>(WITH_VOLUMES),
     relay,
     /** These two acquire and release the object index. */
     own: method<None, { epoch: Epoch }>(ESSENTIAL),

@@ -107,7 +107,7 @@ export class NodeLiveness {
 
   private table(): RegistryTable {
     const { registry } = this.options;
-    return { volumes: [...registry.records()], nodes: registry.nodes(), level: registry.level };
+    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level };
   }
 
   /**
