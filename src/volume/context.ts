@@ -9,6 +9,7 @@ import type { Lease } from './lease.ts';
 import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
 import type { BlockBudget } from './serving/block-budget.ts';
+import type { FencePacer } from './serving/fence-pacer.ts';
 import type { MergeRateLimiter } from './serving/merge.ts';
 
 /** The interface through which volumes change the registry. */
@@ -58,6 +59,7 @@ export interface VolumeContext {
   readonly takeovers: Turns;
   readonly pageCache: PageCache;
   readonly blockBudget?: BlockBudget;
+  readonly fencePacer?: FencePacer;
   /** The lease of the current liveness epoch. A volume acquired now is served only while this lease is valid. */
   readonly lease: () => Lease;
   readonly bootId: string;

@@ -26,6 +26,7 @@ export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';
 export { type RemovedVolume, type Resize, refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';
 export { BlockBudget } from './serving/block-budget.ts';
+export { FencePacer } from './serving/fence-pacer.ts';
 export { ClockedMergeRateLimiter } from './serving/merge-rate-limiter.ts';
 export { readSnapshot } from './snapshot-reader.ts';
 export { type VolumeStats, Volumes } from './volumes.ts';

@@ -7,6 +7,8 @@ import type { HandOverState, VolumeContext } from './context.ts';
 import { openOwnedLog } from './owned-log.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 
+/** The feature level from which a log may have regions. */
+const REGIONS_LEVEL = 4;
 /** How long the map of an ended ownership may stay open while guests wait for the next owner. */
 export const CLOSE_WITHIN_MS = 1000;
 /** How long it stays open once their I/O is forwarded: closing its files would delay the requests that were held. */
@@ -38,6 +40,7 @@ export async function openMap(
           ? { nextPageSequence: beginning.nextPageSequence }
           : { generation: beginning.generation },
       bootId: context.bootId,
+      allowsRegions: () => context.level() >= REGIONS_LEVEL,
       cache: context.pageCache,
       log,
     });

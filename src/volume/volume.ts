@@ -365,7 +365,7 @@ export class Volume {
       sizeBytes,
       blockSizeBytes,
       mergePolicy: createMergePolicy(context, this.records, this.record.id, checkpoint),
-      fencing: { clock: context.clock, log },
+      fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,
       blockBudget: context.blockBudget,
     });

@@ -24,6 +24,9 @@ function drawOptions(seed: number): SimulationOptions {
     failovers: pick([0.004, 0.02]),
     handOvers: pick([0.01, 0.03, 0.1]),
     collections: pick([0.02, 0.1]),
+    // Some runs stay below feature level 4, and some reach it while their volumes are open.
+    regionsFromStep: pick([0, 0, 0, 100, Number.POSITIVE_INFINITY]),
+    coolings: pick([0.02, 0.1, 0.4]),
   };
 }
 

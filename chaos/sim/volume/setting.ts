@@ -80,6 +80,10 @@ export interface SimulationOptions {
   readonly collections?: number;
   /** The probability that another process takes over a volume's log and dies, before the volume is opened. */
   readonly cutTakeovers?: number;
+  /** The step from which logs may have regions, as from feature level 4 on. By default they never have any. */
+  readonly regionsFromStep?: number;
+  /** The probability per step that a cooling interval passes. */
+  readonly coolings?: number;
   /** The fraction of I/Os that are additional flushes. */
   readonly flushes?: number;
 }
@@ -138,7 +142,9 @@ export interface Snapshot {
 export class Process {
   readonly store: SteppedStore;
   readonly clock = new ManualClock();
-  readonly lease = new Lease(this.clock);
+  /** Separate, so that the jump to the end of the lease does not run all timers in between. */
+  private readonly leaseClock = new ManualClock();
+  readonly lease = new Lease(this.leaseClock);
 
   constructor(store: SteppedStore) {
     this.store = store;
@@ -147,7 +153,7 @@ export class Process {
 
   /** Simulates a pause beyond the lease. In-flight I/O continues, but is not acknowledged. */
   expire(): void {
-    this.clock.advance(LEASE_END_MS);
+    this.leaseClock.advance(LEASE_END_MS);
   }
 }
 

@@ -8,6 +8,7 @@ import type { Takeover } from '../../../src/blocker/store.ts';
 import { ClosedLogs, OpenMap, PageCache, PagedTree } from '../../../src/mapper/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import { openTaken } from '../../../src/volume/owned-log.ts';
+import { COOLING_INTERVAL_MS } from '../../../src/volume/serving/hot-set.ts';
 import type { MergePolicy } from '../../../src/volume/serving/merge.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { SECTOR_BYTES, sectorId } from '../../checkers/never-torn-nor-foreign.ts';
@@ -83,6 +84,7 @@ export class VolumeSimulation {
   life = 0;
   failure: unknown = null;
   private abortedTakeovers = 0;
+  private allowsRegions = false;
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
@@ -123,6 +125,7 @@ export class VolumeSimulation {
     if (this.options.isPlaced) await this.pump(addPlacedVolume(this));
     else this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
+      this.allowsRegions ||= step === this.options.regionsFromStep;
       await this.oneStep();
       if (this.failure) throw this.failure;
     }
@@ -144,6 +147,7 @@ export class VolumeSimulation {
     for (let i = prng.below(6); i > 0; i--) this.store.step();
     this.stepStale();
     this.process.clock.advance(STEP_MS);
+    if (this.options.coolings && prng.chance(this.options.coolings)) this.passCoolingIntervals();
     for (let i = prng.below(4); i > 0 && this.mergeWaits.length > 0; i--)
       this.mergeWaits.splice(prng.below(this.mergeWaits.length), 1)[0]?.();
     if (this.mergeWaits.length > 0 && prng.chance(0.005)) await this.favorMerges(volume);
@@ -167,6 +171,11 @@ export class VolumeSimulation {
       await this.die(prng.chance(0.5));
     if (prng.chance(this.options.failovers ?? 0.004)) await this.failOver();
     await nextTurn();
+  }
+
+  /** Lets enough time pass for regions to cool, while the store completes nothing. */
+  private passCoolingIntervals(): void {
+    this.process.clock.advance((1 + this.prng.below(4)) * COOLING_INTERVAL_MS);
   }
 
   /** Advances the stale owners slowly, and eventually kills them. */
@@ -325,6 +334,7 @@ export class VolumeSimulation {
       initialRoot,
       naming,
       bootId,
+      allowsRegions: () => this.allowsRegions,
       cache,
       log: silentLog,
     });

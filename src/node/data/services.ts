@@ -11,6 +11,7 @@ import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
   BlockBudget,
   ClockedMergeRateLimiter,
+  FencePacer,
   NodeLease,
   type RegistryPort,
   type VolumeContext,
@@ -62,6 +63,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     blockStore: store,
     pageCache: new PageCache(),
     blockBudget: new BlockBudget(),
+    fencePacer: new FencePacer(clock),
     lease: () => lease.current,
     mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
     ioTimeoutMs: config.ioTimeoutMs,

@@ -77,6 +77,11 @@ export class Block {
     return false;
   }
 
+  /** True if a change of the block's objects may be in flight. */
+  get isChanging(): boolean {
+    return this.exclusive || this.tasks.some(({ changes }) => changes);
+  }
+
   /** True if no operation is in flight, so the entry may be replaced. */
   get quiet(): boolean {
     return !this.exclusive && this.tasks.length === 0;

@@ -1,24 +1,31 @@
 /**
  * Tracks the blocks that were fenced under the current ownership, and fences the rest in the background: every block
  * that a previous owner may still be writing, until none is left. Only then may a snapshot be taken. The scan pauses
- * and resumes with the admission of I/O. It also continues at the next owner, because a handover passes on the unclean
- * generations.
+ * and resumes with the admission of I/O. It covers only the unfenced regions, and records its position in the log, so
+ * that any later owner continues from there.
  *
  * The scan acts as another client of the volume: a zero-length read loads the block, which fences it first. The
  * volume's normal I/O path therefore handles ordering with guest I/O, drains and the loss of the ownership.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
-import { END, MISSING, type OpenMap, PARTIAL, type PagedTree } from '../../mapper/index.ts';
+import {
+  countBlocks,
+  END,
+  hasBlock,
+  MISSING,
+  nextBlock,
+  type OpenMap,
+  PARTIAL,
+  type PagedTree,
+} from '../../mapper/index.ts';
 import { IO_READ, VolumeIo } from '../device.ts';
+import { FencePacer, type FenceTurn } from './fence-pacer.ts';
 
 /** Concurrent fence operations: normally, and while a caller waits for the scan to finish. */
 const PARALLEL = 2;
 const HURRIED_PARALLEL = 16;
-/**
- * The minimum pause between batches. The pause is also at least as long as the batch took, which leaves half of the
- * disk time to the guest.
- */
-const REST_MS = 10;
+/** The scan records its position after this many fences. A later owner repeats at most that many. */
+const FENCES_PER_RECORD = 16;
 /** Delay before a failed fence is retried, for example on a full disk. */
 const RETRY_MS = 5000;
 /** Maximum number of fenced blocks that are tracked ahead of the scan. */
@@ -30,6 +37,7 @@ export interface WalkedVolume {
   readonly map: OpenMap;
   readonly pages: PagedTree;
   readonly blockSizeBytes: number;
+  readonly sizeBytes: number;
   readonly admits: boolean;
   submit(io: VolumeIo): void;
 }
@@ -37,6 +45,8 @@ export interface WalkedVolume {
 export interface FenceOptions {
   readonly clock: Clock;
   readonly log: Log;
+  /** The process-wide pacer. Without it, the volume has one of its own. */
+  readonly pacer?: FencePacer | undefined;
 }
 
 class FenceIo extends VolumeIo {
@@ -81,6 +91,8 @@ export class BlockFencer {
   private readonly ahead = new Set<number>();
   /** All blocks below this index are fenced. */
   private position = 0;
+  private unrecordedFences = 0;
+  private readonly pacer: FencePacer;
   private running = false;
   private ended = false;
   private waiters: Waiter[] = [];
@@ -89,10 +101,20 @@ export class BlockFencer {
   constructor(volume: WalkedVolume, options: FenceOptions) {
     this.volume = volume;
     this.options = options;
+    this.pacer = options.pacer ?? new FencePacer(options.clock);
   }
 
+  /** Returns true if no previous owner can change the block's object. */
   has(index: number): boolean {
-    return index < this.position || this.ahead.has(index);
+    return index < this.position || this.ahead.has(index) || !hasBlock(this.volume.map.regions.unfenced, index);
+  }
+
+  /** An upper bound of the blocks that the scan has yet to fence. It is 0 only once a snapshot need not wait. */
+  get remainingBlocks(): number {
+    const { map, pages, sizeBytes, blockSizeBytes } = this.volume;
+    if (!map.hasUnclean) return 0;
+    const inRegions = countBlocks(map.regions.unfenced, this.position, Math.ceil(sizeBytes / blockSizeBytes));
+    return Math.max(1, Math.min(inRegions, pages.blocks));
   }
 
   add(index: number): void {
@@ -130,11 +152,9 @@ export class BlockFencer {
   private async run(): Promise<void> {
     const { volume, options } = this;
     while (volume.admits && !this.ended && volume.map.hasUnclean) {
-      const beganMs = options.clock.nowMs();
       let restMs = 0;
       try {
-        const fenced = await this.step();
-        if (fenced > 0) restMs = Math.max(REST_MS, options.clock.nowMs() - beganMs);
+        await this.step();
       } catch (error) {
         if (error === INTERRUPTED) continue;
         const failure = ArchipelagoError.from(error, 'fencing');
@@ -154,25 +174,30 @@ export class BlockFencer {
     else if (volume.admits && !this.ended) this.start();
   }
 
-  /** Fences the next batch, or records that no block is left. Returns the size of the batch. */
-  private async step(): Promise<number> {
+  /** Fences the next batch, or records that no block is left. */
+  private async step(): Promise<void> {
     const { volume } = this;
+    const { map } = volume;
     const limit = this.waiters.length > 0 ? HURRIED_PARALLEL : PARALLEL;
     const batch: number[] = [];
     let next = this.position;
     for (let examined = 0; examined < ENTRIES_PER_STEP && batch.length < limit; examined++) {
-      const index = await volume.pages.nextAllocated(next);
+      const from = nextBlock(map.regions.unfenced, next);
+      const index = from === null ? END : await volume.pages.nextAllocated(from);
       if (index === END) {
         await this.fenceAll(batch);
-        if (volume.admits && !this.ended) await volume.map.recordFenced();
-        return batch.length;
+        if (volume.admits && !this.ended) await map.recordFenced();
+        return;
       }
       if (this.isNeeded(index)) batch.push(index);
       next = index + 1;
     }
     await this.fenceAll(batch);
     this.position = next;
-    return batch.length;
+    this.unrecordedFences += batch.length;
+    if (this.unrecordedFences < FENCES_PER_RECORD || !map.keepsRegions || !volume.admits || this.ended) return;
+    this.unrecordedFences = 0;
+    await map.recordChange({ kind: 'fencedBelow', index: next });
   }
 
   private isNeeded(index: number): boolean {
@@ -187,8 +212,29 @@ export class BlockFencer {
   }
 
   private async fenceAll(batch: readonly number[]): Promise<void> {
+    if (batch.length === 0) return;
+    const done = await this.awaitTurn();
     const results = await Promise.all(batch.map((index) => this.fence(index)));
+    done?.();
     for (const error of results) if (error !== null) throw error;
+  }
+
+  /** Resolves to the function that ends the turn, or to null if the scan is not paced because a caller waits for it. */
+  private awaitTurn(): Promise<(() => void) | null> {
+    if (this.waiters.length > 0 || this.ended) return Promise.resolve(null);
+    return new Promise((resolve) => {
+      const turn: FenceTurn = (done) => {
+        this.rest = null;
+        resolve(done);
+      };
+      const wake = (): void => {
+        this.pacer.cancel(turn);
+        this.rest = null;
+        resolve(null);
+      };
+      this.rest = { wake };
+      this.pacer.request(turn);
+    });
   }
 
   private fence(index: number): Promise<ArchipelagoError | null> {

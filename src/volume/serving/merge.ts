@@ -94,6 +94,8 @@ export interface MergedVolume {
    * not possible immediately.
    */
   withBlock(block: Block, work: () => Promise<void>): Promise<boolean>;
+  /** Must precede a change of the block's objects. The caller must have exclusive access to the block. */
+  markHot(block: Block): Promise<void>;
 }
 
 type Copy = { readonly block: Block; readonly merge: BlockMerge };
@@ -281,6 +283,7 @@ export class Merger {
     const bytes = new Uint8Array((run.last + 1) * subBlockBytes - start);
     await readComposed(object, base, partial, start, bytes, blockSizeBytes);
     const runs = dataRuns(bytes, subBlockBytes);
+    await this.volume.markHot(block);
     const target = writable ?? (await this.openNewObject(block, merge));
     try {
       // Zeros are not copied, but a failed change may have left data in their place.

@@ -19,6 +19,7 @@ import { BlockTable, type BlockTableOwner } from './block-table.ts';
 import { needsCopy } from './copy-on-write.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
+import { HotSet } from './hot-set.ts';
 import { type MergePolicy, Merger } from './merge.ts';
 import type { BlockChange } from './own-object.ts';
 import {
@@ -43,7 +44,7 @@ export interface ServedVolumeOptions {
   readonly blockSizeBytes: number;
   /** Null disables the merging of partial blocks. */
   readonly mergePolicy?: MergePolicy | null;
-  /** Needed for background fencing and for waiting for free space. Without it, no I/O waits for free space. */
+  /** Needed for background fencing, cooling and waiting for free space. Without it, no I/O waits for free space. */
   readonly fencing?: FenceOptions;
   readonly meter?: IoMeter | null;
   /** The process-wide bound on cached blocks. Without it, the volume has a bound of its own. */
@@ -63,6 +64,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
    * count.
    */
   readonly fencer: BlockFencer | null;
+  /** Null for a snapshot. */
+  readonly hotSet: HotSet | null;
   /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
   private readonly freeSpaceQueue: FreeSpaceQueue | null;
   private readonly idleTasks: StoreTask[] = [];
@@ -80,6 +83,15 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
+    this.hotSet =
+      options.owned &&
+      new HotSet({
+        map: options.owned.map,
+        lease: options.owned.lease,
+        responses: this.responses,
+        clock: options.fencing?.clock ?? null,
+        isChanging: (index) => this.blocks.get(index)?.isChanging === true,
+      });
     this.merger = options.owned && options.mergePolicy ? new Merger(this, options.mergePolicy) : null;
     assert(
       !options.owned?.map.hasUnclean || options.fencing !== undefined,
@@ -137,6 +149,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   async revoke(takeBack: (io: VolumeIo) => void): Promise<void> {
     this.responses.revoke(takeBack);
     this.fencer?.end();
+    this.hotSet?.end();
     this.freeSpaceQueue?.end();
     this.responses.releaseHeld();
     await this.stopAdmitting();
@@ -145,6 +158,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   resumeAdmitting(): void {
     this.responses.admitting = true;
     this.fencer?.start();
+    this.hotSet?.scheduleCooling();
     this.freeSpaceQueue?.start();
   }
 
@@ -168,8 +182,39 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       block = this.blocks.remember(index, generation);
     }
     block.used = true;
-    if (block.mustWait(io, start)) block.queue.push(io);
+    if (block.mustWait(io, start) || this.waitsForMark(block, io)) block.queue.push(io);
     else this.startOn(block, io, start);
+  }
+
+  /** Returns true if the I/O would change an object in a cold region. The block is then locked until it is hot. */
+  private waitsForMark(block: Block, io: VolumeIo): boolean {
+    if (io.kind === IO_READ || (block.object === null && io.kind !== IO_WRITE)) return false;
+    if (this.hotSet === null || this.hotSet.use(block.index)) return false;
+    this.lockUntilMarked(block);
+    return true;
+  }
+
+  private lockUntilMarked(block: Block): void {
+    block.exclusive = true;
+    this.markHot(block).then(
+      () => this.markEnded(block, null),
+      (error: unknown) => this.markEnded(block, ArchipelagoError.from(error, `marking block ${block.index} as hot`)),
+    );
+  }
+
+  private markEnded(block: Block, error: ArchipelagoError | null): void {
+    const failed: VolumeIo[] = [];
+    for (let io = block.queue.first; error !== null && io !== null && io.kind !== IO_READ; io = block.queue.first) {
+      block.queue.shift();
+      failed.push(io);
+    }
+    block.exclusive = false;
+    this.runQueue(block);
+    for (const io of failed) this.complete(io, error);
+  }
+
+  markHot(block: Block): Promise<void> {
+    return this.hotSet?.mark(block.index) ?? Promise.resolve();
   }
 
   /** Starts an I/O that conflicts with no earlier one. */
@@ -301,6 +346,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       if (block.conflicts(start, start + io.length, io.kind !== IO_READ)) return;
       // An entry change locks more than its own range, so it stays at the head until that is free.
       if (this.changesEntry(block, io, start) && !mayChangeEntry(this, block, changeOf(io, start))) return;
+      if (this.waitsForMark(block, io)) return;
       block.queue.shift();
       this.startOn(block, io, start);
     }
@@ -428,6 +474,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     await this.stopAdmitting();
     if (block.fenceError !== null) throw block.fenceError;
     if (block.object === null) return;
+    // No region cools while the volume is drained.
+    await this.hotSet?.mark(index, false);
     const length = this.blockSizeBytes - start;
     const { writable } = block;
     if (writable !== null && block.partial === null) return storeCall((waiter) => writable.zero(start, length, waiter));

@@ -1,0 +1,204 @@
+/**
+ * The regions of a volume in which this owner may change block objects. A successor fences only these (ADR 31).
+ *
+ * A region is marked in this order: append the record, confirm that no successor has read the log yet, and only then
+ * change objects. It cools in the opposite order: the owner stops using it with no change in flight, and then appends
+ * the record. The log therefore shows a region as hot for as long as a change in it can reach the store.
+ */
+import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
+import { eachRange, type OpenMap } from '../../mapper/index.ts';
+import { VolumeIo } from '../device.ts';
+import type { ServingLease } from '../lease.ts';
+import type { Responses } from './responses.ts';
+
+/** 256 MiB at the default block size. The log stores block ranges, so this is no part of its format. */
+export const REGION_BLOCKS = 64;
+export const COOLING_INTERVAL_MS = 10_000;
+/** A region cools after this many whole intervals without a change. */
+export const IDLE_INTERVALS = 2;
+
+interface Region {
+  /** The pending mark; null once the region is hot. */
+  marking: Promise<void> | null;
+  /** The number of the last interval with a change. */
+  usedIn: number;
+}
+
+export interface HotSetOptions {
+  readonly map: OpenMap;
+  readonly lease: ServingLease;
+  readonly responses: Responses;
+  /** Without a clock no region cools. */
+  readonly clock: Clock | null;
+  /** Returns true if a change of the block's objects may be in flight. */
+  readonly isChanging: (index: number) => boolean;
+}
+
+/** Passes the same check of the ownership as a client's response. */
+class Confirmation extends VolumeIo {
+  readonly outcome = Promise.withResolvers<void>();
+
+  override done(error: ArchipelagoError | null): void {
+    if (error === null) this.outcome.resolve();
+    else this.outcome.reject(error);
+  }
+
+  override moved(): boolean {
+    this.done(ownershipEnded());
+    return true;
+  }
+}
+
+function ownershipEnded(): ArchipelagoError {
+  return new ArchipelagoError('stale-epoch', 'the volume has a new owner', { hint: 'try again' });
+}
+
+export class HotSet {
+  private readonly options: HotSetOptions;
+  /** By region number. Has at most the regions of the volume that were changed in the last three intervals. */
+  private readonly regions = new Map<number, Region>();
+  private interval = 0;
+  private timer: Timer | null = null;
+  /** The block of the last change, which identifies a sequential writer. */
+  private lastIndex = -1;
+
+  constructor(options: HotSetOptions) {
+    this.options = options;
+  }
+
+  /**
+   * Returns true if the block's objects may be changed now; otherwise `mark` must come first. The change must lock the
+   * block before the caller yields, because only the lock keeps the region from cooling.
+   */
+  use(index: number): boolean {
+    const number = Math.floor(index / REGION_BLOCKS);
+    const region = this.regions.get(number) ?? (this.options.map.isWhollyHot ? this.add(number) : null);
+    if (region === null || region.marking !== null) return false;
+    region.usedIn = this.interval;
+    if (index === this.lastIndex + 1 && (index + 1) % REGION_BLOCKS === 0) this.markAhead(index + 1);
+    this.lastIndex = index;
+    return true;
+  }
+
+  /** A sequential writer has reached the last block of a region, and should not have to wait at the next. */
+  private markAhead(index: number): void {
+    if (!this.options.responses.admitting || this.regions.has(index / REGION_BLOCKS)) return;
+    this.mark(index).catch(() => {
+      // The first change in that region marks it again, and gets the error.
+    });
+  }
+
+  /**
+   * Resolves when the block's objects may be changed. The caller must have locked the block. Marks that start together
+   * share an append.
+   * @param waitsForLease false if the end of the ownership could not interrupt the wait.
+   */
+  mark(index: number, waitsForLease = true): Promise<void> {
+    const number = Math.floor(index / REGION_BLOCKS);
+    let region = this.regions.get(number);
+    if (region === undefined) {
+      region = this.add(number);
+      if (!this.options.map.isWhollyHot) region.marking = this.markRegion(number, region, waitsForLease);
+    }
+    region.usedIn = this.interval;
+    return region.marking ?? Promise.resolve();
+  }
+
+  private add(number: number): Region {
+    const region = { marking: null, usedIn: this.interval };
+    this.regions.set(number, region);
+    this.scheduleCooling();
+    return region;
+  }
+
+  private async markRegion(number: number, region: Region, waitsForLease: boolean): Promise<void> {
+    const { responses } = this.options;
+    responses.inFlight++;
+    try {
+      await this.append(number);
+      await this.confirmOwnership(waitsForLease);
+      region.marking = null;
+    } catch (error) {
+      this.regions.delete(number);
+      throw error;
+    } finally {
+      responses.ended();
+    }
+  }
+
+  private async append(number: number): Promise<void> {
+    const { map, responses } = this.options;
+    if (responses.revoked) throw ownershipEnded();
+    const change = { kind: 'hot', first: number * REGION_BLOCKS, end: (number + 1) * REGION_BLOCKS } as const;
+    try {
+      await map.recordChange(change);
+    } catch (error) {
+      if (!(error instanceof ArchipelagoError && error.code === 'no-space')) throw error;
+      // The frame may have had records that need free space. After that failure the journal appends them separately.
+      await map.recordChange(change);
+    }
+  }
+
+  /** Resolves if every successor will read the records that were appended before the call. */
+  private async confirmOwnership(waitsForLease: boolean): Promise<void> {
+    const { lease, responses } = this.options;
+    if (!waitsForLease && !lease.valid)
+      throw new ArchipelagoError('unavailable', 'this node has no lease', { hint: 'see `archipelago cluster status`' });
+    const confirmation = new Confirmation();
+    responses.inFlight++;
+    responses.respond(confirmation, null);
+    await confirmation.outcome.promise;
+  }
+
+  /** Must be called when admission resumes, and when the feature level rises. */
+  scheduleCooling(): void {
+    const { map, clock, responses } = this.options;
+    if (this.timer !== null || clock === null || responses.revoked) return;
+    if (this.regions.size > 0 || (map.keepsRegions && map.regions.hot.length > 0))
+      this.timer = clock.setTimer(COOLING_INTERVAL_MS, () => this.cool());
+  }
+
+  /** Called when the ownership has ended. */
+  end(): void {
+    this.timer?.cancel();
+    this.timer = null;
+  }
+
+  private cool(): void {
+    const { map, responses } = this.options;
+    this.timer = null;
+    // A drained owner may be handing its log over, and must not append to it.
+    if (!responses.admitting || map.failed) return;
+    for (const [number, region] of this.regions) {
+      if (region.marking === null && this.interval - region.usedIn >= IDLE_INTERVALS && !this.hasChanges(number))
+        this.regions.delete(number);
+    }
+    this.interval++;
+    if (map.keepsRegions) this.recordCold();
+    if (this.regions.size > 0) this.scheduleCooling();
+  }
+
+  private hasChanges(number: number): boolean {
+    for (let place = 0; place < REGION_BLOCKS; place++)
+      if (this.options.isChanging(number * REGION_BLOCKS + place)) return true;
+    return false;
+  }
+
+  /**
+   * Records as cold all that is hot in the log, but not in use. That includes what an earlier, failed append has left,
+   * and the rest of a log that had no hot set.
+   */
+  private recordCold(): void {
+    const { map } = this.options;
+    const used = Float64Array.from(this.regions.keys(), (number) => number * REGION_BLOCKS).sort();
+    let place = 0;
+    for (const [start, end] of eachRange(map.regions.hot)) {
+      for (let first = start; first < end; ) {
+        while (place < used.length && (used[place] as number) + REGION_BLOCKS <= first) place++;
+        const next = Math.min(used[place] ?? end, end);
+        if (first < next) map.record({ kind: 'cold', first, end: next }, null);
+        first = next + REGION_BLOCKS;
+      }
+    }
+  }
+}
