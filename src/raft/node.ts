@@ -41,6 +41,8 @@ const STORE_BYTES = 256 * 1024;
 const COMPACT_ENTRIES = 2048;
 /** Factor by which the log may exceed its retention limits while a snapshot is being sent. */
 const PINNED_FACTOR = 4;
+/** The pause between two slices of a round to the batched learners, in which other events run. */
+const SLICE_PAUSE_MS = 1;
 const NOW = Promise.resolve();
 
 type State = 'running' | 'stopped' | 'failed';
@@ -66,6 +68,7 @@ export class RaftNode {
   private readonly keepBytes: number;
   private state: State = 'running';
   private timer: Timer;
+  private sliceTimer: Timer | null = null;
   private pumpScheduled = false;
   private proposalsQueued = false;
   /** The disk write in flight. */
@@ -254,7 +257,8 @@ export class RaftNode {
    * Returns the local status, which is cheap but may be stale. Await `readBarrier` first to rule out a deposed leader.
    */
   status(): RaftStatus {
-    const { id, role, term, leader, commitIndex, configuration } = this.core.status();
+    const { id } = this.options;
+    const { role, term, leader, commitIndex, configuration } = this.core;
     const { voters, learners } = configuration;
     return { id, role, term, leader, commitIndex, appliedIndex: this.appliedIndex, voters, learners };
   }
@@ -266,7 +270,7 @@ export class RaftNode {
 
   /** Returns the durable vote and commit position, or null while the stored log is moving to a new base. */
   durablePlace(): DurablePlace | null {
-    const { baseIndex, commitIndex, persistedIndex } = this.core.status();
+    const { baseIndex, commitIndex, persistedIndex } = this.core;
     const last = Math.min(commitIndex, persistedIndex) as Entry['index'];
     if (this.installation !== null || last < baseIndex) return null;
     const { index, term } = this.core.metaAt(last);
@@ -278,6 +282,17 @@ export class RaftNode {
    */
   hasCommitted(index: number, term: number): boolean {
     return this.core.hasCommitted(index as Entry['index'], term as Term);
+  }
+
+  /**
+   * On the leader of a large group, sends a learner all committed entries now instead of with the next batch. Call it
+   * before a response that the learner can use only once it has applied them.
+   */
+  expedite(learner: NodeId): void {
+    this.guard(() => {
+      this.core.expedite(learner);
+      this.schedulePump();
+    });
   }
 
   /**
@@ -378,6 +393,29 @@ export class RaftNode {
     while (this.installation === null && this.core.hasReady()) this.handle(this.core.takeReady());
     this.noteLeader();
     if (this.installation === null) this.startWrite();
+    if (this.core.hasQueuedLearners) this.sliceTimer ??= this.options.clock.setTimer(SLICE_PAUSE_MS, this.sendSlice);
+  }
+
+  private readonly sendSlice = (): void =>
+    this.guard(() => {
+      this.sliceTimer = null;
+      this.core.releaseLearners();
+      this.schedulePump();
+    });
+
+  /** Expedites committed entries to the batched learners that wait for them. */
+  private expediteAwaited(committed: readonly Entry[]): void {
+    const { stateMachine } = this.options;
+    let isUrgent = false;
+    for (const { kind, clientId, data } of committed) {
+      this.core.expedite(clientId);
+      // Configurations are urgent: a demoted voter campaigns until it has seen the commit.
+      if (kind === 'command' && stateMachine.isUrgent?.(data) !== true) continue;
+      isUrgent = true;
+      const member = kind === 'command' ? stateMachine.awaitedBy?.(data) : null;
+      if (member) this.core.expedite(member);
+    }
+    if (isUrgent) this.core.expediteAll();
   }
 
   private handle(ready: Ready): void {
@@ -391,6 +429,7 @@ export class RaftNode {
       this.inBackground(this.installation);
       return;
     }
+    if (this.core.hasBatchedLearners) this.expediteAwaited(ready.committed);
     this.writes.add(ready);
     // Start the disk write first, so that it overlaps with applying.
     this.startWrite();
@@ -599,6 +638,7 @@ export class RaftNode {
   private end(state: State, reason: string): void {
     this.state = state;
     this.timer.cancel();
+    this.sliceTimer?.cancel();
     this.notifier.close();
     this.proposals.failAll(reason);
     this.barriers.failAll(reason);

@@ -63,6 +63,11 @@ export class SnapshotSender {
     return this.acknowledged === this.chunkCount;
   }
 
+  /** The number of ticks since the receiver last made progress. */
+  get idleTicks(): number {
+    return this.stalledTicks;
+  }
+
   /** The receiver will need the log after this index. */
   get index(): LogIndex {
     return this.view.at.index;

@@ -34,9 +34,15 @@ export interface StateMachine {
   /**
    * Returns true if all members must be notified immediately when this command commits, at the cost of one frame each.
    * Otherwise only the proposing member is, and the others get the commit index with the next append or a few
-   * milliseconds later. By default no command is urgent.
+   * milliseconds later. Batched learners are notified as soon as their rate limit allows. By default no command is
+   * urgent.
    */
   isUrgent?(command: Uint8Array): boolean;
+  /**
+   * Returns the member that waits for an urgent command besides its proposer, or null. If that is a batched learner, it
+   * receives the command regardless of the rate limit. Called on the leader, before `apply`.
+   */
+  awaitedBy?(command: Uint8Array): string | null;
   /**
    * Replaces all state, at startup and after a snapshot is installed. Entries arrive in key order, and the values may
    * be retained.

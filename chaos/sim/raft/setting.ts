@@ -62,5 +62,7 @@ export function drawSetting(random: Prng): Setting {
     },
     keepEntries: random.chance(0.5) ? [pick([2, 8, 30, 200])] : [2, 8, 200],
   };
-  return { ...setting, restores: !setting.records && random.chance(0.1) };
+  const restores = !setting.records && random.chance(0.1);
+  // Half of the runs serve their few learners as a large group does.
+  return { ...setting, restores, core: { ...setting.core, maxEagerLearners: pick([0, 8]) } };
 }

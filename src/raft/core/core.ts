@@ -56,7 +56,7 @@ export interface MemberProgress {
   readonly match: LogIndex;
   /** The next entry to send. */
   readonly next: LogIndex;
-  /** True if the follower has responded since the last quorum check, at most an election timeout ago. */
+  /** True if the follower has responded since the last quorum check, or a batched learner to its last heartbeat. */
   readonly recentlyActive: boolean;
   /** Number of unacknowledged append messages. */
   readonly inflightAppends: number;
@@ -174,12 +174,37 @@ export class RaftCore {
     else this.handle(message);
   }
 
+  /** Sends all committed entries to a batched learner now, because it waits for them. Ignores other members. */
+  expedite(id: NodeId): void {
+    this.state.leadership?.batched.expedite(id, this.state.log.committed);
+  }
+
+  /** Sends all committed entries to all batched learners, as soon as the rate limit allows. */
+  expediteAll(): void {
+    this.state.leadership?.batched.expediteAll(this.state.log.committed);
+  }
+
+  /** True on the leader of a group with more than `maxEagerLearners` learners. */
+  get hasBatchedLearners(): boolean {
+    return (this.state.leadership?.batched.members.size ?? 0) > 0;
+  }
+
+  /** True while a round to the batched learners is incomplete. The next heartbeat interval completes it at the latest. */
+  get hasQueuedLearners(): boolean {
+    return this.state.leadership?.batched.hasQueued === true;
+  }
+
+  /** Continues the round with a few more learners. */
+  releaseLearners(): void {
+    this.state.leadership?.batched.release();
+  }
+
   hasReady(): boolean {
     const { state } = this;
     const { log } = state;
     return (
       state.hardStateChanged ||
-      state.flushNeeded ||
+      this.needsFlush ||
       state.messages.length > 0 ||
       state.messagesAfterPersist.length > 0 ||
       state.reads.length > 0 ||
@@ -193,7 +218,7 @@ export class RaftCore {
   takeReady(): Ready {
     const { state } = this;
     const { log } = state;
-    if (state.flushNeeded && state.leadership !== null) flush(state, state.leadership);
+    if (this.needsFlush && state.leadership !== null) flush(state, state.leadership);
     const entries = log.slice(log.handedOut, log.lastIndex, Number.POSITIVE_INFINITY);
     const committed =
       log.delivered < log.committed ? log.slice(log.delivered, log.committed, state.options.maxCommittedBytes) : [];
@@ -302,6 +327,15 @@ export class RaftCore {
     return this.state.log.baseIndex;
   }
 
+  get persistedIndex(): LogIndex {
+    return this.state.log.persisted;
+  }
+
+  get configuration(): Configuration {
+    return this.state.log.configuration;
+  }
+
+  /** Takes time in proportion to the number of members on a leader. */
   status(): CoreStatus {
     const { state } = this;
     const { log, leadership } = state;
@@ -326,6 +360,11 @@ export class RaftCore {
       transferTarget: leadership?.transferTarget ?? null,
       progress,
     };
+  }
+
+  private get needsFlush(): boolean {
+    const { flushNeeded, leadership } = this.state;
+    return flushNeeded || (leadership !== null && leadership.batched.ready.size > 0);
   }
 
   private get hardState(): HardState {

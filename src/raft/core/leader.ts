@@ -9,10 +9,11 @@ import {
   type Members,
   membersOf,
 } from './configuration.ts';
+import { BatchedLearners } from './learners.ts';
 import { entryBytes } from './log.ts';
 import { Progress } from './progress.ts';
 import { quorumValue } from './quorum.ts';
-import { broadcastHeartbeat, confirmReads, hasCommittedInTerm } from './reads.ts';
+import { confirmReads, hasCommittedInTerm, sendHeartbeat } from './reads.ts';
 import type { CoreState, Leadership } from './state.ts';
 import type { Configuration, Entry, LogIndex, MessageOf, NodeId, ProposalEntry, RefusalReason } from './types.ts';
 
@@ -23,6 +24,8 @@ export function becomeLeader(state: CoreState): void {
   state.resetElection();
   const leadership: Leadership = {
     progress: new Map(),
+    eager: new Map(),
+    batched: new BatchedLearners(state.options),
     heartbeatElapsed: 0,
     quorumElapsed: 0,
     reads: [],
@@ -46,9 +49,17 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
       state.becomeFollower(state.term, null);
       return;
     }
-    for (const progress of leadership.progress.values()) progress.recentlyActive = false;
+    for (const progress of leadership.eager.values()) progress.recentlyActive = false;
+    for (const progress of leadership.batched.members.values())
+      if (progress.idleTicks > state.options.electionTicks) progress.recentlyActive = false;
   }
-  if (++leadership.heartbeatElapsed >= state.options.heartbeatTicks) broadcastHeartbeat(state, leadership);
+  if (++leadership.heartbeatElapsed < state.options.heartbeatTicks) return;
+  leadership.heartbeatElapsed = 0;
+  for (const [id, progress] of leadership.eager) sendHeartbeat(state, leadership, id, progress);
+  leadership.batched.tick(state.log.committed);
+  leadership.batched.release();
+  // A membership change may have left this member as the only voter, with no reply to wait for.
+  confirmReads(state, leadership);
 }
 
 /** Appends all of the commands, or none of them and returns the reason. */
@@ -89,10 +100,19 @@ export function transferLeadership(state: CoreState, leadership: Leadership, tar
 export function handleAppendReply(state: CoreState, leadership: Leadership, message: MessageOf<'appendReply'>): void {
   const progress = leadership.progress.get(message.from);
   if (progress === undefined) return;
-  progress.recentlyActive = true;
+  const wasReplicating = progress.state === 'replicate';
+  noteReply(leadership, message.from, progress);
   if (message.rejected) handleRejection(state, progress, message);
   else handleAcceptance(state, leadership, progress, message.index);
+  // A learner that is catching up does not wait for a round.
+  if (!wasReplicating) leadership.batched.expedite(message.from, state.log.committed);
   state.flushNeeded = true;
+}
+
+function noteReply({ batched }: Leadership, from: NodeId, progress: Progress): void {
+  progress.recentlyActive = true;
+  progress.idleTicks = 0;
+  if (batched.members.has(from)) batched.ready.add(from);
 }
 
 function handleAcceptance(state: CoreState, leadership: Leadership, progress: Progress, index: LogIndex): void {
@@ -121,7 +141,7 @@ export function handleHeartbeatReply(
 ): void {
   const progress = leadership.progress.get(message.from);
   if (progress === undefined) return;
-  progress.recentlyActive = true;
+  noteReply(leadership, message.from, progress);
   progress.probing = false;
   if (message.round > progress.round) {
     assert(message.round <= leadership.round, 'a reply to a read round that was never started');
@@ -130,13 +150,11 @@ export function handleHeartbeatReply(
   }
   // No progress since the last heartbeat reply, so an append may have been lost. The follower rejects an append that
   // leaves a gap, which starts probing.
-  if (
-    progress.state === 'replicate' &&
-    progress.match < state.log.lastIndex &&
-    progress.match === progress.matchAtHeartbeat
-  ) {
+  const isBatched = leadership.batched.members.has(message.from);
+  const expected = isBatched ? progress.next - 1 : state.log.lastIndex;
+  if (progress.state === 'replicate' && progress.match < expected && progress.match === progress.matchAtHeartbeat) {
     // The reply may have been lost instead, so request one even if this append is empty.
-    sendAppend(state, progress, message.from, true);
+    sendAppend(state, progress, message.from, expected as LogIndex, true);
   }
   progress.matchAtHeartbeat = progress.match;
   state.flushNeeded = true;
@@ -148,7 +166,9 @@ export function handleHeartbeatReply(
  */
 export function noteSnapshotArrival(leadership: Leadership, to: NodeId, index: LogIndex): void {
   const progress = leadership.progress.get(to);
-  if (progress?.state === 'snapshot') progress.becomeProbe((index + 1) as LogIndex);
+  if (progress?.state !== 'snapshot') return;
+  progress.becomeProbe((index + 1) as LogIndex);
+  leadership.batched.expedite(to, index);
 }
 
 /** Handles the shell's report that a snapshot transfer failed. */
@@ -162,11 +182,29 @@ export function noteSnapshotFailure(leadership: Leadership, to: NodeId): void {
 
 /** Sends each follower its missing entries, as far as its in-flight window allows. */
 export function flush(state: CoreState, leadership: Leadership): void {
-  for (const [id, progress] of leadership.progress) {
-    while (needsAppend(state, progress) && sendAppend(state, progress, id)) {
+  const { log } = state;
+  for (const [id, progress] of leadership.eager) {
+    while (needsAppend(state, progress) && sendAppend(state, progress, id, log.lastIndex)) {
       // Repeat until the window is full or all entries are in flight.
     }
   }
+  const { members, ready } = leadership.batched;
+  if (ready.size === 0) return;
+  for (const id of ready) {
+    const progress = members.get(id) as Progress;
+    if (progress.heartbeatDue) sendHeartbeat(state, leadership, id, progress);
+    progress.heartbeatDue = false;
+    // One append at a time: the reply makes the learner ready again.
+    if (needsBatch(state, progress)) sendAppend(state, progress, id, log.committed);
+  }
+  ready.clear();
+}
+
+function needsBatch(state: CoreState, progress: Progress): boolean {
+  if (progress.state !== 'replicate') return needsAppend(state, progress);
+  // A small window, because hundreds of learners may catch up at once.
+  if (progress.windowIsFull || progress.inflight.bytes >= state.options.maxAppendBytes) return false;
+  return progress.next <= progress.dueIndex || progress.sentCommit < progress.dueIndex;
 }
 
 function needsAppend(state: CoreState, progress: Progress): boolean {
@@ -175,8 +213,8 @@ function needsAppend(state: CoreState, progress: Progress): boolean {
   return progress.next <= state.log.lastIndex || progress.sentCommit < state.log.committed;
 }
 
-/** Sends one append. Returns false if the follower needs a snapshot instead. */
-function sendAppend(state: CoreState, progress: Progress, to: NodeId, asks = false): boolean {
+/** Sends one append, with no entry beyond `upTo`. Returns false if the follower needs a snapshot instead. */
+function sendAppend(state: CoreState, progress: Progress, to: NodeId, upTo: LogIndex, asks = false): boolean {
   const { log } = state;
   const previousIndex = (progress.next - 1) as LogIndex;
   const previousTerm = log.termAt(previousIndex);
@@ -184,7 +222,7 @@ function sendAppend(state: CoreState, progress: Progress, to: NodeId, asks = fal
     sendSnapshot(state, progress, to);
     return false;
   }
-  const entries = log.slice(previousIndex, log.lastIndex, state.options.maxAppendBytes);
+  const entries = log.slice(previousIndex, Math.max(previousIndex, upTo) as LogIndex, state.options.maxAppendBytes);
   const isNotice = entries.length === 0 && progress.state === 'replicate';
   const quiet = isNotice && !asks;
   state.send(to, { type: 'append', previousIndex, previousTerm, entries, commit: log.committed, quiet });
@@ -274,13 +312,30 @@ function append(state: CoreState, leadership: Leadership, proposals: readonly Pr
 }
 
 /** Keeps one `Progress` for each other member of the current configuration. */
-function followMembership(state: CoreState, leadership: Leadership): void {
-  const others = membersOf(state.log.configuration).filter((id) => id !== state.id);
-  for (const id of leadership.progress.keys()) if (!others.includes(id)) leadership.progress.delete(id);
-  for (const id of others) {
-    if (!leadership.progress.has(id))
-      leadership.progress.set(id, new Progress((state.log.lastIndex + 1) as LogIndex, state.options));
+export function followMembership(state: CoreState, leadership: Leadership): void {
+  const { configuration, lastIndex } = state.log;
+  const { eager, batched } = leadership;
+  const others = new Set(membersOf(configuration).filter((id) => id !== state.id));
+  for (const id of leadership.progress.keys()) {
+    if (others.has(id)) continue;
+    leadership.progress.delete(id);
+    eager.delete(id);
+    batched.delete(id);
   }
+  // Outgoing voters count too, so that a swap of voters does not change how the other learners are served.
+  const isLarge = configuration.learners.length + configuration.learnersNext.length > state.options.maxEagerLearners;
+  for (const id of others) {
+    const progress = leadership.progress.get(id) ?? new Progress((lastIndex + 1) as LogIndex, state.options);
+    leadership.progress.set(id, progress);
+    if (isLarge && !isVoter(configuration, id)) {
+      eager.delete(id);
+      batched.add(id, progress);
+    } else {
+      batched.delete(id);
+      eager.set(id, progress);
+    }
+  }
+  batched.release();
 }
 
 function sumBytes(state: CoreState, after: LogIndex, to: LogIndex): number {

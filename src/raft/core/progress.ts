@@ -25,6 +25,12 @@ export class Progress {
   round = 0;
   /** `match` at the last heartbeat reply. If it has not advanced by the next one, an append was lost. */
   matchAtHeartbeat = 0 as LogIndex;
+  /** For a batched learner: the commit index up to which it must be served. */
+  dueIndex = 0 as LogIndex;
+  /** For a batched learner: ticks since its last reply. */
+  idleTicks = 0;
+  /** For a batched learner: true if the next flush must send it a heartbeat. */
+  heartbeatDue = false;
   private readonly window: { lastIndex: LogIndex; bytes: number }[] = [];
   private windowBytes = 0;
   private readonly maxAppends: number;
@@ -38,6 +44,11 @@ export class Progress {
 
   get windowIsFull(): boolean {
     return this.window.length >= this.maxAppends || this.windowBytes >= this.maxBytes;
+  }
+
+  /** True if the follower has acknowledged every entry that it was sent. */
+  get isSettled(): boolean {
+    return this.state === 'replicate' && this.match === this.next - 1;
   }
 
   get inflight(): { readonly appends: number; readonly bytes: number } {

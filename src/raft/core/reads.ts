@@ -5,8 +5,10 @@
  * There are two pitfalls. A leader's commit index may be stale until it commits an entry of its own term, and a delayed
  * reply to an older round proves nothing about a newer read.
  */
+import { isVoter } from './configuration.ts';
+import type { Progress } from './progress.ts';
 import { quorumValue } from './quorum.ts';
-import type { CoreState, Leadership } from './state.ts';
+import type { CoreState, Leadership, PendingRead } from './state.ts';
 import type { LogIndex, MessageOf, NodeId } from './types.ts';
 
 /** Maximum pending reads on a leader. Shells batch their reads, so only a very large group reaches it. */
@@ -37,15 +39,13 @@ export function confirmReads(state: CoreState, leadership: Leadership): void {
   const waiting = leadership.reads.findIndex((read) => read.round > confirmed);
   const ready = waiting < 0 ? leadership.reads.splice(0) : leadership.reads.splice(0, waiting);
   for (const read of ready) state.respondToRead(read, read.index, false);
+  if (lacksRound(leadership, leadership.reads[0])) startRound(state, leadership);
 }
 
-export function broadcastHeartbeat(state: CoreState, leadership: Leadership): void {
-  leadership.heartbeatElapsed = 0;
-  for (const [id, progress] of leadership.progress) {
-    // Never exceed `match`: the follower could not verify that it has the right entries beyond it.
-    const commit = Math.min(state.log.committed, progress.match) as LogIndex;
-    state.send(id, { type: 'heartbeat', commit, round: leadership.round });
-  }
+export function sendHeartbeat(state: CoreState, leadership: Leadership, to: NodeId, progress: Progress): void {
+  // Never exceed `match`: the follower could not verify that it has the right entries beyond it.
+  const commit = Math.min(state.log.committed, progress.match) as LogIndex;
+  state.send(to, { type: 'heartbeat', commit, round: leadership.round });
 }
 
 /** Returns true once the leader has committed an entry of its own term, so its commit index is current. */
@@ -58,9 +58,22 @@ function addRead(state: CoreState, leadership: Leadership, from: NodeId, context
     state.respondToRead({ from, context }, 0 as LogIndex, true);
     return;
   }
+  const { batched, reads } = leadership;
+  reads.push({ from, context, index: state.log.committed, round: leadership.round + 1 });
+  batched.expedite(from, state.log.committed);
+  // The reads of a large group share the round that follows the one in flight.
+  if (reads.length === 1 || !batched.members.has(from)) startRound(state, leadership);
+}
+
+function lacksRound(leadership: Leadership, read: PendingRead | undefined): boolean {
+  return read !== undefined && read.round > leadership.round;
+}
+
+/** Starts a read round. It goes to the voters only, because no other reply counts. */
+function startRound(state: CoreState, leadership: Leadership): void {
   leadership.round++;
-  leadership.reads.push({ from, context, index: state.log.committed, round: leadership.round });
-  broadcastHeartbeat(state, leadership);
+  for (const [id, progress] of leadership.eager)
+    if (isVoter(state.log.configuration, id)) sendHeartbeat(state, leadership, id, progress);
   // A single voter is a quorum by itself.
   confirmReads(state, leadership);
 }

@@ -4,6 +4,7 @@
  */
 import { assert, broken, type Prng } from '../../base/index.ts';
 import { isOnlyVoter, isVoter } from './configuration.ts';
+import type { BatchedLearners } from './learners.ts';
 import { RaftLog } from './log.ts';
 import type { Progress } from './progress.ts';
 import type {
@@ -31,6 +32,10 @@ export interface PendingRead {
 export interface Leadership {
   /** Progress of every other member. */
   readonly progress: Map<NodeId, Progress>;
+  /** The part of `progress` that receives each entry at once: the voters, and the learners of a small group. */
+  readonly eager: Map<NodeId, Progress>;
+  /** The rest of `progress`. */
+  readonly batched: BatchedLearners;
   heartbeatElapsed: number;
   quorumElapsed: number;
   reads: PendingRead[];
@@ -44,7 +49,7 @@ export interface Leadership {
 
 export class CoreState {
   readonly id: NodeId;
-  readonly options: CoreOptions;
+  readonly options: Required<CoreOptions>;
   readonly log: RaftLog;
   term: Term;
   votedFor: NodeId | null;
@@ -68,7 +73,7 @@ export class CoreState {
   flushNeeded = false;
   private readonly random: Prng;
 
-  constructor(id: NodeId, initial: InitialState, options: CoreOptions, random: Prng) {
+  constructor(id: NodeId, initial: InitialState, options: Required<CoreOptions>, random: Prng) {
     assert(id !== '', 'a member has a name');
     assert(
       options.heartbeatTicks >= 1 && options.electionTicks > 2 * options.heartbeatTicks,

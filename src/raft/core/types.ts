@@ -197,9 +197,14 @@ export interface CoreOptions {
   readonly maxUncommittedBytes: number;
   /** Maximum size of the committed entries in one `Ready`. */
   readonly maxCommittedBytes: number;
+  /**
+   * Up to this many learners are replicated to like voters. If there are more, they all receive committed entries in
+   * batches, and one heartbeat per election timeout. Default 8.
+   */
+  readonly maxEagerLearners?: number;
 }
 
-export const DEFAULT_CORE_OPTIONS: CoreOptions = {
+export const DEFAULT_CORE_OPTIONS: Required<CoreOptions> = {
   electionTicks: 10,
   heartbeatTicks: 2,
   maxAppendBytes: 256 * 1024,
@@ -207,6 +212,7 @@ export const DEFAULT_CORE_OPTIONS: CoreOptions = {
   maxInflightBytes: 8 * 1024 * 1024,
   maxUncommittedBytes: 32 * 1024 * 1024,
   maxCommittedBytes: 1024 * 1024,
+  maxEagerLearners: 8,
 };
 
 /** The state that the shell loaded from disk. A member that is waiting to be added has an empty `configuration`. */

@@ -1,5 +1,5 @@
-import { configurationOf, encodeConfiguration, isVoter, membersOf } from '../../../../src/raft/core/configuration.ts';
-import { Progress } from '../../../../src/raft/core/progress.ts';
+import { configurationOf, encodeConfiguration, isVoter } from '../../../../src/raft/core/configuration.ts';
+import { followMembership } from '../../../../src/raft/core/leader.ts';
 import type { Configuration, Entry, LogIndex, Members } from '../../../../src/raft/index.ts';
 import { type Bug, type BugTarget, wrap } from './bug.ts';
 
@@ -20,10 +20,7 @@ function append({ inside: { state } }: BugTarget, configuration: Configuration):
   };
   leadership.uncommittedBytes += data.byteLength + 48;
   log.append([entry]);
-  for (const id of membersOf(configuration)) {
-    if (id !== state.id && !leadership.progress.has(id))
-      leadership.progress.set(id, new Progress(entry.index, state.options));
-  }
+  followMembership(state, leadership);
   state.flushNeeded = true;
   return log.lastIndex;
 }

@@ -26,6 +26,7 @@ import {
   type VolumeRecord,
 } from '../../../registry/index.ts';
 import type { Heartbeat } from '../../protocol.ts';
+import { SharedRounds } from './shared-rounds.ts';
 
 /** Expiry checks per drift allowance. More checks would not make expiry more exact than the allowance. */
 const TICKS_PER_DRIFT = 2;
@@ -36,8 +37,10 @@ const STOPPED_LEASES = 0.5;
  * failover of all its volumes would take.
  */
 const BUSY_LEASES = 5;
-/** The limit on heartbeats in flight. With more than these, none would be answered in time. */
+/** The limit on heartbeats in flight to one leader. With more than these, none would be answered in time. */
 const MAX_BEATS = 4;
+/** The leader starts at most this many quorum rounds per renewal interval, however many nodes renew. */
+const ROUNDS_PER_RENEWAL = 10;
 
 export interface NodeLeasesOptions {
   readonly node: string;
@@ -69,13 +72,18 @@ export class NodeLeases {
   private readonly revoked = new Map<VolumeId, Epoch>();
   private readonly proposing = new Set<string>();
   private readonly timers = new Map<string, Timer>();
-  private beats = 0;
+  private readonly rounds: SharedRounds;
+  /** The heartbeats in flight to the current leader. Those to a dead one must not delay the next. */
+  private beats = { count: 0 };
   private pinging = false;
   private dataRespondedMs = Number.NEGATIVE_INFINITY;
   private stopped = false;
 
   constructor(options: NodeLeasesOptions) {
     this.options = options;
+    const { clock, raft, renewMs, timing } = options;
+    const barrier = () => raft.readBarrier({ timeoutMs: timing.leaseMs });
+    this.rounds = new SharedRounds(clock, renewMs / ROUNDS_PER_RENEWAL, barrier);
     this.reloadRevoked();
     this.every('beat', options.renewMs, () => this.beat());
     this.every('tick', options.timing.driftMs / TICKS_PER_DRIFT, () => this.tick());
@@ -101,6 +109,7 @@ export class NodeLeases {
   /** Sends a heartbeat to the new leader at once, because only the leader renews leases. */
   leaderChanged(): void {
     this.currentTable();
+    this.beats = { count: 0 };
     this.beat();
   }
 
@@ -139,14 +148,14 @@ export class NodeLeases {
   private beat(): void {
     const { clock, raft, node, send } = this.options;
     this.pingData();
-    const { livenessEpoch } = this;
-    if (livenessEpoch === null || this.stopped || this.beats >= MAX_BEATS) return;
+    const { livenessEpoch, beats } = this;
+    if (livenessEpoch === null || this.stopped || beats.count >= MAX_BEATS) return;
     if (this.isDataUnresponsive()) return;
     const { leader } = raft.status();
     if (leader === null) return;
     const heartbeat = { node, livenessEpoch };
     const sentMs = clock.nowMs();
-    this.beats++;
+    beats.count++;
     const renewal = leader === node ? this.renew(heartbeat) : send(leader, heartbeat);
     renewal
       .then((response) => {
@@ -155,7 +164,7 @@ export class NodeLeases {
       })
       .catch((error: unknown) => this.options.log.debug({ leader, error: String(error) }, 'a heartbeat failed'))
       .finally(() => {
-        this.beats--;
+        beats.count--;
       });
   }
 
@@ -191,14 +200,16 @@ export class NodeLeases {
 
   /** Renews a node's lease, or returns null if it has expired. Rejects unless this node can confirm that it leads. */
   async renew({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatResponse | null> {
-    const { clock, raft, registry, timing } = this.options;
+    const { clock, raft, registry } = this.options;
     const cameMs = clock.nowMs();
     const table = this.currentTable();
     if (table === null) throw notLeading();
     // Leadership must be confirmed by a round of Raft heartbeats that starts after this request arrived. A round of
     // another leader or term proves nothing.
-    await raft.readBarrier({ timeoutMs: timing.leaseMs });
+    await this.rounds.next();
     if (this.currentTable() !== table) throw notLeading();
+    // The node can use the lease only after it has applied the index in the response.
+    raft.expedite(node);
     return table.renew(registry.node(node), livenessEpoch, cameMs, raft.status().appliedIndex);
   }
 
