@@ -6,6 +6,8 @@ import { formatSize } from '../../terminal/sizes.ts';
 
 /** Fraction of free space below which the store counts as nearly full. */
 const LOW_SPACE_FRACTION = 0.15;
+/** More failed nodes are only counted. The table lists them. */
+const MAX_NAMED_NODES = 5;
 
 /** Returns at least one line. `isService` means that systemd runs the local node, and so probably the others too. */
 export function healthLines(view: ClusterView, isService = serviceNodes(hostPaths()).length > 0): string[] {
@@ -69,12 +71,13 @@ function nodeLines(view: ClusterView): string[] {
     .filter(({ up, lease }) => up && !lease)
     .map(({ name }) => `${name} HAS NO LEASE and serves no clients. See its log for the cause.`);
   if (down.length === 0) return lines;
-  const names = down.map(({ name }) => name).join(' and ');
+  const isMany = down.length > MAX_NAMED_NODES;
+  const names = isMany ? `${down.length} NODES` : down.map(({ name }) => name).join(' and ');
   return [
     `${names} ${down.length === 1 ? 'IS' : 'ARE'} DOWN${isLast ? ', AND THE NEXT FAILURE STOPS THE CLUSTER' : ''}. ` +
       'Restart each failed node, or replace it if it is permanently lost:',
     '  archipelago cluster invite              join the replacement node first',
-    ...down.map(({ name }) => `  archipelago cluster remove ${name}`),
+    ...(isMany ? [{ name: 'NODE' }] : down).map(({ name }) => `  archipelago cluster remove ${name}`),
     ...lines,
   ];
 }

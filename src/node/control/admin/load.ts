@@ -22,7 +22,10 @@ const SHARE_MS = 250;
  */
 const VOLUMES_PER_NODE = [2 * DEFAULT_LOAD_VOLUMES, 300];
 
-type LoadCluster = Pick<ClusterAccess, 'clock' | 'members' | 'atNodes' | 'now' | 'find' | 'registry'>;
+type LoadCluster = Pick<
+  ClusterAccess,
+  'clock' | 'members' | 'atNodes' | 'reportedClients' | 'now' | 'find' | 'registry'
+>;
 
 interface Gathered {
   readonly time: string;
@@ -99,7 +102,8 @@ class ClusterLoad {
   }
 
   private async requestAll(query: LoadQuery): Promise<Gathered> {
-    const members = this.cluster.members();
+    const reported = 'id' in query ? await this.cluster.reportedClients([query.id]) : null;
+    const members = this.cluster.members().filter((node) => reported?.get(node)?.length !== 0);
     const responses = await this.request(members, query);
     const reports = responses.flatMap((report, at) => (report === null ? [] : { ...report, node: members[at]! }));
     return {

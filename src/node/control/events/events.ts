@@ -18,6 +18,8 @@ import { EventStreams } from './streams.ts';
 const BARRIER_TIMEOUT_MS = 3000;
 /** How long a listing waits for the history of the peers. */
 const FILL_TIMEOUT_MS = 3000;
+/** Each read of the jobs calls all members, so a large cluster is read less often. */
+const JOB_CALLS_PER_TICK = 64;
 
 export interface NodeEventsOptions extends Pick<RecorderOptions, 'limits'> {
   readonly node: string;
@@ -58,7 +60,10 @@ export class NodeEvents {
     const context = { principal: SOCKET_CLIENT, signal: new AbortController().signal, requestId: 'events' };
     const query = { limit: DEFAULT_LOAD_VOLUMES, sort: 'iops' } as const;
     this.streams.addFeed('cluster', { read: () => handlers.clusterStatus({}, context) });
-    this.streams.addFeed('jobs', { read: () => handlers.listJobs({ query: { limit: DEFAULT_LISTED_JOBS } }, context) });
+    this.streams.addFeed('jobs', {
+      read: () => handlers.listJobs({ query: { limit: DEFAULT_LISTED_JOBS } }, context),
+      intervalTicks: () => Math.ceil(this.options.links().memberNames().length / JOB_CALLS_PER_TICK) || 1,
+    });
     this.streams.addFeed('load', { read: () => handlers.clusterLoad({ query }, context), repeats: true });
   }
 

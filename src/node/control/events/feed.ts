@@ -6,6 +6,8 @@ export interface FeedSource {
   read(): Promise<unknown>;
   /** If set, each value is sent, even if it equals the previous one. */
   readonly repeats?: true;
+  /** The number of ticks from one read to the next. The default is 1. */
+  readonly intervalTicks?: () => number;
 }
 
 export class Feed {
@@ -14,6 +16,7 @@ export class Feed {
   private readonly source: FeedSource;
   private readonly reads: CoalescedRuns;
   private clients = 0;
+  private ticks = 0;
 
   constructor(source: FeedSource, changed: () => void, log: Log) {
     this.source = source;
@@ -23,7 +26,7 @@ export class Feed {
   }
 
   join(): void {
-    if (this.clients++ === 0) this.refresh();
+    if (this.clients++ === 0) void this.reads.run();
   }
 
   leave(): void {
@@ -31,7 +34,7 @@ export class Feed {
   }
 
   refresh(): void {
-    if (this.clients > 0) void this.reads.run();
+    if (this.clients > 0 && ++this.ticks % (this.source.intervalTicks?.() ?? 1) === 0) void this.reads.run();
   }
 
   private async read(): Promise<void> {

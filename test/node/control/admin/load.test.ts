@@ -31,7 +31,15 @@ function setUp() {
       calls: called.map((node) => ({ node, parameters: parameters() })),
       timeoutMs: TIMEOUT_MS,
     });
-  const access = { clock, registry, atNodes, find, members: () => [...nodes.keys()], now: () => '' };
+  const access = {
+    clock,
+    registry,
+    atNodes,
+    reportedClients: async () => new Map(),
+    find,
+    members: () => [...nodes.keys()],
+    now: () => '',
+  };
   const handlers = loadHandlers(access as unknown as ClusterAccess);
   return {
     clock,

@@ -9,6 +9,8 @@ import { Badge, Card, type Column, html, Menu, Name, Status, Table } from '../..
 import { confirmDrain, confirmRemove, confirmTransfer } from './actions.ts';
 
 const DIAGNOSTICS_EVERY_MS = 5000;
+/** Each request calls all nodes, so a large cluster is measured less often. */
+const DIAGNOSTICS_MS_PER_NODE = 100;
 
 const nameOf = ({ name }: NodeView) => name;
 const NAME: Column<NodeView> = {
@@ -75,7 +77,8 @@ function figureColumn<Source>(
 }
 
 export function Performance({ view }: { view: ClusterView }) {
-  const diagnostics = useResource((signal) => api('diagnostics', {}, signal), [], { everyMs: DIAGNOSTICS_EVERY_MS });
+  const everyMs = Math.max(DIAGNOSTICS_EVERY_MS, view.nodes.length * DIAGNOSTICS_MS_PER_NODE);
+  const diagnostics = useResource((signal) => api('diagnostics', {}, signal), [], { everyMs });
   const isCurrent = diagnostics.error === null && connection.value === 'live';
   const measured = isCurrent ? (diagnostics.data?.nodes ?? []) : [];
   const up = new Set(view.nodes.filter((node) => node.up).map(nameOf));
