@@ -57,6 +57,8 @@ interface StoredSegment {
 
 interface StoredLog {
   epoch: Epoch;
+  /** The log is sealed for the owners of lower epochs. */
+  sealedBelow: number;
   header: Uint8Array | null;
   readonly segments: Map<number, StoredSegment>;
   /** The volume stores that may still have operations in flight. */
@@ -116,7 +118,7 @@ class MemoryStore implements NodeStore {
       let log = this.logs.get(volume);
       const from = log?.epoch ?? null;
       if (log === undefined) {
-        log = { epoch, header: null, segments: new Map(), open: new Set() };
+        log = { epoch, sealedBelow: 0, header: null, segments: new Map(), open: new Set() };
         this.logs.set(volume, log);
       }
       if (log.epoch > epoch) throw superseded(volume, epoch, log.epoch);
@@ -125,6 +127,13 @@ class MemoryStore implements NodeStore {
       const store = new MemoryVolumeStore(this, volume, epoch, log);
       log.open.add(store);
       return { store, header: log.header?.slice() ?? null, segments: segmentsOf(log), from, quiet };
+    });
+  }
+
+  sealLog(volume: VolumeId, below: Epoch): Promise<void> {
+    return this.promise(() => {
+      const log = this.logs.get(volume);
+      if (log !== undefined) log.sealedBelow = Math.max(log.sealedBelow, below);
     });
   }
 
@@ -323,6 +332,11 @@ class MemoryVolumeStore implements VolumeStore {
     return this.promise(() => {
       // Appends need no sync in memory.
     });
+  }
+
+  isUnsealed(): Promise<boolean> {
+    const { store, log, epoch } = this;
+    return store.promise(() => store.logs.get(this.volume) === log && log.epoch === epoch && log.sealedBelow <= epoch);
   }
 
   unsynced(): ObjectName[] {

@@ -149,6 +149,12 @@ export interface VolumeStore {
   syncJournal(): Promise<void>;
   /** Like `sync`, but may leave out the journal segments. A store that gains nothing from that omits it. */
   syncObjects?(): Promise<void>;
+  /**
+   * Resolves to true if, at some instant after the call, neither `sealLog` nor a takeover had sealed this owner's log.
+   * Every takeover that starts after this owner's had returned then finds all changes that completed before the call.
+   * A missing or unreadable log counts as sealed, so this never rejects.
+   */
+  isUnsealed(): Promise<boolean>;
   /** Returns the objects that have completed writes which are not yet synced. */
   unsynced(): ObjectName[];
   /**
@@ -308,11 +314,18 @@ export interface BlockStore {
   /**
    * Makes this node the only one that may modify a volume's log, and returns the log's content. The new owner never
    * uses anything that a lower epoch can still write: changes made to the log under a lower epoch after this call has
-   * returned are never read. Fails with `stale-epoch` if a higher epoch has taken over.
+   * returned are never read. It seals the log for all lower epochs before it reads it, or afterwards if `clean`. Fails
+   * with `stale-epoch` if a higher epoch has taken over.
    * @param clean true if the previous owner has drained and has sent its unsynced objects to this node. Otherwise
    * `sync` must cover everything that the previous owner may have left unsynced.
    */
   takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover>;
+  /**
+   * Seals a log without taking it over: `isUnsealed` is false from now on for every owner with an epoch below `below`
+   * whose takeover had returned before this call. A seal is no fence, so those owners can still change the log. It
+   * works on a full store and for a damaged log, and does nothing if there is no log.
+   */
+  sealLog(volume: VolumeId, below: Epoch): Promise<void>;
   /**
    * Rejects with `no-space` if the store is too full for a takeover of this log. Absent where a takeover needs no
    * space.

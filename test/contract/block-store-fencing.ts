@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import type { VolumeStore } from '../../src/blocker/index.ts';
 import type { StorePromises } from './block-store.ts';
+import { blockStoreSealContract } from './block-store-seals.ts';
 import {
   done,
   eachTest,
@@ -38,6 +39,7 @@ export function blockStoreFencingContract(
   describe(`${name}: fences`, () => fenceContract(open));
   describe(`${name}: stale owners`, () => staleContract(open, promises));
   describe(`${name}: a takeover reports`, () => quietContract(open));
+  blockStoreSealContract(name, open);
 }
 
 /** A stale owner's mutation is refused, or has no effect if the store cannot refuse it. */

@@ -15,6 +15,8 @@ import type { SimVolumeStore } from './volume-store.ts';
 export interface SimLog {
   readonly boot: number;
   settled: boolean;
+  /** True once the log was sealed without a takeover. */
+  isSealed?: boolean;
   header: Uint8Array | null;
   readonly segments: Map<number, SimFile>;
   /** Deleted segments, which a power failure may bring back. */

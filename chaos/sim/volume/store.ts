@@ -145,6 +145,12 @@ export class SimStore implements SteppedStore {
     });
   }
 
+  sealLog(volume: VolumeId, below: Epoch): Promise<void> {
+    return this.promise(() => {
+      for (const [epoch, log] of this.disk.logs.get(volume) ?? []) if (epoch < below) log.isSealed = true;
+    });
+  }
+
   immutableObject(generation: Generation, index: number): BlockObject {
     return new SimObject(this, null, generation, index);
   }

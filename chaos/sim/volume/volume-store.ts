@@ -272,6 +272,15 @@ export class SimVolumeStore implements VolumeStore {
     });
   }
 
+  /** The result may be outdated by the time that it arrives. */
+  async isUnsealed(): Promise<boolean> {
+    const { store, log, logs } = this;
+    const isUnsealed = await store.promise(
+      () => !store.fault('read') && store.disk.logs.get(this.volume) === logs && !this.isSuperseded && !log.isSealed,
+    );
+    return store.promise(() => isUnsealed);
+  }
+
   unsynced(): ObjectName[] {
     return [...this.dirtyObjects.values()];
   }

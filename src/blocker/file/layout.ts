@@ -16,6 +16,7 @@
  *       owner                            the process that took the log over
  *       failures                         the number of failed syncfs calls that the log accounts for; 0 if missing
  *       lost                             an owner's writes that failed write-back, until they have been copied
+ *       unsealed/                        exists until the log is sealed, see `seal.ts`
  *       claims/<generation>.<index>      copies that are about to replace objects, see `fence.ts`
  *     volumes/<id>/<epoch>.tmp/          an unfinished takeover
  *     syncs/                             markers of syncfs calls, see `syncfs.ts` and `ext4-warnings.ts`
@@ -43,6 +44,7 @@ export const BOOT = 'boot';
 export const MOUNT = 'mount';
 export const SETTLED = 'settled';
 export const UNSYNCED = 'unsynced';
+export const UNSEALED = 'unsealed';
 export const OWNER = 'owner';
 export const FENCE_COPIES = 'claims';
 export const TEMPORARY = '.tmp';

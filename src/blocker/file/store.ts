@@ -46,6 +46,7 @@ import { PageReads } from './page-reads.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
 import type { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
+import { sealLog } from './seal.ts';
 import { readLogDurably } from './settling.ts';
 import { onServer } from './shared-files.ts';
 import { type SmallReads, TimedReads } from './small-reads.ts';
@@ -256,6 +257,10 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     const from = taken.predecessor?.epoch ?? null;
     const isKnown = lost?.objects !== null || from === epoch;
     return { store, header, segments, from, quiet: quiet && isKnown, isCacheLost, lost };
+  }
+
+  sealLog(volume: VolumeId, below: Epoch): Promise<void> {
+    return sealLog(this.parts, volume, below);
   }
 
   async expectTakeoverSpace(volume: VolumeId): Promise<void> {

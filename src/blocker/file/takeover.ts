@@ -36,12 +36,14 @@ import {
   OWNER,
   segmentName,
   TEMPORARY,
+  UNSEALED,
   UNSYNCED,
   volumePath,
 } from './layout.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { type OwnerProcess, parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
+import { sealLogsSync } from './seal.ts';
 import type { UnsettledLog } from './settling.ts';
 import {
   type CopyChecksum,
@@ -101,6 +103,9 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     files.mkdirSync(directory, { recursive: true, mode: 0o700 });
     const names = files.readdirSync(directory);
     refuseStale(names, volume, epoch);
+    // An owner without a lease acknowledges I/O until its log is sealed, so the seal must precede the read. A drained
+    // owner acknowledges nothing more, and rmdir would lengthen the pause of a handover.
+    if (!clean) sealLogsSync(files, directory, names, epoch);
     const logDirectory = `${directory}/${hex16(epoch)}`;
     const { source, damaged } = findLogs(parts, directory, names);
     const newest = damaged ?? source;
@@ -257,6 +262,7 @@ function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<s
   if (content.lost !== null)
     files.writeFileSync(`${temporary}/${LOST}`, encodeLostWrites(content.lost), { mode: 0o600 });
   if (content.knownFailures > 0) recordFailures(files, temporary, content.knownFailures);
+  files.mkdirSync(`${temporary}/${UNSEALED}`, { mode: 0o700 });
   setUp(parts, temporary, { upTo: content.segments.at(-1)?.number ?? -1, sum: checksumOf(content) });
   files.renameSync(temporary, place);
 }

@@ -27,6 +27,7 @@ import { PageWrites } from './page-writes.ts';
 import type { FileStoreParts } from './parts.ts';
 import { closeKept, syncAndClose, syncPending } from './pending-sync.ts';
 import { RecentFailedSyncs } from './recent-failed-syncs.ts';
+import { isUnsealed } from './seal.ts';
 import { discardCopy } from './settling.ts';
 import { checkFenceOnServer } from './shared-fence.ts';
 import { SyncBatches } from './sync-batches.ts';
@@ -248,6 +249,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     } catch (error) {
       throw this.logError(error, 'writing the unsynced marker');
     }
+  }
+
+  isUnsealed(): Promise<boolean> {
+    return isUnsealed(this.parts, this.volume, this.epoch, this.logDirectory);
   }
 
   unsynced(): ObjectName[] {

@@ -30,7 +30,7 @@ import { requireOverwrites } from './pools.ts';
 import { radosSpaceMeter } from './space-meter.ts';
 import { readStatusRecord, writeStatusRecord } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
-import { readHeader, readLog, readObject, removeLog, sealAndReadLog } from './volume-log.ts';
+import { readHeader, readLog, readObject, removeLog, sealAndReadLog, sealLog } from './volume-log.ts';
 import { RadosVolumeStore } from './volume-store.ts';
 
 export interface RadosStoreOptions extends RadosConnection {
@@ -113,6 +113,10 @@ class RadosStore implements NodeStore {
     const store = new RadosVolumeStore(this.client, volume, epoch, log, (ended) => this.closed(ended));
     this.volumes.add(store);
     return { store, header: log.header, segments: log.segments, from: log.epoch, quiet };
+  }
+
+  sealLog(volume: VolumeId, below: Epoch): Promise<void> {
+    return sealLog(this.client, volume, below);
   }
 
   private closed(store: RadosVolumeStore): void {

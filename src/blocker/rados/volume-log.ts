@@ -7,6 +7,9 @@
  * Once a new owner has sealed the header, the previous owner cannot extend the list, so the list contains every segment
  * that the previous owner can still write. If a listed segment has no object, the new owner creates an empty one, so
  * that a creation still in flight fails.
+ *
+ * A seal without a takeover must leave the header's epoch to its owner. It is the empty object
+ * `journal.<volume>.ffffffff`, which is never listed. The log is sealed for all epochs below that object's.
  */
 import { ArchipelagoError, type Epoch, type VolumeId, viewOf } from '../../base/index.ts';
 import { volumeText } from '../errors.ts';
@@ -30,6 +33,7 @@ import { EXISTS, MISSING, NO_DATA, radosError, STALE, staleEpoch } from './error
 const PIECE_BYTES = 256 * 1024;
 const MAX_SEGMENTS = 4096;
 const READ_ATTEMPTS = 8;
+const SEAL_SEGMENT = 0xffff_ffff;
 
 export interface StoredLog {
   /** The epoch of the owner that last created or sealed the log; null if there was no log. */
@@ -47,6 +51,29 @@ export async function sealAndReadLog(client: RadosClient, volume: VolumeId, epoc
   await Promise.all(listed.map((segment) => sealSegment(client, volume, segment, epoch)));
   const header = await readObject(client, HEADER, volume, 0);
   return { epoch: before, header: contentOf(header), segments: await readSegments(client, volume, listed), listed };
+}
+
+/** Implements `BlockStore.sealLog`. */
+export async function sealLog(client: RadosClient, volume: VolumeId, below: Epoch): Promise<void> {
+  try {
+    const epoch = await readEpoch(client, volume);
+    if (epoch !== null && epoch < below) await sealSegment(client, volume, SEAL_SEGMENT, below);
+  } catch (error) {
+    // The log is sealed for a higher epoch already, or its header has lost the epoch, which fails every check.
+    if (!(error instanceof ArchipelagoError && (error.code === 'stale-epoch' || error.code === 'corrupt'))) throw error;
+  }
+}
+
+/** Implements `VolumeStore.isUnsealed`. */
+export async function isUnsealed(client: RadosClient, volume: VolumeId, epoch: Epoch): Promise<boolean> {
+  try {
+    // The seal is read first, because `removeLog` removes it after the header.
+    const guarded = await mutateLog(client, JOURNAL, volume, SEAL_SEGMENT, epoch, GUARD);
+    return (guarded >= 0 || guarded === MISSING) && (await readEpoch(client, volume)) === epoch;
+  } catch {
+    // An unreadable log counts as sealed.
+    return false;
+  }
 }
 
 /** A header object is empty if a takeover created it and no owner has written it. */
@@ -80,10 +107,12 @@ export async function readLog(client: RadosClient, volume: VolumeId): Promise<St
   );
 }
 
-/** Removes the header and the segments, regardless of their epoch. */
+/** Removes the header, the segments and the seal, regardless of their epoch. */
 export async function removeLog(client: RadosClient, volume: VolumeId): Promise<void> {
   for (const segment of await readList(client, volume)) await removeObject(client, JOURNAL, volume, segment);
   await removeObject(client, HEADER, volume, 0);
+  // In the other order the log would be unsealed for a moment. In this one, a crash can leave an empty object behind.
+  await removeObject(client, JOURNAL, volume, SEAL_SEGMENT);
 }
 
 export async function removeObject(client: RadosClient, kind: number, first: number, second: number): Promise<boolean> {

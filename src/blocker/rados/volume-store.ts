@@ -26,7 +26,7 @@ import {
 import type { Operation, OperationTarget, RadosClient } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import { RadosObject } from './objects.ts';
-import { encodeList, removeObject, type StoredLog } from './volume-log.ts';
+import { encodeList, isUnsealed, removeObject, type StoredLog } from './volume-log.ts';
 
 /** No volume is large enough to have a block or a page with this number. */
 const UNUSED_NUMBER = 2 ** 42 - 1;
@@ -194,6 +194,12 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   syncJournal(): Promise<void> {
     return this.sync();
+  }
+
+  async isUnsealed(): Promise<boolean> {
+    if (this.failure !== null) return false;
+    this.operationStarted();
+    return isUnsealed(this.client, this.volume, this.epoch).finally(() => this.operationEnded());
   }
 
   unsynced(): ObjectName[] {
