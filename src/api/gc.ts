@@ -27,8 +27,16 @@ const gcView = (z: Zod) =>
         finishedAt: timestamp(z),
         ...freed(z),
         error: errorBody(z).nullable().describe('why the cycle ended early'),
+        removals: z
+          .number()
+          .exactOptional()
+          .describe('the removals that a scoped cycle collected; absent for a full scan; since 0.4.0'),
       })
       .nullable(),
+    pendingRemovals: z
+      .number()
+      .exactOptional()
+      .describe('the removals that await or are in a scoped cycle; absent if there are none; since 0.4.0'),
     cycles: z.number().describe('the number of finished cycles'),
     ...freed(z),
   });

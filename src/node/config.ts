@@ -180,8 +180,8 @@ const gcSchema = z.strictObject({
     .max(30 * 86_400_000)
     .default(600_000)
     .describe(
-      'The interval between garbage collection (GC) cycles. A cycle also follows each removal. ' +
-        'With 0, only `archipelago gc run` starts one',
+      'The interval between full garbage collection (GC) scans. GC also runs after each removal and at low space. ' +
+        'With 0, only `archipelago gc run` deletes anything',
     ),
   maxOperationsPerSecond: z
     .int()

@@ -16,6 +16,7 @@ import type {
   GcCycleStart,
   HeartbeatResponse,
   NodeRecord,
+  Removal,
   VolumeRecord,
 } from '../registry/index.ts';
 import { method, type None } from '../rpc/index.ts';
@@ -83,6 +84,16 @@ export interface LeaseNotice {
 /** The node has a new liveness epoch and owns nothing. It follows the notices of the lost volumes. */
 export interface LivenessNotice {
   readonly livenessEpoch: LivenessEpoch;
+}
+
+/** The progress of the full scan, or else of the scoped cycle, whose start only its own node records. */
+export interface CycleProgress extends GcProgress {
+  readonly scopedStartedAt?: string;
+}
+
+export interface RemovalsResult extends GcResult {
+  /** False if the cycle has left something to the full scan. */
+  readonly isComplete: boolean;
 }
 
 /** The result of a GC cycle. With an error the cycle was aborted, but the freed space still counts. */
@@ -189,6 +200,10 @@ const STORE_METHODS = {
   keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
   collect: method<GcCycleStart, GcResult>(ESSENTIAL),
   stopCollecting: method<None>(ESSENTIAL),
+  /** These three serve scoped GC cycles. The first returns the open volumes in the scopes, by owner. */
+  scopeOwners: method<{ removals: readonly Removal[] }, { node: string; ids: VolumeId[] }[]>(ESSENTIAL),
+  collectRemovals: method<{ begun: GcCycleStart; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
+  stopRemovals: method<None>(ESSENTIAL),
   /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
   lookAtShared: method<{ id: string }>(ESSENTIAL),
   judgeShared: method<{ id: string }, string[]>(ESSENTIAL),
@@ -235,9 +250,13 @@ export const FORWARDED_METHODS = {
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, ...SCAN, level: 4 }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
   /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
-  checkpointForGc: method<{ timeoutMs: number }>({ ...SMALL_QUERY, timeoutMs: 10_000, level: 4 }),
+  checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }>({
+    ...SMALL_QUERY,
+    timeoutMs: 10_000,
+    level: 4,
+  }),
   /** Returns the progress of the GC cycle on this node, or null if none runs. */
-  collection: method<None, GcProgress | null>(QUERY),
+  collection: method<None, CycleProgress | null>(QUERY),
 };
 
 /**

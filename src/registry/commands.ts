@@ -13,6 +13,7 @@ import { imageCommands, objectIndexCommands } from './object-index.ts';
 import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
+import { removalCommands } from './removals.ts';
 import { scrubCommands } from './scrub.ts';
 import { tokenCommands } from './tokens.ts';
 import { userCommands } from './users.ts';
@@ -22,6 +23,7 @@ export const COMMANDS = {
   ...volumeCommands,
   ...membershipCommands,
   ...gcCommands,
+  ...removalCommands,
   ...ownershipCommands,
   ...holdCommands,
   ...recoveryCommands,

@@ -11,7 +11,9 @@ import {
   invitation,
   type NodeRecord,
   nodeRecord,
+  type Removal,
   type RemovedNode,
+  removalRecord,
   removedNode,
   type SecretRecord,
   type StoredVolume,
@@ -35,6 +37,7 @@ export interface Entries {
   readonly collection: GcRecord;
   readonly invitation: Invitation;
   readonly node: NodeRecord;
+  readonly removal: Removal;
   readonly removedNode: RemovedNode;
   readonly scrub: ScrubRecord;
   readonly s3Secret: SecretRecord;
@@ -49,6 +52,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   collection: { schema: gcRecord, keyOf: () => 'g' },
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
+  removal: { schema: removalRecord, keyOf: ({ id }) => `x/${hex16(id)}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
   scrub: { schema: scrubRecord, keyOf: () => 'h' },
   s3Secret: { schema: secretRecord, keyOf: () => 'k' },
@@ -70,6 +74,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   t: 'token',
   u: 'user',
   v: 'volume',
+  x: 'removal',
 };
 
 export type Entry = {

@@ -3,6 +3,7 @@ import { ArchipelagoError } from '../base/index.ts';
 import { command } from './command.ts';
 import { checkTime, quote } from './names.ts';
 import { counter, errorBody, freed, gcCycleStart, gcRecord, livenessEpoch, node, time } from './records.ts';
+import { dropRemovalsBefore } from './removals.ts';
 
 export function gcSuspendedError(): ArchipelagoError {
   return new ArchipelagoError(
@@ -31,7 +32,7 @@ export const gcCommands = {
           `node ${quote(node)} is not there under liveness epoch ${livenessEpoch}: its processes have restarted`,
         );
       }
-      const before = state.gc();
+      const { hasLeftovers: _, ...before } = state.gc();
       if (before.suspended) throw gcSuspendedError();
       const cycle = before.cycle + 1;
       state.putGc({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
@@ -49,6 +50,7 @@ export const gcCommands = {
       if (running?.cycle !== cycle)
         throw new ArchipelagoError('stale-epoch', `cycle ${cycle} is not the one that runs: another was begun since`);
       const { node, startedAt } = running;
+      if (error === null) dropRemovalsBefore(state, cycle);
       return state.putGc({
         ...before,
         running: null,

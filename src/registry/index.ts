@@ -4,6 +4,7 @@ export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
 export { withMember } from './entries.ts';
 export { gcSuspendedError } from './gc.ts';
+export { GC_SCOPE_LEVEL, scopeIdOf } from './gc-scopes.ts';
 export { logOf } from './generations.ts';
 export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';
@@ -13,7 +14,7 @@ export { type ExpectedLog, expectedLog, hadLog, LOG_END_LEVEL, ownersOfLog } fro
 export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
-export type { FreedSpace, GcCycleStart, GcRecord, LogEnd, NodeRecord, User, VolumeRecord } from './records.ts';
+export type { FreedSpace, GcCycleStart, GcRecord, LogEnd, NodeRecord, Removal, User, VolumeRecord } from './records.ts';
 export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';

@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { type Epoch, MIN_BLOCK_BYTES, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
+import { scopeOfObjectClone, scopeOfSnapshot } from './gc-scopes.ts';
 import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, quote } from './names.ts';
 import { counter, epoch, generation, pageRef, type StoredVolume, time, volumeId, volumeRecord } from './records.ts';
@@ -97,6 +98,7 @@ export const objectIndexCommands = {
         importer: null,
         labels,
         createdAt,
+        ...scopeOfObjectClone(state, generation, root),
       });
     },
     LEVEL,
@@ -123,6 +125,7 @@ export const objectIndexCommands = {
         importer: null,
         labels: {},
         createdAt,
+        ...scopeOfSnapshot(record),
       });
     },
     LEVEL,

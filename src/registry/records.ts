@@ -67,6 +67,18 @@ export const logEnd = z.strictObject({ segment: counter, length: counter });
 
 export type LogEnd = Frozen<z.output<typeof logEnd>>;
 
+/** Which maps can name the objects and pages of a volume; see `gc-scopes.ts`. A snapshot has that of its volume. */
+const gcScope = z.strictObject({
+  /** The volumes from the first of the family to this one, up to a maximum depth. They may have been removed. */
+  path: z.array(volumeId).min(1),
+  /** The volume wrote everything in its maps from this generation on, and inherited the rest. */
+  firstGeneration: generation,
+  /** The snapshot that a clone has inherited from, or a stored object. */
+  source: z.union([volumeId, z.literal('object')]).optional(),
+});
+
+export type GcScope = Frozen<z.output<typeof gcScope>>;
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -130,6 +142,8 @@ export const volumeRecord = z.strictObject({
   image: z.string().optional(),
   /** The nearest ancestors above `originId`, nearest first. They keep a family connected when members are removed. */
   ancestorIds: z.array(volumeId).optional(),
+  /** Absent in a family from before level 4, which only a full scan collects. */
+  gcScope: gcScope.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;
@@ -226,15 +240,35 @@ export const gcRecord = z.strictObject({
       ...freed,
       /** The reason if the cycle did not complete. Space that it had freed by then is still counted. */
       error: errorBody.nullable(),
+      /** The number of removals that a scoped cycle collected. Absent for a full scan. */
+      removals: counter.optional(),
     })
     .nullable(),
   /** Totals over all finished cycles. */
   totals: z.strictObject({ cycles: counter, ...freed }),
   /** Set while GC is suspended, because the store has data of volumes that are missing from this registry. */
   suspended: z.literal(true).optional(),
+  /** Set if a scoped cycle may have left garbage since the last full scan started. */
+  hasLeftovers: z.literal(true).optional(),
 });
 
 export type GcRecord = Frozen<z.output<typeof gcRecord>>;
+
+/** The map of a removed volume or snapshot, or of a volume before its revert. */
+export const removalRecord = z.strictObject({
+  /** The id of the snapshot, or of the volume's log. */
+  id: volumeId,
+  /** A header in the log supersedes this root. */
+  root: pageRef.nullable(),
+  hasLog: z.boolean(),
+  scope: gcScope,
+  /** True if the map may have been the last to name inherited data, which only a full scan deletes. */
+  hasOrphans: z.boolean(),
+  /** The last cycle that was started before the removal. */
+  cycle: counter,
+});
+
+export type Removal = Frozen<z.output<typeof removalRecord>>;
 
 /** The counters at the start of a GC cycle. Any registry state that the cycle reads later is at least as new. */
 export const gcCycleStart = z.strictObject({

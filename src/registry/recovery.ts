@@ -5,21 +5,18 @@
  */
 import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
+import { INCARNATION_RANGE, incarnationOf } from './incarnations.ts';
 import { refusal } from './lookup.ts';
 import { withoutOwner } from './ownerships.ts';
 import { counter, gcRecord, type VolumeRecord } from './records.ts';
+import { dropRemovalsBefore } from './removals.ts';
+
+export { INCARNATION_RANGE, incarnationOf };
 
 /** The feature level that introduces this command. */
 const LEVEL = 3;
-/** Size of an incarnation's range of ids, generations and epochs. No cluster allocates that many. */
-export const INCARNATION_RANGE = 2 ** 32;
 /** Keeps all numbers within the safe integer range. */
 const LAST_INCARNATION = Number.MAX_SAFE_INTEGER / INCARNATION_RANGE - 1;
-
-/** Returns the incarnation that allocated a volume id, generation or epoch. */
-export function incarnationOf(number: number): number {
-  return Math.floor(number / INCARNATION_RANGE);
-}
 
 /**
  * Applies to a volume of an earlier incarnation. Recovery gives it the first epoch of the new one, and each owner or
@@ -57,6 +54,8 @@ export const recoveryCommands = {
         };
         state.putVolume({ record: recovered, acquired: null });
       }
+      // The scopes of these removals may have members that this registry lacks.
+      dropRemovalsBefore(state, Number.POSITIVE_INFINITY);
       return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
     LEVEL,

@@ -10,7 +10,7 @@ import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
-import type { GcRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
+import type { GcRecord, Invitation, NodeRecord, Removal, RemovedNode, User, VolumeRecord } from './records.ts';
 import { incarnationOf } from './recovery.ts';
 import type { ScrubRecord } from './scrub.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
@@ -197,6 +197,11 @@ export class Registry implements StateMachine {
 
   collection(): GcRecord {
     return this.state.gc();
+  }
+
+  /** The removals that await a scoped GC cycle. */
+  get removals(): ReadonlyMap<VolumeId, Removal> {
+    return this.state.removals;
   }
 
   scrub(): ScrubRecord {

@@ -12,11 +12,13 @@ import type {
   GcRecord,
   Invitation,
   NodeRecord,
+  Removal,
   RemovedNode,
   StoredVolume,
   User,
   VolumeRecord,
 } from './records.ts';
+import { retireMap } from './removals.ts';
 import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
 import type { Token } from './tokens.ts';
 import { VolumeIndexes } from './volume-indexes.ts';
@@ -61,6 +63,7 @@ export class State {
   private readonly users = new Map<string, User>();
   /** Indexed by `tokenId`. */
   private readonly tokens = new Map<string, Token>();
+  private readonly removedMaps = new Map<VolumeId, Removal>();
   private secret: string | null = null;
   private secretForS3: string | null = null;
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -85,6 +88,7 @@ export class State {
     }
     for (const { kind, value } of stored) if (kind === 'counters') state.counters = value;
     for (const { kind, value } of stored) if (kind === 'collection') state.cycles = freeze(value);
+    for (const { kind, value } of stored) if (kind === 'removal') state.removedMaps.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'scrub') state.scrubs = freeze(value);
     for (const { kind, value } of stored) if (kind === 'node') state.nodes.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'removedNode') state.loadRemoved(value);
@@ -114,6 +118,7 @@ export class State {
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
+      ...Array.from(this.removedMaps.values(), (value) => ({ kind: 'removal', value }) as const),
       ...Array.from(this.tokens.values(), (value) => ({ kind: 'token', value }) as const),
       ...Array.from(this.users.values(), (value) => ({ kind: 'user', value }) as const),
       ...(this.secret === null ? [] : [{ kind: 'tokenSecret', value: { secret: this.secret } } as const]),
@@ -215,6 +220,22 @@ export class State {
     return wanted > cycle ? this.cycles : this.putGc({ ...this.cycles, wanted: cycle + 1 });
   }
 
+  /** The removals that await a scoped cycle. Their order differs between replicas. */
+  get removals(): ReadonlyMap<VolumeId, Removal> {
+    return this.removedMaps;
+  }
+
+  putRemoval(removal: Removal): void {
+    this.removedMaps.set(removal.id, freeze(removal));
+    this.write('removal', removal);
+    this.pendingEvents.push({ kind: 'collection', collection: this.cycles });
+  }
+
+  dropRemoval(removal: Removal): void {
+    this.removedMaps.delete(removal.id);
+    this.pendingWrites.set(keyOf('removal', removal), null);
+  }
+
   scrub(): ScrubRecord {
     return this.scrubs ?? NO_SCRUB;
   }
@@ -244,7 +265,7 @@ export class State {
     this.volumes.delete(id);
     this.pendingWrites.set(keyOf('volume', volume), null);
     this.pendingEvents.push({ kind: 'removed', volume: volume.record });
-    this.requestGc();
+    retireMap(this, volume.record);
     return volume.record;
   }
 

@@ -2,7 +2,7 @@
  * The indexes and totals over the volume records, so that no command and no request walks all of them. They are derived
  * from the records and are not stored.
  */
-import type { VolumeId } from '../base/index.ts';
+import type { PageRef, VolumeId } from '../base/index.ts';
 import { doubtOf } from './doubt.ts';
 import { IdGroups } from './id-groups.ts';
 import { isHidden } from './names.ts';
@@ -32,6 +32,7 @@ export class VolumeIndexes {
   private readonly origins = new IdGroups<VolumeId>();
   private readonly nodes = new IdGroups<string>();
   private readonly stickyHolders = new IdGroups<string>();
+  private readonly hiddenRoots = new IdGroups<string>();
   private readonly traits = new IdGroups<Trait>();
   private readonly labels = new Map<string, IdGroups<string>>();
   /** The sum of sizes may exceed the safe integers, where a removal would not undo an addition exactly. */
@@ -60,6 +61,10 @@ export class VolumeIndexes {
     return this.labels.get(key) ?? NO_VALUES;
   }
 
+  hiddenSnapshotsAt(root: PageRef): VolumeId[] {
+    return this.hiddenRoots.ids(keyOfPage(root));
+  }
+
   totals(): VolumeTotals {
     return { ...this.sums, provisionedBytes: Number(this.sums.provisionedBytes) };
   }
@@ -82,6 +87,8 @@ export class VolumeIndexes {
     if (record.revoked) this.traits.set('revoked', id, isMember);
     if (isHidden(name)) {
       this.traits.set('hidden', id, isMember);
+      if (record.kind === 'snapshot' && record.root !== null)
+        this.hiddenRoots.set(keyOfPage(record.root), id, isMember);
       return;
     }
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
@@ -106,6 +113,10 @@ export class VolumeIndexes {
       sums.provisionedBytes += BigInt(sign * record.sizeBytes);
     }
   }
+}
+
+function keyOfPage({ generation, sequence }: PageRef): string {
+  return `${generation}/${sequence}`;
 }
 
 /** The queries of `VolumeIndexes`. A result is valid until the next command. */

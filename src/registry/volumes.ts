@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { type ArchipelagoError, type Epoch, volumeIdIn } from '../base/index.ts';
 import { command } from './command.ts';
+import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from './gc-scopes.ts';
 import { pendingReservation, withOpen } from './generations.ts';
 import { liveNode, mutableVolume, nextEpoch, ownedVolume, refusal, staleEpoch, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, checkVolumeName, quote } from './names.ts';
@@ -20,6 +21,7 @@ import {
   volumeId,
   volumeRecord,
 } from './records.ts';
+import { retireMap } from './removals.ts';
 import type { State } from './state.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
@@ -66,6 +68,7 @@ export const volumeCommands = {
         importer: importer?.node ?? null,
         labels: sorted(labels),
         createdAt,
+        ...scopeOfNewVolume(state),
       });
     },
   ),
@@ -114,6 +117,7 @@ export const volumeCommands = {
         labels: inheritedLabels(state, record),
         createdAt,
         ...inheritedLineage(state, record),
+        ...scopeOfClone(state, record),
       });
     },
   ),
@@ -176,6 +180,7 @@ export const volumeCommands = {
         labels: inheritedLabels(state, record),
         createdAt,
         ...inheritedLineage(state, record),
+        ...scopeOfSnapshot(record),
       });
     },
   ),
@@ -267,7 +272,7 @@ export const volumeCommands = {
         disconnected: { count: (disconnected?.count ?? 0) + 1, client: null },
         reverted: { snapshotId, epoch: next, logId: state.takeVolumeId() },
       };
-      state.requestGc();
+      retireMap(state, record);
       return state.putVolume({ record: reverted, acquired: null });
     },
     3,
@@ -313,7 +318,7 @@ type NewVolume = Pick<
   'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
 > &
   Lineage;
-type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds'>;
+type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds' | 'gcScope'>;
 
 export function addVolume(state: State, volume: NewVolume): VolumeRecord {
   const record = {

@@ -3,7 +3,7 @@
  * volume. Each proposes a command that includes its epoch. If I/O depends on the outcome, the volume stays stopped
  * until the command has been applied on this node.
  */
-import { ArchipelagoError, type Epoch, pause, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, pause } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
@@ -184,7 +184,7 @@ export function removeVolume(
     await (served === null ? propose(volume.record.epoch) : volume.whileStopped(served, () => propose(served.epoch)));
     // The volume is removed once the registry has applied the command. A checkpoint in progress may take long, and if
     // this process dies first, GC removes the log.
-    removeLogLater(context, logOf(volume.record), served).catch((error: unknown) => {
+    removeLogLater(context, volume.record, served).catch((error: unknown) => {
       context.log.warn(
         { error: String(error), volume: id },
         'could not remove the log of a removed volume; the next garbage collection retries',
@@ -213,7 +213,12 @@ export function refuseClients(
   });
 }
 
-async function removeLogLater(context: VolumeContext, id: VolumeId, served: ServedVolume | null): Promise<void> {
+async function removeLogLater(
+  context: VolumeContext,
+  record: VolumeRecord,
+  served: ServedVolume | null,
+): Promise<void> {
   if (served !== null) await mapOf(served).drain();
-  await context.blockStore.removeLog(id);
+  // A scoped GC cycle finds the volume's blocks through its log, and then removes it.
+  if (record.gcScope === undefined) await context.blockStore.removeLog(logOf(record));
 }

@@ -339,8 +339,9 @@ export class Volumes implements DeviceDirectory {
   }
 
   /** Lets the next GC cycle free the blocks that the volumes of this node have overwritten or discarded. */
-  checkpointForGc(timeoutMs: number): Promise<void> {
-    return this.gcCheckpoints.run(this.open.values(), timeoutMs);
+  checkpointForGc(timeoutMs: number, ids?: readonly VolumeId[]): Promise<void> {
+    const volumes = ids?.flatMap((id) => this.open.get(id) ?? []) ?? this.open.values();
+    return this.gcCheckpoints.run(volumes, timeoutMs);
   }
 
   /** Runs `work` on a volume. If the volume was not open, closes it again afterwards. */

@@ -99,6 +99,16 @@ export const anyCommand = fc.oneof(
     root,
     createdAt: text,
   }),
+  shape({
+    type: fc.constant('finishRemovals'),
+    ids: fc.array(volume, { maxLength: 3 }),
+    outcome: fc.constantFrom('complete', 'partial', 'failed', 'cancelled'),
+    node: text,
+    startedAt: text,
+    finishedAt: text,
+    freedObjects: counter,
+    freedBytes: counter,
+  }),
   shape({ type: fc.constant('requestCollection') }),
   shape({ type: fc.constant('beginCollection'), node: text, livenessEpoch: counter.map(life), startedAt: text }),
   shape({
@@ -273,6 +283,7 @@ const TYPES: [Command['type'], number][] = [
   ['requestCollection', 3],
   ['beginCollection', 6],
   ['finishCollection', 6],
+  ['finishRemovals', 3],
   ['snapshot', 36],
   ['resize', 12],
   ['clearZeroFrom', 10],
@@ -411,6 +422,17 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       };
     case 'cancelReservation':
       return { type, ...held, generation: generation(target?.reservation?.generation ?? 1) };
+    case 'finishRemovals':
+      return {
+        type,
+        ids: [...registry.removals.keys()].sort((a, b) => a - b).slice(0, 2),
+        outcome: flag ? 'complete' : 'partial',
+        node,
+        startedAt: NOON,
+        finishedAt: NOON,
+        freedObjects: intent.size,
+        freedBytes: intent.size * 512,
+      };
     case 'requestCollection':
       return { type };
     case 'beginCollection':

@@ -145,7 +145,11 @@ function freedText({ freedBytes, freedObjects }: { freedBytes: number; freedObje
   return `${formatSize(freedBytes)} in ${freedObjects} object${freedObjects === 1 ? '' : 's'}`;
 }
 
-function gcReport({ running, last, cycles, freedBytes, freedObjects }: GcView): string {
+function removalsText(count: number): string {
+  return `${count} removal${count === 1 ? '' : 's'}`;
+}
+
+function gcReport({ running, last, pendingRemovals = 0, cycles, freedBytes, freedObjects }: GcView): string {
   const now =
     running === null
       ? 'nothing'
@@ -154,9 +158,11 @@ function gcReport({ running, last, cycles, freedBytes, freedObjects }: GcView): 
   const before =
     last === null
       ? 'none yet'
-      : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ${last.error?.message ?? `${freedText(last)} freed`}`;
+      : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ${last.error?.message ?? `${freedText(last)} freed`}` +
+        (last.removals === undefined ? '' : ` after ${removalsText(last.removals)}`);
   return sheet([
     ['running', now],
+    ...(pendingRemovals === 0 ? [] : [['pending', removalsText(pendingRemovals)] as const]),
     ['last', before],
     ['total', `${freedText({ freedBytes, freedObjects })} freed by ${cycles} cycle${cycles === 1 ? '' : 's'}`],
   ]);

@@ -40,16 +40,23 @@
  * under generations that its record lists as open. The owner closes such a generation only once it rejects new
  * references to the generation's unreferenced blocks and every reference that it has accepted is in the log.
  *
+ * A scoped cycle is the same cycle over fewer records and fewer candidates. Its candidates are what a removed map names
+ * in the generations that the map's own volume wrote, and its records are that volume's scope (`registry/gc-scopes.ts`).
+ * A map gains an object of another volume only by starting from a root, and the new record then joins the scopes of the
+ * root's record in the same command. So no record outside the scope names a candidate, now or later, and a full scan
+ * that made the same reads would delete it too.
+ *
  * A process that still reads a removed snapshot or volume, or a tree that its volume has superseded, gets an error for
  * the missing data. Ids are never reused, so it cannot find other data in its place. If that reader is another
  * collector, its cycle fails.
  */
 import type { CollectedKind } from '../../blocker/index.ts';
-import type { GcCycleStart } from '../../registry/index.ts';
+import type { GcCycleStart, Removal } from '../../registry/index.ts';
 import type { BlockId } from '../core/id-set.ts';
 import { CycleContext, type GcOptions, type GcProgress } from './cycle-context.ts';
 import { Marking, type PassStart } from './marking.ts';
 import type { Marks } from './marks.ts';
+import { RemovalSweep } from './removal-sweep.ts';
 import { StoreSweep } from './store-sweep.ts';
 
 export type { GcOptions, GcProgress };
@@ -101,6 +108,19 @@ export class GcCycle {
     await this.storeSweep.sweepLogs(marks);
     this.context.options.closed.keep(marks.last);
     return { object: marks.object.limit, page: marks.page.limit };
+  }
+
+  /**
+   * Runs a scoped cycle, for which `records` must return the members of the removals' scopes. Resolves to false if it
+   * has left something to the full scan. `isScanMarking` returns true while a full scan reads maps. That scan may have
+   * started before the removals and would fail on a missing page, so the pages are then left to a later one.
+   */
+  async runScoped(removals: readonly Removal[], isScanMarking: () => boolean): Promise<boolean> {
+    const sweep = new RemovalSweep(this.context, await this.mark({ object: null, page: null }));
+    for (const removal of removals) await sweep.sweepObjects(removal);
+    if (isScanMarking()) return false;
+    await sweep.sweepMaps(removals);
+    return sweep.isComplete;
   }
 
   /** Resolves when the sweep may start. */

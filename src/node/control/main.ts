@@ -483,7 +483,7 @@ class ControlProcess {
     this.initialLevel?.registryChanged(change);
     this.scrubSchedule.registryChanged(change);
     if (change.kind === 'collection') this.gcSchedule.changed();
-    if (change.kind === 'collection' && change.collection.running === null) this.objectGateway.collected();
+    if (change.kind === 'collection') this.objectGateway.collected();
     if (change.kind === 'users' || change.kind === 'reset') this.objectGateway.update();
     if (change.kind === 'node' || change.kind === 'nodeRemoved' || change.kind === 'reset') this.membershipChanged();
   }

@@ -128,7 +128,7 @@ export function serviceMethods(
     checkIndex: (request) => data().index.call('checkIndex', request),
     repairIndex: (request) => data().index.call('repairIndex', request),
     indexProgress: () => data().index.progress('indexProgress'),
-    checkpointForGc: ({ timeoutMs }) => data().volumes.checkpointForGc(timeoutMs),
+    checkpointForGc: ({ timeoutMs, ids }) => data().volumes.checkpointForGc(timeoutMs, ids),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
@@ -137,6 +137,9 @@ export function serviceMethods(
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),
     collect: (cycle) => data().index.call('collect', cycle),
     stopCollecting: () => data().index.stopCollecting(),
+    scopeOwners: (query) => data().index.call('scopeOwners', query),
+    collectRemovals: (request) => data().index.call('collectRemovals', request),
+    stopRemovals: () => data().index.call('stopRemovals', {}),
     collection: () => data().index.progress('collection'),
     collected: () => {
       data().store.closeIdle();

@@ -18,6 +18,7 @@ import {
   type IndexState,
   type StartIndex,
 } from './methods.ts';
+import { ScopeMembers } from './scope-members.ts';
 
 export interface IndexEnvironment {
   readonly store: BlockStore;
@@ -62,6 +63,9 @@ export function serveIndex(
     keptSnapshots: (query) => keptSnapshotsOf(index().store, query),
     collect: (cycle) => index().gcRuns.collect(cycle),
     stopCollecting: () => index().gcRuns.stop(),
+    scopeOwners: ({ removals }) => index().gcRuns.scopeOwners(removals),
+    collectRemovals: ({ begun, removals }) => index().gcRuns.collectRemovals(begun, removals),
+    stopRemovals: () => index().gcRuns.stopRemovals(),
     collection: () => index().gcRuns.progress,
     collected: () => index().store.closeIdle(),
   };
@@ -81,6 +85,7 @@ class IndexServices {
   readonly repairs: IndexRepairs;
   readonly gcRuns: GcRuns;
   private readonly records = new Map<VolumeId, VolumeRecord>();
+  private readonly scopes = new ScopeMembers();
   private livenessEpoch = 0 as LivenessEpoch;
   private level = 0;
 
@@ -113,6 +118,10 @@ class IndexServices {
       store,
       bootId,
       records,
+      scopeMembers: async (removals) => {
+        await request('barrier', {});
+        return this.scopes.of(removals);
+      },
       own: (id) => request('ensureOwner', { id }),
       config: config.gc,
       copied: () => request('copied', {}),
@@ -136,6 +145,8 @@ class IndexServices {
   replaceAll({ volumes, level }: Omit<RegistryTable, 'nodes'>): void {
     this.level = level;
     this.records.clear();
+    this.scopes.clear();
+    for (const record of volumes) this.scopes.put(record);
     for (const record of volumes) this.records.set(record.id, record);
     this.owner.update(volumes.find(({ kind }) => kind === 'table') ?? null);
   }
@@ -143,9 +154,12 @@ class IndexServices {
   update(notice: RegistryNotice): void {
     if ('volume' in notice) {
       this.records.set(notice.volume.id, notice.volume);
+      this.scopes.put(notice.volume);
       if (notice.volume.kind === 'table') this.owner.update(notice.volume);
-    } else if ('removed' in notice) this.records.delete(notice.removed);
-    else if ('level' in notice) this.level = notice.level;
+    } else if ('removed' in notice) {
+      this.scopes.delete(this.records.get(notice.removed));
+      this.records.delete(notice.removed);
+    } else if ('level' in notice) this.level = notice.level;
   }
 
   serve({ name, request }: IndexCall): Promise<unknown> {

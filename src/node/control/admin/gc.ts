@@ -4,7 +4,7 @@ import type { AdminHandlers } from '../../../api/handlers.ts';
 import { retryUntil } from '../../../base/index.ts';
 import type { IndexCaller } from '../../../objects/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { gcSuspendedError, rewordError } from '../../../registry/index.ts';
+import { type GcRecord, gcSuspendedError, rewordError } from '../../../registry/index.ts';
 import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { type DataMethods, NODE_METHODS } from '../../protocol.ts';
@@ -45,7 +45,7 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
       });
       return { cycle };
     },
-    collectionStatus: () => gcStatus(cluster),
+    collectionStatus: () => gcStatus(cluster, raft),
     async adopt({ body: { dryRun, acceptLoss } }) {
       await cluster.barrier();
       const propose: AdoptionOptions['propose'] = (command) => proposeUntilKnown(raft, clock, command);
@@ -55,12 +55,27 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
   } satisfies Partial<AdminHandlers>;
 }
 
-async function gcStatus(cluster: ClusterAccess): Promise<GcView> {
-  await cluster.barrier();
-  const { running, last, totals } = cluster.registry.collection();
-  const reported = running && (await cluster.tryNode(running.node, 'collection', {}));
+function withoutUndefined({ removals, ...cycle }: NonNullable<GcRecord['last']>): GcView['last'] {
+  return { ...cycle, ...(removals !== undefined && { removals }) };
+}
+
+/** Returns the full scan, or else the leader's scoped cycle. */
+async function runningCycle(cluster: ClusterAccess, leader: string | null) {
+  const { running } = cluster.registry.collection();
+  const node = running?.node ?? (cluster.registry.removals.size > 0 ? leader : null);
+  const reported = node === null ? null : await cluster.tryNode(node, 'collection', {});
+  const startedAt = reported?.scopedStartedAt;
+  if (running === null && node !== null && reported && startedAt !== undefined)
+    return { running: { cycle: reported.cycle, node, startedAt }, progress: reported };
   // A node that has not yet started the current cycle may report an earlier one.
-  const progress = reported?.cycle === running?.cycle ? reported : null;
+  return { running, progress: startedAt === undefined && reported?.cycle === running?.cycle ? reported : null };
+}
+
+async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView> {
+  await cluster.barrier();
+  const { running, progress } = await runningCycle(cluster, raft.status().leader);
+  const { last, totals } = cluster.registry.collection();
+  const pendingRemovals = cluster.registry.removals.size;
   return {
     running: running && {
       cycle: running.cycle,
@@ -75,7 +90,8 @@ async function gcStatus(cluster: ClusterAccess): Promise<GcView> {
       freedBytes: progress?.freedBytes ?? 0,
       freedObjects: progress?.freedObjects ?? 0,
     },
-    last,
+    last: last && withoutUndefined(last),
+    ...(pendingRemovals > 0 && { pendingRemovals }),
     cycles: totals.cycles,
     freedBytes: totals.freedBytes,
     freedObjects: totals.freedObjects,

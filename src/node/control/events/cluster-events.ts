@@ -76,6 +76,10 @@ const NODE_EVENTS = {
   }),
 } satisfies Partial<Describers>;
 
+function freedText(bytes: number, objects: number): string {
+  return objects === 0 ? 'nothing' : `${formatSize(bytes)} in ${counted(objects, 'object')}`;
+}
+
 const MAINTENANCE_EVENTS = {
   requestCollection: null,
   beginCollection: ({ command: { node }, value: { cycle } }) => ({
@@ -92,8 +96,14 @@ const MAINTENANCE_EVENTS = {
       const message = `${subject} failed: ${abbreviate(error.message, MAX_ERROR_CHARACTERS)}`;
       return { ...event, type: 'gc.failed', message };
     }
-    const freed = freedObjects === 0 ? 'nothing' : `${formatSize(freedBytes)} in ${counted(freedObjects, 'object')}`;
-    return { ...event, type: 'gc.finished', message: `${subject} freed ${freed}` };
+    return { ...event, type: 'gc.finished', message: `${subject} freed ${freedText(freedBytes, freedObjects)}` };
+  },
+  finishRemovals: ({ command: { ids, outcome, node, freedBytes, freedObjects }, value: { cycle } }) => {
+    const event = { nodes: [node], details: { cycle, freedBytes, freedObjects } };
+    const subject = `Garbage collection after ${counted(ids.length, 'removal')}`;
+    if (outcome === 'cancelled') return { ...event, type: 'gc.cancelled', message: `${subject} was cancelled` };
+    if (outcome === 'failed') return { ...event, type: 'gc.failed', message: `${subject} failed; a full scan follows` };
+    return { ...event, type: 'gc.finished', message: `${subject} freed ${freedText(freedBytes, freedObjects)}` };
   },
   endAdoption: () => ({ type: 'gc.resumed', message: 'Adoption has ended, and garbage collection is enabled again' }),
   beginScrub: ({ value: run, before }) =>

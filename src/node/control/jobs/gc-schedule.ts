@@ -1,53 +1,31 @@
 /**
- * Schedules garbage collection. It runs on the Raft leader, one cycle at a time. A deposed leader stops its cycle, and
- * its successor starts a new one. It is harmless if both run for a while.
+ * Schedules garbage collection. It runs on the Raft leader, one full scan at a time. A deposed leader stops its scan,
+ * and its successor starts a new one. It is harmless if both run for a while. `RemovalSchedule` has the scoped cycles.
  */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../../api/job.ts';
-import {
-  ArchipelagoError,
-  type Clock,
-  type ErrorBody,
-  type LivenessEpoch,
-  type Log,
-  type Timer,
-} from '../../../base/index.ts';
-import type { JobTable } from '../../../gateway/admin/job-table.ts';
-import type { Command, CommandValues, GcCycleStart, Registry } from '../../../registry/index.ts';
-import type { Caller } from '../../../rpc/index.ts';
-import type { NodeConfig } from '../../config.ts';
-import type { DataMethods, GcResult } from '../../protocol.ts';
+import { ArchipelagoError, type ErrorBody, type Timer } from '../../../base/index.ts';
+import { GC_SCOPE_LEVEL, type GcCycleStart } from '../../../registry/index.ts';
+import type { GcResult } from '../../protocol.ts';
 import { repeatUntil } from '../../tasks.ts';
-import type { ClusterLinks } from '../cluster-links.ts';
+import { CHECKPOINTS_MS, type GcScheduleOptions, SOON_MS } from './gc-options.ts';
+import { RemovalSchedule } from './removal-schedule.ts';
 
-/** The delay after a removal, which others often follow, and before the retry of an unfinished cycle. */
-const SOON_MS = 3000;
-/** The time for the checkpoints before a cycle. It is shorter than the timeout of the call. */
-const CHECKPOINTS_MS = 8000;
+/** A scan that no client or removal depends on waits this many times as long as the previous scan took. */
+const REST_FACTOR = 10;
+const SPACE_CHECK_MS = 30_000;
+/** The store is low on space if less than this share of it is free. */
+const LOW_SPACE = 0.05;
 /** Older nodes lack the error code `cancelled`, and would apply a record that contains it differently. */
 const CANCELLED_LEVEL = 4;
 
-export interface GcScheduleOptions {
-  readonly node: string;
-  readonly config: NodeConfig['gc'];
-  readonly registry: Registry;
-  /** This node's liveness epoch; null while its data process is starting. */
-  readonly livenessEpoch: () => LivenessEpoch | null;
-  /** Calls this node's data process. */
-  readonly request: Caller<DataMethods>;
-  readonly links: () => Pick<ClusterLinks, 'call'>;
-  readonly propose: <Type extends Command['type']>(
-    command: Extract<Command, { type: Type }>,
-  ) => Promise<CommandValues[Type]>;
-  readonly jobs: Pick<JobTable, 'add'>;
-  readonly clock: Clock;
-  readonly log: Log;
-}
-
 export class GcSchedule {
   private readonly options: GcScheduleOptions;
-  /** The number of block objects and pages that cycles on this node have examined. */
-  seen = 0;
+  private readonly removals: RemovalSchedule;
+  private seenByScans = 0;
+  private restUntilMs = 0;
+  private spaceTimer: Timer | null = null;
+  private isCheckingSpace = false;
   private leading = false;
   private cycle: Job<unknown> | null = null;
   /** A client is waiting for a cycle. */
@@ -57,17 +35,27 @@ export class GcSchedule {
 
   constructor(options: GcScheduleOptions) {
     this.options = options;
+    this.removals = new RemovalSchedule(options);
+  }
+
+  /** The number of block objects and pages that cycles on this node have examined. */
+  get seen(): number {
+    return this.seenByScans + this.removals.seen;
   }
 
   leaderChanged(isLeader: boolean): void {
     if (isLeader === this.leading) return;
     this.leading = isLeader;
-    if (isLeader) this.plan();
-    else this.suspend();
+    this.removals.leaderChanged(isLeader);
+    if (isLeader) {
+      this.plan();
+      this.watchSpace();
+    } else this.suspend();
   }
 
   /** Must be called when the GC record in the registry changes. */
   changed(): void {
+    this.removals.plan();
     if (this.leading && this.cycle === null) this.plan();
   }
 
@@ -83,11 +71,13 @@ export class GcSchedule {
 
   stop(): void {
     this.leading = false;
+    this.removals.leaderChanged(false);
     this.suspend();
   }
 
   private suspend(): void {
     this.cancel();
+    this.spaceTimer?.cancel();
     this.urgent = false;
     const hint = 'the next leader starts another cycle';
     this.cycle?.cancel(
@@ -96,13 +86,39 @@ export class GcSchedule {
   }
 
   private plan(): void {
-    const { cycle, wanted, running, suspended } = this.options.registry.collection();
+    const { cycle, wanted, running, suspended, hasLeftovers } = this.options.registry.collection();
     if (suspended) return;
     const { intervalMs } = this.options.config;
     // A recorded cycle of a previous leader or of a crashed data process is ended only by the next cycle.
     if (this.urgent) this.wake(0);
     else if (running !== null || (wanted > cycle && intervalMs > 0)) this.wake(SOON_MS);
-    else if (intervalMs > 0) this.wake(intervalMs);
+    else if (intervalMs > 0) this.wake(hasLeftovers ? this.restMs() : intervalMs);
+  }
+
+  private restMs(): number {
+    const { clock, config } = this.options;
+    return Math.min(config.intervalMs, Math.max(SOON_MS, this.restUntilMs - clock.nowMs()));
+  }
+
+  /** Scans more often while the store is low on space: no removal frees overwritten blocks or deleted objects. */
+  private watchSpace(): void {
+    const { clock, config, registry } = this.options;
+    if (config.intervalMs === 0) return;
+    this.spaceTimer = clock.setTimer(SPACE_CHECK_MS, () => {
+      this.watchSpace();
+      if (registry.level >= GC_SCOPE_LEVEL && !this.isCheckingSpace) void this.checkSpace();
+    });
+  }
+
+  private async checkSpace(): Promise<void> {
+    const { registry, request } = this.options;
+    this.isCheckingSpace = true;
+    // A store that does not respond cannot be collected either.
+    const status = await request('storeStatus', {}).catch(() => null);
+    this.isCheckingSpace = false;
+    if (status?.availableBytes == null || !this.leading || this.cycle !== null) return;
+    const isLow = status.availableBytes < (status.usedBytes + status.availableBytes) * LOW_SPACE;
+    if (isLow && !registry.collection().suspended) this.wake(this.restMs());
   }
 
   /** Schedules a cycle after `delayMs`, unless one is due earlier. */
@@ -127,6 +143,8 @@ export class GcSchedule {
   private async run(): Promise<void> {
     if (!this.leading || this.cycle !== null) return;
     this.urgent = false;
+    const { clock } = this.options;
+    const startedMs = clock.nowMs();
     let isRecorded = false;
     const cycle = startJob('gc', null, async (job) => {
       const { error, ...result } = await this.runCycle(job);
@@ -141,6 +159,7 @@ export class GcSchedule {
         this.options.log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
     });
     this.cycle = null;
+    this.restUntilMs = clock.nowMs() + (clock.nowMs() - startedMs) * REST_FACTOR;
     if (!this.leading) return;
     this.plan();
     if (!isRecorded) this.wake(SOON_MS);
@@ -157,7 +176,7 @@ export class GcSchedule {
       startedAt: this.now(),
     });
     const { freedObjects, freedBytes, seen, error } = await this.collect(begun, job);
-    this.seen += seen;
+    this.seenByScans += seen;
     const { cycle } = begun;
     const recorded = error !== null && job.signal.aborted ? this.recordable(job.signal.reason) : error;
     // The next cycle records the end of one that a deposed leader has stopped.

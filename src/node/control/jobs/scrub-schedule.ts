@@ -7,7 +7,7 @@ import type { VolumeId } from '../../../base/index.ts';
 import { ArchipelagoError, abbreviate, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
 import { type Registry, type RegistryChange, SCRUB_LEVEL, type ScrubProgress } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
-import type { GcScheduleOptions } from './gc-schedule.ts';
+import type { GcScheduleOptions } from './gc-options.ts';
 import { runScrubProcess } from './scrub-child.ts';
 
 /** How often the progress is recorded. An operator who has requested the run is watching it. */

@@ -96,7 +96,7 @@ export class NodeLiveness {
         break;
       case 'collection':
         // This includes the GC cycles of other nodes, because each process has its own open descriptors.
-        if (change.collection.running === null) channel?.notify('collected', {});
+        channel?.notify('collected', {});
         break;
       case 'reset':
         channel?.notify('table', this.table());

@@ -34,7 +34,7 @@ export interface MetricSources {
   readonly version: string;
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<Registry, 'byId' | 'collection' | 'nodes' | 'scrub' | 'sortedRecords' | 'table'>;
+  readonly registry: Pick<Registry, 'byId' | 'collection' | 'removals' | 'nodes' | 'scrub' | 'sortedRecords' | 'table'>;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
@@ -242,7 +242,7 @@ export class NodeMetrics {
       gauge(
         'collection_backlog',
         '1 if data was removed or GC was requested since the last cycle started.',
-        wanted > cycle ? 1 : 0,
+        wanted > cycle || registry.removals.size > 0 ? 1 : 0,
       ),
       gauge('collection_last_seconds', 'The duration of the last GC cycle, or 0 before the first.', lastMs / 1000),
       gauge('collection_last_failed', '1 if the last GC cycle failed.', hasFailed ? 1 : 0),

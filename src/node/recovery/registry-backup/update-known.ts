@@ -49,7 +49,7 @@ function isUpdate(known: VolumeRecord, backedUp: VolumeRecord): boolean {
  * at `level` must not store.
  */
 export function withoutTransientFields(backedUp: VolumeRecord, level: number): VolumeRecord {
-  const { logEnd, image, ancestorIds, ...record } = backedUp;
+  const { logEnd, image, ancestorIds, gcScope: _, ...record } = backedUp;
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
   return {
     ...record,

@@ -19,6 +19,7 @@ class ScheduledNode {
   readonly cycles: { resolve: (collected: GcResult) => void; reject: (error: Error) => void }[] = [];
   readonly jobs = new JobTable({ node: 'a', runId: '00000000', clock: this.clock, log: silentLog });
   stops = 0;
+  availableBytes = 1000;
   checkpoints: () => Promise<void> = async () => undefined;
   private alive = true;
 
@@ -43,6 +44,7 @@ class ScheduledNode {
 
   private request(method: string): Promise<unknown> {
     if (method === 'collection') return Promise.resolve({ phase: 'marking', volumesRead: 2, volumes: 5 });
+    if (method === 'storeStatus') return Promise.resolve({ usedBytes: 1000, availableBytes: this.availableBytes });
     if (method === 'stopCollecting') {
       this.stops++;
       return Promise.resolve(null);
