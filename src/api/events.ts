@@ -29,6 +29,7 @@ export const EVENT_TYPES = [
   'node.failed',
   'node.returned',
   'node.removed',
+  'node.placed',
   'cluster.leader',
   'cluster.upgraded',
   'cluster.recovered',

@@ -57,6 +57,7 @@ export {
   textProblem,
   volumeIdIn,
   volumeNameProblem,
+  zoneProblem,
 } from './names.ts';
 export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';

@@ -66,6 +66,11 @@ export function nodeNameProblem(name: string): Problem | null {
   };
 }
 
+export function zoneProblem(zone: string): Problem | null {
+  if (NODE_NAME.test(zone)) return null;
+  return { text: 'is not allowed', hint: 'a zone is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit' };
+}
+
 /** Validates a size, and that its block indexes fit in 32 bits. With the default block size they always do. */
 export function sizeProblem(sizeBytes: number, blockSizeBytes = MAX_BLOCK_BYTES): Problem | null {
   if (!Number.isFinite(sizeBytes) || sizeBytes <= 0)

@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
-import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem } from '../base/index.ts';
+import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem, zoneProblem } from '../base/index.ts';
 import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
 
@@ -245,6 +245,15 @@ export const nodeFileSchema = z.strictObject({
     .describe("The node's own directory, relative to the directory of this file. All other paths are relative to it"),
   listen: tcpAddress.describe('The address of the control process, for other nodes'),
   dataListen: tcpAddress.describe('The address of the data process, for other nodes'),
+  zone: z
+    .string()
+    .refine((zone) => zoneProblem(zone) === null, { error: ({ input }) => zoneProblem(String(input))?.hint })
+    .optional()
+    .describe("The node's failure domain, such as a rack. The voters are spread evenly over the zones"),
+  voter: z.boolean().default(true).describe('With `false` the node stays a Raft learner, and so never leads'),
+  replaceVoterAfterMs: milliseconds(1_000, 86_400_000)
+    .default(60_000)
+    .describe("How long a voter may be down before a learner replaces it. The leader's value applies"),
   logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('The lowest severity that is logged'),
   store: storeSchema.describe('`file`, `memory` (one node only) or `rados`'),
   nbd: nbdSchema.prefault({}),

@@ -63,7 +63,7 @@ export function decodeToken(text: string): Token {
 }
 
 const peerRequestSchema = z.discriminatedUnion('ask', [
-  /** Queries whether the sender is still a member. */
+  /** Queries whether the sender is still a member, and which nodes vote. */
   z.strictObject({ ask: z.literal('standing'), cluster: z.string() }),
   z.strictObject({
     ask: z.literal('join'),
@@ -81,7 +81,17 @@ const peerRequestSchema = z.discriminatedUnion('ask', [
 export type PeerRequest = z.output<typeof peerRequestSchema>;
 export type JoinRequest = Extract<PeerRequest, { ask: 'join' }>;
 
-const standingSchema = z.object({ removed: z.boolean() });
+const voterSchema = z.object({
+  name: z.string(),
+  peerId: z.string(),
+  controlAddresses: z.array(z.string()).readonly(),
+});
+
+const standingSchema = z.object({
+  removed: z.boolean(),
+  /** The voters in the responder's view. Absent for a non-member, and from nodes of version 0.3. */
+  voters: z.array(voterSchema).optional(),
+});
 
 const joinedSchema = z.object({
   /** All members, including the new one. */

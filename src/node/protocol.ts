@@ -39,7 +39,9 @@ import type { HistoryRequest, HistoryResponse } from './control/events/recorder.
 import { type Attachments, FANOUT_METHODS, type NodeReport } from './control/fanout/methods.ts';
 import { JOB_METHODS } from './control/jobs/methods.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/log-inspection.ts';
+import type { Standing } from './joining.ts';
 import type { StoredPart } from './recovery/registry-backup/reader.ts';
+import type { LeaderRecord } from './recovery/status-records/leader-record.ts';
 import type { StatusRecord } from './recovery/status-records/status-record.ts';
 import type { TaskName, TaskQuery, TaskStatus } from './tasks.ts';
 
@@ -184,6 +186,8 @@ const STORE_METHODS = {
   /** These two access this node's status record. */
   readNote: method<None, StatusRecord | null>(ESSENTIAL),
   writeNote: method<StatusRecord>(ESSENTIAL),
+  readLeader: method<None, LeaderRecord | null>(ESSENTIAL),
+  writeLeader: method<LeaderRecord>(ESSENTIAL),
   /** Returns the cluster's incarnation. */
   incarnation: method<None, number>(ESSENTIAL),
   /** These five access the parts of registry backups. `listCopies` returns the set of each part. */
@@ -286,6 +290,8 @@ export const NODE_METHODS = {
   eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: 4 }),
   /** Returns true if this node is connected to `node`. */
   reaches: method<{ node: string }, boolean>({ ...QUERY, timeoutMs: 1500 }),
+  /** Called by `node` while it has no leader. Also called at level 3, where an older node only cannot help. */
+  findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: 4 }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
   removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000 }),
   collectNow: method<None>(QUERY),

@@ -3,7 +3,7 @@
  * `src/node/control/membership/membership.ts`.
  */
 import { z } from 'zod';
-import type { LivenessEpoch } from '../base/index.ts';
+import { type LivenessEpoch, refuseProblem, zoneProblem } from '../base/index.ts';
 import { command } from './command.ts';
 import { dropStickyHolds } from './holds.ts';
 import { FIRST_LEVEL, supportsLevel, versionOf } from './levels.ts';
@@ -17,6 +17,8 @@ import type { State } from './state.ts';
 const MAX_INVITATIONS = 32;
 /** Maximum number of voters and learners together. The leader replicates the log to each. */
 const MAX_NODES = 64;
+/** The feature level from which node records have `zone` and `voter`. */
+export const PLACEMENT_LEVEL = 4;
 const HEX_256 = /^[0-9a-f]{64}$/;
 const INVITATION_ID = /^[A-Za-z0-9_-]{1,64}$/;
 const NEVER_STARTED = 0 as LivenessEpoch;
@@ -39,10 +41,26 @@ export const membershipCommands = {
       );
     }
     const livenessEpoch = ((known?.livenessEpoch ?? 0) + 1) as LivenessEpoch;
-    const node = state.putNode({ name, peerId, controlAddresses, dataAddresses, livenessEpoch, alive: true, version });
+    const started = { name, peerId, controlAddresses, dataAddresses, livenessEpoch, alive: true, version };
+    const node = state.putNode({ ...known, ...started });
     voidHoldings(state, name);
     return node;
   }),
+
+  /** Records the `zone` and `voter` settings of a node. They outlast its restarts. */
+  placeNode: command(
+    { name: node, zone: z.string().nullable(), voter: z.boolean() },
+    nodeRecord,
+    (state, { name, zone, voter }) => {
+      if (zone !== null) refuseProblem(`zone ${quote(zone)}`, zoneProblem(zone));
+      const known = state.node(name);
+      if (known === undefined) throw refusal('not-found', `there is no node ${quote(name)}`);
+      const { zone: oldZone = null, voter: oldVoter = true, ...rest } = known;
+      if (oldZone === zone && oldVoter === voter) return known;
+      return state.putNode({ ...rest, ...(zone !== null && { zone }), ...(!voter && { voter }) });
+    },
+    PLACEMENT_LEVEL,
+  ),
 
   invite: command({ invitation, nowMs: counter }, invitation, (state, { invitation, nowMs }) => {
     const { id, secretHash, expiresAtMs } = invitation;

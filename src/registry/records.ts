@@ -173,6 +173,10 @@ export const nodeRecord = z.strictObject({
   alive: z.boolean(),
   /** The program's version. */
   version: z.string(),
+  /** The node's failure domain. */
+  zone: z.string().optional(),
+  /** Set if the node must not vote. */
+  voter: z.literal(false).optional(),
 });
 
 export type NodeRecord = Frozen<z.output<typeof nodeRecord>>;

@@ -70,6 +70,7 @@ export const anyCommand = fc.oneof(
     importer: fc.option(shape({ node: text, livenessEpoch: counter.map(life) })),
     createdAt: text,
   }),
+  shape({ type: fc.constant('placeNode'), name: text, zone: fc.option(text), voter: fc.boolean() }),
   shape({ type: fc.constant('finishImport'), id: volume }),
   shape({ type: fc.constant('clone'), snapshotId: volume, name: text, sizeBytes: fc.option(size), createdAt: text }),
   shape({
@@ -272,6 +273,7 @@ const mostlyZero = fc.oneof(
 /** Removal is permanent, so too many removals would leave no node to run commands. */
 const TYPES: [Command['type'], number][] = [
   ['startNode', 4],
+  ['placeNode', 4],
   ['create', 12],
   ['finishImport', 4],
   ['clone', 24],
@@ -381,6 +383,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
         importer: flag ? { node, livenessEpoch } : null,
         labels: flag ? { b: '1', a: '2' } : {},
       });
+    case 'placeNode':
+      return { type, name: node, zone: intent.size === 1 ? null : name, voter: flag };
     case 'finishImport':
       return { type, id: volume };
     case 'cloneForAccount':

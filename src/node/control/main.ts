@@ -58,6 +58,7 @@ import { Admission } from './membership/admission.ts';
 import { InitialLevel } from './membership/initial-level.ts';
 import { Invitations } from './membership/invitations.ts';
 import { LastAddresses } from './membership/last-addresses.ts';
+import { LeaderNotice } from './membership/leader-notice.ts';
 import { MemberOperations } from './membership/member-operations.ts';
 import { Membership } from './membership/membership.ts';
 import { MountCheck } from './membership/mount-check.ts';
@@ -317,7 +318,9 @@ class ControlProcess {
     const shared = { self: config.name, raft, registry, links, clock: systemClock };
     this.membership = new Membership({
       ...shared,
-      clusterId: config.clusterId,
+      config,
+      hasLease: () => this.leases?.valid === true,
+      leaderNotice: new LeaderNotice({ ...shared, hasJoined: config.join !== null, request: this.child.request, log }),
       firstMembers: this.addresses.addTo(
         first.map(({ name, peerId, control }) => ({ name, peerId, controlAddresses: [control] })),
       ),
@@ -465,6 +468,7 @@ class ControlProcess {
     await this.admission.admit(channel);
     this.space.opened(started.store);
     await this.mountCheck?.begin(channel);
+    await this.membership.placement.publishBeforeStart();
     const livenessEpoch = await this.liveness.begin(channel, {
       type: 'startNode',
       name: config.name,
@@ -515,6 +519,7 @@ class ControlProcess {
         audit: ({ limit }) => this.audit.recent(limit),
         saveBackup: () => this.backup.save(),
         reaches: ({ node }) => this.links.isConnected(node),
+        findVoters: ({ node }) => this.membership?.standingOf(node) ?? { removed: false },
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
         collectNow: () => this.gcSchedule.collectNow(),
         releaseGenerations: () => this.objectGateway.releaseGenerations(),

@@ -4,6 +4,7 @@
  */
 import { Socket } from 'node:net';
 import { type Log, Turns } from '../../base/index.ts';
+import type { NodeStore } from '../../blocker/index.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
@@ -22,6 +23,7 @@ import {
   type DataStatistics,
   type StartData,
 } from '../protocol.ts';
+import { readLeaderRecord, writeLeaderRecord } from '../recovery/status-records/leader-record.ts';
 import { type StatusRecordStore, statusRecordStore } from '../recovery/status-records/status-record.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../runtime.ts';
 import { ControlNotices } from './control-notices.ts';
@@ -44,6 +46,7 @@ interface DataProcess extends DataServices {
   readonly meter: IoMeter;
   readonly peers: Peers;
   readonly notices: ControlNotices;
+  readonly nodeStore: NodeStore;
   readonly statusRecord: StatusRecordStore;
   readonly mount: SharedMount;
   readonly net: NetHost;
@@ -67,6 +70,8 @@ const handlers: Handlers<DataMethods> = {
   start,
   readNote: () => data().statusRecord.read(),
   writeNote: (record) => data().statusRecord.write(record),
+  readLeader: () => readLeaderRecord(data().nodeStore),
+  writeLeader: (record) => writeLeaderRecord(data().nodeStore, record),
   incarnation: () => data().statusRecord.incarnation(),
   activate,
   clients: (volume) => data().servers.flatMap((server) => server.clientsOf(volume).map(({ address }) => address)),
@@ -147,7 +152,20 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const notices = new ControlNotices(volumes, services, peers, lease, disconnects, servers);
   const kept = new KeptClients({ front, servers, volumes, disconnects, clock: systemClock, log });
   const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
-  running = { ...services, meter, peers, notices, statusRecord: record, mount, net, log, servers, kept, registered };
+  running = {
+    ...services,
+    meter,
+    peers,
+    notices,
+    nodeStore: store,
+    statusRecord: record,
+    mount,
+    net,
+    log,
+    servers,
+    kept,
+    registered,
+  };
   return { addresses: net.addresses, store: await store.status() };
 }
 

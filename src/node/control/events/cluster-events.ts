@@ -45,6 +45,12 @@ const NODE_EVENTS = {
     const event = nodeEvent('node.started', name, sentence, recordLosses(changes, 'restarted', lostOwners));
     return { ...event, details: { ...event.details, version } };
   },
+  placeNode: ({ command: { name, zone, voter } }) => ({
+    type: 'node.placed',
+    message: `${name} is in ${zone === null ? 'no zone' : `zone ${zone}`}, and ${voter ? 'may' : 'must not'} vote`,
+    nodes: [name],
+    details: { zone, voter },
+  }),
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>
     nodeEvent(
       'node.failed',

@@ -125,9 +125,10 @@ export class Invitations implements NonMemberService {
   }
 
   private standing(peerId: string): Standing {
-    const removed = this.options.registry.removedNodes().find((each) => each.peerId === peerId);
-    // The node must keep running while Raft's configuration still needs its vote.
-    return { removed: removed !== undefined && (this.options.membership()?.hasLeft(removed.name) ?? false) };
+    const { registry, membership } = this.options;
+    const sender = [...registry.nodes(), ...registry.removedNodes()].find((each) => each.peerId === peerId);
+    // Any peer is admitted while an invitation is open, and only members may learn the voters.
+    return (sender && membership()?.standingOf(sender.name)) ?? { removed: false };
   }
 
   private async join(peerId: string, request: JoinRequest): Promise<JoinResponse> {

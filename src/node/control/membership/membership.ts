@@ -1,25 +1,30 @@
 /**
- * Maintains this node's view of the membership. The leader reconciles Raft's configuration with the registry. A node
- * without a leader queries whether it was removed, because members no longer connect to a removed node.
+ * Maintains this node's view of the membership. The leader reconciles Raft's configuration with the registry, and
+ * replaces failed voters. A node without a leader searches for the voters.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../../base/index.ts';
 import type { Configuration, CoreStatus, RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
-import { queryStanding } from '../../joining.ts';
+import type { NodeConfig } from '../../config.ts';
+import type { Standing } from '../../joining.ts';
 import type { ClusterLinks, Member } from '../cluster-links.ts';
+import type { LeaderNotice } from './leader-notice.ts';
+import { MemberHealth } from './member-health.ts';
 import { type MemberView, nextMembers } from './membership-plan.ts';
+import { Placement } from './placement.ts';
+import { VoterSearch } from './voter-search.ts';
 
 const TICK_MS = 500;
 /** The maximum lag behind the commit index at which a learner may become a voter. */
 const MAX_LAG_ENTRIES = 128;
-/** An election usually completes within this time. */
-const LEADERLESS_MS = 2_000;
-const QUERY_INTERVAL_MS = 3_000;
-const QUERY_TIMEOUT_MS = 2_000;
+/** A healthy member receives a committed entry within this many election timeouts. */
+const MAX_LAG_ELECTIONS = 3;
 
 export interface MembershipOptions {
   readonly self: string;
-  readonly clusterId: string;
+  readonly config: Pick<NodeConfig, 'clusterId' | 'zone' | 'voter' | 'replaceVoterAfterMs'> & {
+    readonly raft: Pick<NodeConfig['raft'], 'electionTimeoutMs'>;
+  };
   readonly raft: RaftNode;
   readonly registry: Registry;
   readonly links: ClusterLinks;
@@ -27,6 +32,10 @@ export interface MembershipOptions {
   readonly firstMembers: readonly Member[];
   /** Resolves when no other process can be running as this node. Two such processes would take each other's links. */
   readonly alone: Promise<void>;
+  /** True while this node's lease is valid. That proves contact with the current leader, and a current registry. */
+  readonly hasLease: () => boolean;
+  /** Absent where there is no store. */
+  readonly leaderNotice?: Pick<LeaderNotice, 'read' | 'step'>;
   readonly clock: Clock;
   readonly log: Log;
   /** Called when a member reports that this node was removed. */
@@ -34,17 +43,32 @@ export interface MembershipOptions {
 }
 
 export class Membership {
+  readonly placement: Placement;
   private readonly options: MembershipOptions;
+  private readonly health: MemberHealth;
+  private readonly search: VoterSearch;
   private configuration: Configuration | null = null;
   private timer: Timer | null = null;
   private stepPlanned = false;
   private stopped = false;
   private mayDial = false;
-  private leaderlessSinceMs: number | null = null;
-  private queriedAtMs = 0;
 
   constructor(options: MembershipOptions) {
     this.options = options;
+    const { config, leaderNotice } = options;
+    this.placement = new Placement(options);
+    this.health = new MemberHealth({
+      replaceAfterMs: config.replaceVoterAfterMs,
+      maxLagMs: MAX_LAG_ELECTIONS * config.raft.electionTimeoutMs,
+    });
+    this.search = new VoterSearch({
+      ...options,
+      clusterId: config.clusterId,
+      candidates: () => this.searchOrder(),
+      readLeader: async () => (await leaderNotice?.read()) ?? null,
+      onHints: () => this.stopped || this.refreshLinks(),
+      onRemoved: (reportedBy) => this.stopped || options.onRemoved(reportedBy),
+    });
     this.refreshLinks();
     void options.alone.then(() => {
       this.mayDial = true;
@@ -86,8 +110,26 @@ export class Membership {
     );
   }
 
+  /** Responds to a node that has no leader. A removed node must keep running while Raft still needs its vote. */
+  standingOf(name: string): Standing {
+    if (this.hasLeft(name)) return { removed: true };
+    const voting = votersIn(this.options.raft.coreStatus().configuration);
+    const voters = this.members().filter((member) => voting.has(member.name));
+    return { removed: false, voters };
+  }
+
+  /** Returns the other members, voters first. Each node starts at its own name, which spreads the queries. */
+  private searchOrder(): Member[] {
+    const { self, raft } = this.options;
+    const voting = votersIn(raft.coreStatus().configuration);
+    for (const { name } of this.search.hints()) voting.add(name);
+    const rank = ({ name }: Member) => (voting.has(name) ? 0 : 2) + Number(name < self);
+    const others = this.members().filter(({ name }) => name !== self);
+    return others.sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
+  }
+
   /**
-   * Merges the registry's members with the configured ones. The addresses of both are used: if all nodes have moved,
+   * Merges the registry's members with the configured and the hinted ones. The addresses of both are used: if all nodes have moved,
    * the registry's are stale, and cannot be updated before the nodes have connected. A removed node keeps its links
    * until it has left Raft's configuration, because that change may need its vote.
    */
@@ -101,6 +143,12 @@ export class Membership {
         given?.peerId === peerId ? given.controlAddresses.filter((address) => !controlAddresses.includes(address)) : [];
       members.set(name, { name, peerId, controlAddresses: [...controlAddresses, ...others] });
     }
+    for (const hint of this.search.hints()) {
+      const known = members.get(hint.name) ?? hint;
+      if (known.peerId !== hint.peerId) continue;
+      const controlAddresses = [...new Set([...hint.controlAddresses, ...known.controlAddresses])];
+      members.set(hint.name, { ...hint, controlAddresses });
+    }
     for (const removed of registry.removedNodes()) {
       if (needed.has(removed.name)) members.set(removed.name, removed);
       else members.delete(removed.name);
@@ -111,8 +159,23 @@ export class Membership {
   private schedule(): void {
     this.timer = this.options.clock.setTimer(TICK_MS, () => {
       this.schedule();
+      this.observe();
       this.step();
     });
+  }
+
+  private observe(): void {
+    const { self, raft, links, clock, hasLease, leaderNotice } = this.options;
+    const status = raft.coreStatus();
+    const { leader, configuration } = status;
+    const voting = votersIn(configuration);
+    const linked = voting.has(self) ? namesIn(configuration) : voting;
+    this.health.observe(clock.nowMs(), status, linked, (name) => links.isConnected(name));
+    // A learner has no election timeout, so its `leader` may have lost the leadership long ago.
+    const hasLeader = leader === self || (leader !== null && links.isConnected(leader) && hasLease());
+    if (this.mayDial) this.search.step(hasLeader);
+    if (leader !== null) this.placement.step();
+    leaderNotice?.step(leader === self);
   }
 
   private step(): void {
@@ -122,7 +185,6 @@ export class Membership {
       this.refreshLinks();
     }
     if (status.role === 'leader') this.lead(status);
-    if (this.mayDial) this.checkForRemoval(status);
   }
 
   private lead(status: CoreStatus): void {
@@ -140,47 +202,34 @@ export class Membership {
       const progress = status.progress.get(name);
       const caughtUp = progress?.state === 'replicate' && progress.match + MAX_LAG_ENTRIES >= status.commitIndex;
       // A second `cluster join` may still recreate a node that has never started, so it must not have voted yet.
-      const started = (registry.node(name)?.livenessEpoch ?? 0) > 0;
-      return { name, up: name === self || links.isConnected(name), ready: caughtUp && started };
+      const record = registry.node(name);
+      const started = (record?.livenessEpoch ?? 0) > 0;
+      return {
+        name,
+        zone: record?.zone ?? null,
+        mayVote: record?.voter ?? true,
+        up: name === self || links.isConnected(name),
+        ready: caughtUp && started,
+        health: this.health.of(name),
+      };
     });
     const wanted = nextMembers({ self, members, voters, learners });
     if (wanted === null) return;
     try {
       raft.changeMembers(wanted);
-      log.info({ ...wanted }, 'changing the members of the Raft group');
+      log.info(
+        { voters: wanted.voters, learnerCount: wanted.learners.length },
+        'changing the members of the Raft group',
+      );
     } catch (error) {
       // The leader is too new, or a change is in progress. The next tick retries.
       if (!(error instanceof ArchipelagoError) || !['unavailable', 'in-use'].includes(error.code)) throw error;
     }
   }
+}
 
-  /**
-   * Queries the members if there has been no leader for a while. A learner detects that only by the state of its link.
-   */
-  private checkForRemoval({ leader }: CoreStatus): void {
-    const { self, links, clock } = this.options;
-    const now = clock.nowMs();
-    if (leader !== null && (leader === self || links.isConnected(leader))) {
-      this.leaderlessSinceMs = null;
-      return;
-    }
-    this.leaderlessSinceMs ??= now;
-    if (now - this.leaderlessSinceMs < LEADERLESS_MS || now - this.queriedAtMs < QUERY_INTERVAL_MS) return;
-    this.queriedAtMs = now;
-    for (const member of this.members()) if (member.name !== self) void this.queryMember(member);
-  }
-
-  private async queryMember(member: Member): Promise<void> {
-    const { clusterId, links, onRemoved, log } = this.options;
-    try {
-      const asked = { peerId: member.peerId, addresses: member.controlAddresses, timeoutMs: QUERY_TIMEOUT_MS };
-      const { removed } = await queryStanding((request) => links.requestOnce({ ...asked, body: request }), clusterId);
-      if (removed && !this.stopped) onRemoved(member.name);
-    } catch (error) {
-      // The member is down, or this node is partitioned from it.
-      log.debug({ node: member.name, error: String(error) }, 'cannot query a member');
-    }
-  }
+function votersIn({ voters, outgoing }: Configuration): Set<string> {
+  return new Set([...voters, ...outgoing]);
 }
 
 export function namesIn({ voters, outgoing, learners, learnersNext }: Configuration): Set<string> {

@@ -12,6 +12,9 @@ const bare = (name: string) => name.replace(/[*!?]/g, '');
 function view(members: string, voters: string, learners = ''): MembershipView {
   const listed = names(members).map((name) => ({
     name: bare(name),
+    zone: null,
+    mayVote: true,
+    health: 'undecided' as const,
     up: !name.includes('!'),
     ready: !name.includes('?') && !name.includes('!'),
   }));
@@ -85,6 +88,9 @@ describe('any view', () => {
     name: fc.integer({ min: 1, max: 12 }).map((number) => `n${number}`),
     up: fc.boolean(),
     ready: fc.boolean(),
+    zone: fc.constant(null),
+    mayVote: fc.constant(true),
+    health: fc.constant('undecided' as const),
   });
   const views = fc
     .record({

@@ -56,7 +56,8 @@ class World {
     const first = FIRST.map((each) => ({ name: each, peerId: `peer${each}`, controlAddresses: [] }));
     const membership = new Membership({
       self: name,
-      clusterId: 'c',
+      config: { clusterId: 'c', voter: true, replaceVoterAfterMs: 60_000, raft: { electionTimeoutMs: 1_000 } },
+      hasLease: () => true,
       raft,
       registry,
       links,

@@ -1,0 +1,66 @@
+/** Reads the store's leader record, and on the leader keeps it current. */
+import type { Clock, Log } from '../../../base/index.ts';
+import { PLACEMENT_LEVEL, type Registry } from '../../../registry/index.ts';
+import type { Caller } from '../../../rpc/index.ts';
+import type { DataMethods } from '../../protocol.ts';
+import type { Member } from '../cluster-links.ts';
+
+/** A deposed leader's write may land late, so the record is checked this often. */
+const CHECK_INTERVAL_MS = 60_000;
+const RETRY_MS = 5_000;
+
+export interface LeaderNoticeOptions {
+  readonly self: string;
+  /** False for a founding member. Every node accepts those, so they write no record. */
+  readonly hasJoined: boolean;
+  readonly registry: Registry;
+  /** Calls the data process. */
+  readonly request: Caller<DataMethods>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class LeaderNotice {
+  private readonly options: LeaderNoticeOptions;
+  private nextCheckMs = Number.NEGATIVE_INFINITY;
+  private isChecking = false;
+
+  constructor(options: LeaderNoticeOptions) {
+    this.options = options;
+  }
+
+  /** Resolves to null unless the record is of this incarnation or a later one: a recovery excludes the earlier nodes. */
+  async read(): Promise<Member | null> {
+    const record = await this.options.request('readLeader', {});
+    if (record === null || record.incarnation < this.options.registry.incarnation) return null;
+    return { name: record.name, peerId: record.peerId, controlAddresses: record.controlAddresses };
+  }
+
+  /** Must be called periodically. */
+  step(isLeader: boolean): void {
+    const { hasJoined, registry, clock } = this.options;
+    if (!isLeader) this.nextCheckMs = Number.NEGATIVE_INFINITY;
+    else if (hasJoined && registry.level >= PLACEMENT_LEVEL && !this.isChecking && clock.nowMs() >= this.nextCheckMs)
+      void this.check();
+  }
+
+  private async check(): Promise<void> {
+    const { self, registry, request, clock, log } = this.options;
+    const node = registry.node(self);
+    if (node === null) return;
+    const own = { name: self, peerId: node.peerId, controlAddresses: node.controlAddresses };
+    this.isChecking = true;
+    this.nextCheckMs = clock.nowMs() + CHECK_INTERVAL_MS;
+    try {
+      // A damaged record is overwritten.
+      const stored = await this.read().catch(() => null);
+      if (JSON.stringify(stored) !== JSON.stringify(own))
+        await request('writeLeader', { ...own, incarnation: registry.incarnation });
+    } catch (error) {
+      log.debug({ error: String(error) }, 'cannot write the leader record yet');
+      this.nextCheckMs = clock.nowMs() + RETRY_MS;
+    } finally {
+      this.isChecking = false;
+    }
+  }
+}
