@@ -6,7 +6,12 @@ import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 
 daemonTest('a snapshot reader on a learner is counted at once, also after a leader change', async () => {
-  const cluster = await startCluster({ nodes: 9 });
+  const cluster = await startCluster({ nodes: 7 });
+  for (const name of ['n8', 'n9']) {
+    const { token } = await cluster.json<{ token: string }>('cluster', 'invite');
+    await cluster.json('cluster', 'join', token, '--name', name);
+  }
+  await cluster.up();
   const { nodes, leader } = await eventually('seven voters', async () => {
     const status = await cluster.status();
     return status.nodes.filter(({ role }) => role === 'voter').length === 7 && status;
