@@ -38,7 +38,9 @@ export class SimNode {
       1 + driftPart * (random.chance(clocksAtEnds ? 1 : 0.6) ? (random.chance(0.5) ? 1 : -1) : 2 * random.unit() - 1);
     this.controlHost = new Host(`${name} control`, scheduler, rate, () => undefined);
     this.dataHost = new Host(`${name} data`, scheduler, rate, () => undefined);
-    this.disk = new Disk(this.controlHost, configurationOf(setting.names), random.fork(), diskCounts);
+    const voters = setting.large?.voters ?? setting.names;
+    const learners = setting.names.filter((each) => !voters.includes(each));
+    this.disk = new Disk(this.controlHost, configurationOf(voters, learners), random.fork(), diskCounts);
     this.disk.conditions.writeMs = setting.logDiskMs;
     this.storeConditions = {
       usualMs: setting.storeMs,
@@ -51,6 +53,12 @@ export class SimNode {
 
   get isUp(): boolean {
     return this.control !== null;
+  }
+
+  /** The nodes to which the data process has a link. */
+  private get dataPeers(): string[] {
+    const { names, large } = this.sim.setting;
+    return large ? [] : names.filter((other) => other !== this.name);
   }
 
   start(): void {
@@ -99,8 +107,7 @@ export class SimNode {
     const pipe = makePipe(this.controlHost, dataHost, this.random.fork());
     this.pipe = pipe;
     const links = new Map<string, DataLink>();
-    for (const other of sim.setting.names)
-      if (other !== name) links.set(other, sim.pair(name, other).begin(name, dataHost));
+    for (const other of this.dataPeers) links.set(other, sim.pair(name, other).begin(name, dataHost));
     const store = new TimedStore(sim.disk, this.random.next32(), dataHost, this.storeConditions);
     store.atOnce = this.random.below(3) * 0.2;
     this.data = new DataProcess({
@@ -145,8 +152,7 @@ export class SimNode {
     this.data = null;
     this.dataHost.crash();
     data.store.die();
-    for (const other of this.sim.setting.names)
-      if (other !== this.name) this.sim.pair(this.name, other).died(this.name);
+    for (const other of this.dataPeers) this.sim.pair(this.name, other).died(this.name);
     this.sim.dataDied(data);
   }
 

@@ -22,6 +22,8 @@ export interface GuestSetting {
 
 export interface Setting {
   readonly names: readonly string[];
+  /** For a large cluster: only these nodes vote at first, and there are no links between data processes. */
+  readonly large?: { readonly voters: readonly string[] };
   readonly faultsMs: number;
   readonly networkMs: number;
   readonly logDiskMs: number;

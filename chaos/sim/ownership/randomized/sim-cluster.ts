@@ -28,6 +28,7 @@ export abstract class SimCluster {
   protected events = 0;
   protected readonly diskCounts: DiskCounts = { ...NO_DISK_COUNTS };
   protected problem: unknown = null;
+  private readonly byName: ReadonlyMap<string, SimNode>;
   private readonly pairs = new Map<string, LinkPair>();
 
   constructor(setting: Setting, random: Prng) {
@@ -39,12 +40,13 @@ export abstract class SimCluster {
     this.network.conditions = { ...CALM, delayMs: networkMs };
     const delay = random.fork();
     names.forEach((one, at) => {
-      for (const other of names.slice(at + 1)) {
+      for (const other of setting.large ? [] : names.slice(at + 1)) {
         const pair = new LinkPair([one, other], this.scheduler, random.fork(), () => networkMs * (0.1 + delay.unit()));
         this.pairs.set(`${one} ${other}`, pair);
       }
     });
     this.nodes = names.map((name) => new SimNode(this, name, random.fork(), this.diskCounts));
+    this.byName = new Map(this.nodes.map((node) => [node.name, node]));
   }
 
   /** Called when a data process starts, before it receives any registry state. */
@@ -55,7 +57,7 @@ export abstract class SimCluster {
   abstract dataDied(data: DataProcess): void;
 
   node(name: string): SimNode {
-    return this.nodes.find((node) => node.name === name) as SimNode;
+    return this.byName.get(name) as SimNode;
   }
 
   pair(one: string, other: string): LinkPair {

@@ -1,0 +1,16 @@
+/**
+ * Simulates 300 nodes with 2,700 writers, and counts the leader's frames while all nodes start, a zone dies and voters
+ * die one by one. Arguments: `[NODES [WRITERS [VOTER_DEATHS [SEED]]]]`.
+ */
+import { Cloud, MAX_FRAME_RATE } from '../chaos/sim/cloud/simulation.ts';
+
+export async function run(args: readonly string[]): Promise<void> {
+  const [nodes = 300, writers = 9 * nodes, voterDeaths = 4, seed = 1] = args.map(Number);
+  const row = (name: string, ...cells: string[]) =>
+    console.log(name.padEnd(26) + cells.map((cell) => cell.padStart(15)).join(''));
+  row('phase', 'simulated s', 'running nodes', 'frames/s/node');
+  await new Cloud(seed, { nodes, writers, voterDeaths }).run(({ name, seconds, runningNodes, frameRate }) =>
+    row(name, seconds.toFixed(1), String(runningNodes), frameRate.toFixed(1)),
+  );
+  console.log(`No violation, and no running node lost its lease. The target is ${MAX_FRAME_RATE} frames/s/node.`);
+}
