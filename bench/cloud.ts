@@ -8,9 +8,9 @@ export async function run(args: readonly string[]): Promise<void> {
   const [nodes = 300, writers = 9 * nodes, voterDeaths = 4, seed = 1] = args.map(Number);
   const row = (name: string, ...cells: string[]) =>
     console.log(name.padEnd(26) + cells.map((cell) => cell.padStart(15)).join(''));
-  row('phase', 'simulated s', 'running nodes', 'frames/s/node');
-  await new Cloud(seed, { nodes, writers, voterDeaths }).run(({ name, seconds, runningNodes, frameRate }) =>
-    row(name, seconds.toFixed(1), String(runningNodes), frameRate.toFixed(1)),
+  row('phase', 'simulated s', 'running nodes', 'sent/s/node', 'both ways');
+  await new Cloud(seed, { nodes, writers, voterDeaths }).run(({ name, seconds, runningNodes, sentRate, frameRate }) =>
+    row(name, seconds.toFixed(1), String(runningNodes), sentRate.toFixed(1), frameRate.toFixed(1)),
   );
   console.log(`No violation, and no running node lost its lease. The target is ${MAX_FRAME_RATE} frames/s/node.`);
 }

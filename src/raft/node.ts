@@ -17,6 +17,7 @@ import {
   type SnapshotMeta,
   type Term,
 } from './core/types.ts';
+import { ForwardedProposals } from './forwarded-proposals.ts';
 import { HeldFrames } from './held-frames.ts';
 import { DEFAULTS, type DurablePlace, type RaftOptions, type RaftStatus } from './options.ts';
 import { OutgoingSnapshots } from './outgoing-snapshots.ts';
@@ -64,6 +65,7 @@ export class RaftNode {
   private readonly outgoing: OutgoingSnapshots;
   private readonly notifier: CommitNotifier;
   private readonly batcher = new ProposalBatcher();
+  private readonly forwarded: ForwardedProposals;
   private readonly keepEntries: number;
   private readonly keepBytes: number;
   private state: State = 'running';
@@ -151,6 +153,7 @@ export class RaftNode {
       uniqueNumber: () => this.uniqueNumber(),
       inBackground: (work) => this.inBackground(work),
     });
+    this.forwarded = new ForwardedProposals(clock, (proposals) => this.stepAll(proposals));
     this.notifier = new CommitNotifier(clock, (message) => this.transmit(message.to, { raft: message }));
     const { leader, term, votedFor, configuration, appliedIndex } = this.core.status();
     this.known = { leader, term };
@@ -199,7 +202,8 @@ export class RaftNode {
           'dropped a Raft frame with the wrong sender or recipient',
         );
       } else if ('raft' in decoded) {
-        this.core.step(decoded.raft);
+        if (decoded.raft.type === 'propose' && this.core.hasBatchedLearners) this.forwarded.add(decoded.raft);
+        else this.core.step(decoded.raft);
         this.schedulePump();
       } else if ('chunk' in decoded) {
         this.inBackground(this.receiver.receive(from, decoded.chunk));
@@ -356,6 +360,13 @@ export class RaftNode {
     for (const { from, frame } of frames) this.receive(from, frame);
     this.guard(() => {
       if (frames.length === 0) this.core.campaign();
+      this.schedulePump();
+    });
+  }
+
+  private stepAll(messages: readonly Message[]): void {
+    this.guard(() => {
+      for (const message of messages) this.core.step(message);
       this.schedulePump();
     });
   }
@@ -640,6 +651,7 @@ export class RaftNode {
     this.timer.cancel();
     this.sliceTimer?.cancel();
     this.notifier.close();
+    this.forwarded.close();
     this.proposals.failAll(reason);
     this.barriers.failAll(reason);
   }

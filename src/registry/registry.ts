@@ -104,6 +104,13 @@ export class Registry implements StateMachine {
     return URGENT.has(typeOfCommand(command));
   }
 
+  /** A volume stays paused until the target of its handover has applied the command. */
+  awaitedBy(command: Uint8Array): string | null {
+    if (typeOfCommand(command) !== 'handOver') return null;
+    const decoded = decodeCommand(command);
+    return decoded.type === 'handOver' ? decoded.to : null;
+  }
+
   /**
    * Replaces the state with stored entries, in any order. Throws `corrupt` or `unsupported-version` without changing
    * anything.

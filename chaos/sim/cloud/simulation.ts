@@ -18,7 +18,7 @@ import { Writer } from './writer.ts';
 
 const VOTERS = 7;
 const ZONES = 3;
-/** The limit on the frames that the leader sends and receives, per second and running node, in each phase. */
+/** The target for the leader's frames per second and running node. */
 export const MAX_FRAME_RATE = 20;
 /** VMs boot within this time. */
 const BOOT_MS = 3_000;
@@ -39,6 +39,8 @@ export interface Phase {
   readonly runningNodes: number;
   /** Frames to and from the leader, per second and running node. */
   readonly frameRate: number;
+  /** The part of `frameRate` that the leader sends. */
+  readonly sentRate: number;
 }
 
 export class Cloud extends SimCluster {
@@ -46,7 +48,8 @@ export class Cloud extends SimCluster {
   private readonly writers: readonly Writer[];
   private readonly leases = new LeasesEndFirst();
   private highestIndex = 0;
-  private frames = 0;
+  private sent = 0;
+  private received = 0;
 
   constructor(seed: number, size: CloudSize) {
     const random = new Prng(seed);
@@ -141,17 +144,22 @@ export class Cloud extends SimCluster {
   }
 
   private count(from: string, to: string): void {
-    if ([from, to].some((name) => this.node(name).control?.raft?.status().role === 'leader')) this.frames++;
+    const leads = (name: string) => this.node(name).control?.raft?.status().role === 'leader';
+    if (leads(from)) this.sent++;
+    else if (leads(to)) this.received++;
   }
 
   private async measure(name: string, work: () => Promise<void>): Promise<Phase> {
-    const [startMs, frames] = [this.scheduler.nowMs, this.frames];
+    const startMs = this.scheduler.nowMs;
+    this.sent = 0;
+    this.received = 0;
     await work();
     // A rate needs at least a second.
     await this.pass(Math.max(0, startMs + 1_000 - this.scheduler.nowMs));
     const seconds = (this.scheduler.nowMs - startMs) / 1_000;
     const runningNodes = this.running.length;
-    return { name, seconds, runningNodes, frameRate: (this.frames - frames) / seconds / runningNodes };
+    const rate = (frames: number) => frames / seconds / runningNodes;
+    return { name, seconds, runningNodes, frameRate: rate(this.sent + this.received), sentRate: rate(this.sent) };
   }
 
   private async startNodes(): Promise<void> {
