@@ -25,6 +25,7 @@ const MAIN_JOB = files('e2e/main-job');
 export const SYSTEM_ON_CEPH = files('e2e/rados-*');
 
 const LONG_ONLY = [
+  ...files('chaos/cloud-full'),
   ...files('e2e/soak-*', 'e2e/{containers,older-versions,qemu-migration,sync-delta}', 'chaos/fresh-seeds/*'),
   // They build the Debian package, or boot hosts with systemd.
   ...files('e2e/{debian-package*,host-setup*,journal,kubernetes-pods,operating,systemd}'),
@@ -59,7 +60,7 @@ export const SYSTEM = [
   ),
   // These need no tool, but are too slow for the fast tier.
   ...files(
-    'chaos/{damage,file-client,fleet,ownership-randomized,replay}',
+    'chaos/{cloud,damage,file-client,fleet,ownership-randomized,replay}',
     'gateway/cli/{commands,surroundings,transfer}',
     'gateway/swift/upload-faults',
     'mapper/core/id-set',

@@ -4,6 +4,7 @@
  * and receives are counted.
  */
 import { Prng } from '../../../src/base/index.ts';
+import type { Membership } from '../../../src/node/control/membership/membership.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../checkers/leases-end-first.ts';
@@ -47,6 +48,7 @@ export class Cloud extends SimCluster {
   private readonly size: CloudSize;
   private readonly writers: readonly Writer[];
   private readonly leases = new LeasesEndFirst();
+  private readonly memberships = new Map<string, Membership>();
   private highestIndex = 0;
   private sent = 0;
   private received = 0;
@@ -99,7 +101,13 @@ export class Cloud extends SimCluster {
 
   plantControl(control: ControlProcess): void {
     const isConnected = (peer: string) => this.node(peer).isUp && this.isStanding(control.name, peer);
-    startMembership(control, { zone: this.zoneOf(control.name), isConnected });
+    const findVoters = async (peer: string) => {
+      this.count(control.name, peer);
+      this.count(peer, control.name);
+      return (this.memberships.get(peer) as Membership).standingOf(control.name);
+    };
+    const zone = this.zoneOf(control.name);
+    this.memberships.set(control.name, startMembership(control, { zone, isConnected, findVoters }));
   }
 
   applied({ raft, registry }: ControlProcess): void {
