@@ -22,4 +22,5 @@ export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } f
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { TOKEN_LEVEL, type Token } from './tokens.ts';
 export { ROTATION_LEVEL, S3_LEVEL } from './users.ts';
+export type { IdLookup } from './volume-indexes.ts';
 export { ACCOUNT_LABEL, LINEAGE_LEVEL } from './volumes.ts';

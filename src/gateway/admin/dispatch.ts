@@ -8,6 +8,7 @@ import type { Principal } from '../../api/roles.ts';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { sendEvents, withLastEventId } from './event-stream.ts';
 import type { JobTable } from './job-table.ts';
+import { isLongList, sendLongList } from './long-list.ts';
 import { parseInput, type Route } from './routes.ts';
 
 export class Dispatcher {
@@ -34,18 +35,13 @@ export class Dispatcher {
     if (route.kind === 'events') return sendEvents(result as MessageSource, reply, context.signal, this.log);
     if (route.kind === 'stream') return this.stream(route, result as Stream<unknown>, context, reply);
     if (route.kind === 'job') return this.job(route, result as Job<unknown>, context, reply);
-    reply.status(route.status);
-    return result;
+    return respond(route, result, reply);
   }
 
   /** A job continues when its client disconnects. */
   private async job(route: Route, job: Job<unknown>, context: RequestContext, reply: FastifyReply): Promise<unknown> {
     const id = this.track(route, job, context);
-    if (!prefersAsync(reply.request.headers['prefer'])) {
-      const result = await job.result;
-      reply.status(route.status);
-      return result;
-    }
+    if (!prefersAsync(reply.request.headers['prefer'])) return respond(route, await job.result, reply);
     job.result.catch((err: unknown) => {
       if (ArchipelagoError.from(err, 'job').code === 'internal') this.logFailure(err, id, context);
     });
@@ -81,6 +77,11 @@ export class Dispatcher {
   private logFailure(err: unknown, id: string, { requestId }: RequestContext): void {
     this.log.error({ err, job: id, requestId }, 'a job failed');
   }
+}
+
+function respond(route: Route, result: unknown, reply: FastifyReply): unknown {
+  reply.status(route.status);
+  return isLongList(result) ? sendLongList(result, reply) : result;
 }
 
 /** Returns true if a `Prefer` header, as RFC 7240 defines it, contains `respond-async`. */

@@ -24,6 +24,7 @@ import {
   volumeTable,
 } from './views.ts';
 import { checkedName } from './volume-names.ts';
+import { listInPages } from './volume-pages.ts';
 
 /** Timeout of the optional lookup for similar names. */
 const LOOKALIKE_TIMEOUT_MS = 1_000;
@@ -155,11 +156,13 @@ function createdVerb({ ifMissing }: { ifMissing?: true }): string {
 
 /** Warns about a new name that differs from an existing one in its bytes, but looks the same. */
 async function warnOfLookalike(name: string, client: AdminClient): Promise<void> {
-  const volumes = await client.request('listVolumes', {}, { timeoutMs: LOOKALIKE_TIMEOUT_MS }).catch((error) => {
-    // The volume already exists: an optional warning must not fail or delay the command.
-    if (error instanceof ArchipelagoError) return [];
-    throw error;
-  });
+  const volumes = await client
+    .request('listVolumes', { query: { fields: 'name,kind' } }, { timeoutMs: LOOKALIKE_TIMEOUT_MS })
+    .catch((error) => {
+      // The volume already exists: an optional warning must not fail or delay the command.
+      if (error instanceof ArchipelagoError) return [];
+      throw error;
+    });
   const like = volumes.find((volume) => volume.name !== name && appearance(volume.name) === appearance(name));
   if (like !== undefined)
     printDiagnostic(
@@ -199,7 +202,7 @@ function addListCommand(volume: Command, session: CliSession): void {
       const image = options.image?.replace(/^object:/, '');
       const limit = options.limit === undefined ? undefined : Number(options.limit);
       const query = { search, kind, owner, account, state, label, origin, image, limit, after };
-      const volumes = await api('listVolumes', { query });
+      const volumes = limit === undefined ? await listInPages(api, query) : await api('listVolumes', { query });
       const isPart = Object.values(query).some((value) => value !== undefined);
       return { json: volumes, text: volumeTable(volumes, isPart) };
     },

@@ -3,11 +3,12 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { ArchipelagoError, Clock, Log } from '../../base/index.ts';
 import type { RequestBudgets } from '../../objects/index.ts';
-import { ACCOUNT_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { type Registry, refuseDoubtful } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../objects/methods.ts';
 import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../runtime.ts';
+import { isSnapshotOf, snapshotPage, snapshotTotals } from './account-snapshots.ts';
 import type { GatewaySocket } from './gateway-socket.ts';
 import { Supervisor } from './supervisor.ts';
 
@@ -96,13 +97,11 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     level: () => this.options.registry.level,
     hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
     tokenSecret: async () => (await this.current()).tokenSecret,
-    snapshots: async ({ account }) => {
-      const records = [...(await this.current()).volumes()].filter((record) => isFileOf(record, account));
-      return records.map(({ id, name, sizeBytes, createdAt }) => ({ id, name, sizeBytes, createdAt }));
-    },
+    snapshots: async ({ account, after }) => snapshotPage(await this.current(), account, after),
+    snapshotTotals: async ({ account }) => snapshotTotals(await this.current(), account),
     snapshot: async ({ account, name }) => {
       const record = (await this.current()).byName(name);
-      if (record === null || !isFileOf(record, account)) return null;
+      if (record === null || !isSnapshotOf(record, account)) return null;
       refuseDoubtful(record);
       return record;
     },
@@ -112,8 +111,4 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     await this.options.barrier();
     return this.options.registry;
   }
-}
-
-function isFileOf({ kind, labels }: VolumeRecord, account: string | null): boolean {
-  return kind === 'snapshot' && (account === null || labels[ACCOUNT_LABEL] === account);
 }

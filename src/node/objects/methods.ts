@@ -1,7 +1,7 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 
 import type { OperationStatistics } from '../../gateway/object-http/monitor.ts';
-import type { DiskMap, DiskQuery, RequestGrant } from '../../objects/index.ts';
+import type { DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -10,6 +10,9 @@ import type { TaskName, TaskQuery, TaskStatus } from '../tasks.ts';
 
 /** A snapshot in a listing. */
 export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt'>;
+export type SnapshotTotals = Omit<ListedContainer, 'name'>;
+/** A shorter page is the last one. */
+export const SNAPSHOTS_PER_PAGE = 4000;
 
 /** The control process's own timeout for a quorum ends these calls. */
 const LOOKUP = { timeoutMs: Number.POSITIVE_INFINITY, idempotent: true };
@@ -29,8 +32,9 @@ export const GATEWAY_CONTROL = {
     hasUsers: method<{ account: string }, boolean>(LOOKUP),
     /** Returns null while the cluster has no user. */
     tokenSecret: method<None, string | null>(LOOKUP),
-    /** Lists the snapshots of an account or, with null, of the cluster. */
-    snapshots: method<{ account: string | null }, SnapshotRow[]>(LOOKUP),
+    /** Lists the snapshots of an account or, with null, of the cluster: one page, after the name `after`. */
+    snapshots: method<{ account: string | null; after: string }, SnapshotRow[]>(LOOKUP),
+    snapshotTotals: method<{ account: string | null }, SnapshotTotals>(LOOKUP),
     /** Returns null if the snapshot does not exist or belongs to another account. */
     snapshot: method<{ account: string | null; name: string }, VolumeRecord | null>(LOOKUP),
   },

@@ -9,7 +9,7 @@ import type { Identity, StoredObject, VirtualContainers } from '../../objects/in
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
-import type { GatewayControlMethods, SnapshotRow } from './methods.ts';
+import { type GatewayControlMethods, SNAPSHOTS_PER_PAGE, type SnapshotRow } from './methods.ts';
 
 const CONTAINER = 'snapshots';
 const CONTENT_TYPE = 'application/octet-stream';
@@ -33,10 +33,8 @@ export class SnapshotObjects implements VirtualContainers {
   }
 
   async containers(account: string, reader: Identity): Promise<ListedContainer[]> {
-    const objects = await this.snapshots(account, reader);
-    const bytes = objects.reduce((sum, object) => sum + object.bytes, 0);
-    const modifiedAtMs = objects.reduce((last, object) => Math.max(last, object.modifiedAtMs), 0);
-    return [{ name: CONTAINER, objects: objects.length, bytes, modifiedAtMs }];
+    const totals = await this.options.call('snapshotTotals', { account: visibleAccount(account, reader) });
+    return [{ name: CONTAINER, ...totals }];
   }
 
   async objects(account: string, container: string, reader: Identity): Promise<ListedObject[] | null> {
@@ -57,7 +55,13 @@ export class SnapshotObjects implements VirtualContainers {
   }
 
   private async snapshots(account: string, reader: Identity): Promise<ListedObject[]> {
-    const rows = await this.options.call('snapshots', { account: visibleAccount(account, reader) });
+    const rows: SnapshotRow[] = [];
+    for (let isComplete = false; !isComplete; ) {
+      const after = rows.at(-1)?.name ?? '';
+      const page = await this.options.call('snapshots', { account: visibleAccount(account, reader), after });
+      rows.push(...page);
+      isComplete = page.length < SNAPSHOTS_PER_PAGE;
+    }
     return rows.map(objectOf).sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
   }
 }

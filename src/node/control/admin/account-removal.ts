@@ -19,7 +19,7 @@ import {
   REMOVED_AT_ONCE,
   REVOCATION_MS,
 } from '../../../objects/index.ts';
-import { ACCOUNT_LABEL, type VolumeRecord } from '../../../registry/index.ts';
+import { ACCOUNT_LABEL, type IdLookup } from '../../../registry/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
 import { refuseLocked } from './account-locks.ts';
 import { AccountShares } from './account-shares.ts';
@@ -66,7 +66,7 @@ export class AccountRemoval {
     }
     if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
     if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
-    const remains = describeRemains(record, this.volumesOf(account).length);
+    const remains = describeRemains(record, this.byAccount.count(account));
     if (remains === '') return record === null ? undefined : this.endTenancy(account);
     const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
     throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
@@ -136,10 +136,10 @@ export class AccountRemoval {
   private async unlabelVolumes(account: string): Promise<number> {
     let count = 0;
     // A snapshot that is taken meanwhile inherits the label.
-    for (let volumes = this.volumesOf(account); volumes.length > 0; volumes = this.volumesOf(account)) {
-      for (const { id } of volumes)
+    for (let ids = this.byAccount.ids(account); ids.length > 0; ids = this.byAccount.ids(account)) {
+      for (const id of ids)
         await ignoreMissing(this.cluster.propose({ type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }));
-      count += volumes.length;
+      count += ids.length;
       await this.cluster.barrier();
     }
     return count;
@@ -234,8 +234,8 @@ export class AccountRemoval {
     return this.cluster.registry.users().flatMap((user) => (user.account === account ? user.name : []));
   }
 
-  private volumesOf(account: string): VolumeRecord[] {
-    return [...this.cluster.registry.volumes()].filter(({ labels }) => labels[ACCOUNT_LABEL] === account);
+  private get byAccount(): IdLookup<string> {
+    return this.cluster.registry.indexes.byLabel(ACCOUNT_LABEL);
   }
 }
 

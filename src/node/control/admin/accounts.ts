@@ -52,7 +52,7 @@ export function accountHandlers(cluster: ClusterAccess, { config, files }: Accou
 }
 
 export interface AccountListOptions {
-  readonly registry: Pick<Registry, 'level' | 'table' | 'users' | 'volumes'>;
+  readonly registry: Pick<Registry, 'level' | 'table' | 'users' | 'indexes'>;
   readonly files: IndexCaller;
   readonly clock: Clock;
 }
@@ -84,8 +84,10 @@ export class AccountList {
 
   private registryCounts(): { users: Map<string, number>; volumes: Map<string, number> } {
     const { registry } = this.options;
-    const volumeAccounts = [...registry.volumes()].flatMap(({ labels }) => labels[ACCOUNT_LABEL] || []);
-    return { users: countByName(registry.users().map(({ account }) => account)), volumes: countByName(volumeAccounts) };
+    const byAccount = registry.indexes.byLabel(ACCOUNT_LABEL);
+    const volumes = new Map(Array.from(byAccount.keys(), (account) => [account, byAccount.count(account)]));
+    volumes.delete('');
+    return { users: countByName(registry.users().map(({ account }) => account)), volumes };
   }
 
   private async usageWithin(timeoutMs: number): Promise<Map<string, Usage> | null> {

@@ -4,7 +4,7 @@ import type { ClusterView, NodeView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/job.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { isHidden, LATEST_LEVEL, type Registry } from '../../../registry/index.ts';
+import { LATEST_LEVEL } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import { runTask } from '../../tasks.ts';
@@ -59,7 +59,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
   // Looked up first, because a member may leave while the requests are in flight.
   const members = cluster.members().map((name) => links.member(name));
   const { statuses, reported } = await gatherStatuses(cluster, voters);
-  const counts = countVolumes(registry);
+  const { volumes, snapshots } = registry.indexes.totals();
   const nodes = members.map(({ name, peerId }): NodeView => {
     const status = statuses.has(name) ? statuses.get(name)! : (reported.get(name) ?? null);
     return {
@@ -68,7 +68,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
       role: voters.includes(name) ? 'voter' : 'learner',
       up: status !== null,
       lease: status?.lease ?? false,
-      volumes: counts.byNode.get(name) ?? 0,
+      volumes: registry.volumeCountOf(name),
       version: status?.version ?? registry.node(name)?.version ?? '',
       pids: { control: status?.control ?? null, data: status?.data ?? [] },
       ...(status?.clients && { clients: status.clients }),
@@ -84,23 +84,12 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     nodes,
     level: registry.level,
     latestLevel: LATEST_LEVEL,
-    volumes: counts.total,
+    volumes: volumes + snapshots,
     store: {
       ...(statuses.get(cluster.node)?.store ?? unknownStore),
       ...(copyBehindMs !== undefined && { copyBehindMs }),
     },
   };
-}
-
-/** One pass without lookups, because event streams read the status each second. A node's count includes its imports. */
-function countVolumes(registry: Registry): { total: number; byNode: Map<string, number> } {
-  const counts = { total: 0, byNode: new Map<string, number>() };
-  for (const { name, kind, owner, importer } of registry.sortedRecords()) {
-    if (importer === null && !isHidden(name)) counts.total++;
-    const node = importer ?? owner?.node;
-    if (kind === 'volume' && node !== undefined) counts.byNode.set(node, (counts.byNode.get(node) ?? 0) + 1);
-  }
-  return counts;
 }
 
 /**

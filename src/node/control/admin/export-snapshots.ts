@@ -57,9 +57,9 @@ export class ExportSnapshots {
   /** Removes the snapshots that exports left behind before this start of the node. Needs a quorum. */
   async removeLeftovers(): Promise<void> {
     const { registry, node } = this.cluster;
-    const leftovers = [...registry.volumes()].filter(
-      ({ kind, name, labels }) => kind === 'snapshot' && labels[LABEL] === node && !this.active.has(name),
-    );
+    const leftovers = registry
+      .byIds(registry.indexes.byLabel(LABEL).ids(node))
+      .filter(({ kind, name }) => kind === 'snapshot' && !this.active.has(name));
     for (const snapshot of leftovers) await this.remove(snapshot);
   }
 

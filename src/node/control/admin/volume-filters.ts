@@ -1,10 +1,21 @@
 /** The filters that listing and counting volumes share. */
 import type { VolumeState } from '../../../api/admin.ts';
 import type { Input } from '../../../api/handlers.ts';
-import { ArchipelagoError, volumeIdIn } from '../../../base/index.ts';
-import { ACCOUNT_LABEL, doubtOf, isHidden, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import { ArchipelagoError, type VolumeId, volumeIdIn } from '../../../base/index.ts';
+import {
+  ACCOUNT_LABEL,
+  doubtOf,
+  type IdLookup,
+  isHidden,
+  type Registry,
+  type VolumeRecord,
+} from '../../../registry/index.ts';
 
 type Predicate = (record: VolumeRecord) => boolean;
+type Query = Input<'countVolumes'>['query'];
+
+/** A group of this many records takes too long to sort at once. Its members are found by a scan in slices. */
+const MAX_SORTED = 4096;
 
 const IS_IN_STATE: Record<VolumeState, Predicate> = {
   owned: ({ owner }) => owner !== null,
@@ -25,7 +36,7 @@ export function isListed({ name, importer }: VolumeRecord): boolean {
 }
 
 /** Returns a test for all filters of the query. Throws `not-found` for an unknown origin. */
-export function volumeFilter(registry: Registry, query: Input<'countVolumes'>['query']): Predicate {
+export function volumeFilter(registry: Registry, query: Query): Predicate {
   const { label, origin, search, kind, owner, account, state, image } = query;
   const tests = [isListed];
   if (kind !== undefined) tests.push((record) => record.kind === kind);
@@ -39,6 +50,34 @@ export function volumeFilter(registry: Registry, query: Input<'countVolumes'>['q
   return (record) => tests.every((test) => test(record));
 }
 
+/**
+ * Returns records in name order, as of this call, among which are all matches of the query after the name `after`. They
+ * come from the most selective index that applies.
+ */
+export function candidatesOf(registry: Registry, query: Query, after = ''): readonly VolumeRecord[] {
+  const { label, origin, owner, account } = query;
+  const { indexes } = registry;
+  let best: VolumeId[] | null = null;
+  const consider = <Key>(index: IdLookup<Key>, key: Key | null | undefined) => {
+    if (key != null && index.count(key) < (best?.length ?? MAX_SORTED)) best = index.ids(key);
+  };
+  consider(indexes.byNode, owner);
+  consider(indexes.byLabel(ACCOUNT_LABEL), account);
+  if (origin !== undefined) consider(indexes.byOrigin, registry.idOf(origin));
+  if (label !== undefined) {
+    const [key, value] = splitLabel(label);
+    consider(indexes.byLabel(key), value);
+  }
+  if (best === null) return registry.sortedRecords(after);
+  const records = registry.byIds(best).filter(({ name }) => name > after);
+  return records.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function splitLabel(label: string): [string, string | undefined] {
+  const [key = '', value] = label.split(/=(.*)/s);
+  return [key, value];
+}
+
 function hasOrigin(registry: Registry, origin: string): Predicate {
   const id = registry.idOf(origin);
   if (id !== null) return ({ originId }) => originId === id;
@@ -47,7 +86,7 @@ function hasOrigin(registry: Registry, origin: string): Predicate {
 }
 
 function hasLabel(label: string): Predicate {
-  const [key = '', value] = label.split(/=(.*)/s);
+  const [key, value] = splitLabel(label);
   return ({ labels }) => labels[key] === value;
 }
 

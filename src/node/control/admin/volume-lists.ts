@@ -4,7 +4,7 @@ import type { Input } from '../../../api/handlers.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { visitInSlices } from './slices.ts';
-import { statesOf, volumeFilter } from './volume-filters.ts';
+import { candidatesOf, statesOf, volumeFilter } from './volume-filters.ts';
 import { requestStats } from './volume-stats.ts';
 import { type GatheredStats, gatherStats, UNKNOWN, volumeView } from './volume-views.ts';
 
@@ -18,19 +18,20 @@ export async function listVolumes(cluster: ClusterAccess, query: Input<'listVolu
   const matches = volumeFilter(registry, query);
   const page: VolumeRecord[] = [];
   let toSkip = query.offset ?? 0;
-  await visitInSlices(registry.sortedRecords(query.after), (record) => {
+  await visitInSlices(candidatesOf(registry, query, query.after), (record) => {
     if (matches(record) && toSkip-- <= 0) page.push(record);
     return page.length !== query.limit;
   });
   const fields = query.fields?.split(',') as (keyof VolumeRow)[] | undefined;
   const needsStore = fields?.includes('allocatedBytes') ?? true;
   const stats = needsStore || fields?.includes('clients') ? await gather(cluster, page, needsStore) : undefined;
-  return page.map((record) => {
+  const views: VolumeView[] = [];
+  await visitInSlices(page, (record) => {
     const view = volumeView(registry, record, stats);
-    if (fields === undefined) return view;
-    const values = fields.map((field) => [field, field === 'states' ? statesOf(record) : view[field]]);
-    return Object.fromEntries(values);
+    const values = fields?.map((field) => [field, field === 'states' ? statesOf(record) : view[field]]);
+    views.push(values === undefined ? view : Object.fromEntries(values));
   });
+  return views;
 }
 
 export async function countVolumes(
@@ -40,7 +41,7 @@ export async function countVolumes(
   await cluster.barrier();
   const matches = volumeFilter(cluster.registry, query);
   let total = 0;
-  await visitInSlices(cluster.registry.sortedRecords(), (record) => {
+  await visitInSlices(candidatesOf(cluster.registry, query), (record) => {
     if (matches(record)) total++;
   });
   return { total };

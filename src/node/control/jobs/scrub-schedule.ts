@@ -4,8 +4,22 @@
  */
 import { type Job, type JobControl, startJob } from '../../../api/job.ts';
 import type { VolumeId } from '../../../base/index.ts';
-import { ArchipelagoError, abbreviate, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
-import { type Registry, type RegistryChange, SCRUB_LEVEL, type ScrubProgress } from '../../../registry/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type Clock,
+  type Log,
+  nextTurn,
+  pause,
+  type Timer,
+} from '../../../base/index.ts';
+import {
+  isHidden,
+  type Registry,
+  type RegistryChange,
+  SCRUB_LEVEL,
+  type ScrubProgress,
+} from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { GcScheduleOptions } from './gc-options.ts';
 import { runScrubProcess } from './scrub-child.ts';
@@ -176,8 +190,13 @@ export class ScrubSchedule {
 
   private async volumes(from: VolumeId) {
     await this.options.barrier();
-    const records = [...this.options.registry.volumes()].filter(({ id }) => id >= from);
-    return records.sort((a, b) => a.id - b.id).slice(0, VOLUMES_AT_ONCE);
+    // An empty result ends the scrub's stage, so a batch of hidden records is skipped.
+    for (let after = (from - 1) as VolumeId; ; await nextTurn()) {
+      const batch = this.options.registry.recordsById(after, VOLUMES_AT_ONCE);
+      const visible = batch.filter(({ name }) => !isHidden(name));
+      if (visible.length > 0 || batch.length === 0) return visible;
+      after = batch.at(-1)!.id;
+    }
   }
 
   private now(): string {

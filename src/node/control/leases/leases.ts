@@ -140,7 +140,8 @@ export class NodeLeases {
 
   private reloadRevoked(): void {
     this.revoked.clear();
-    for (const volume of this.options.registry.volumes()) this.trackVolume(volume);
+    const { registry } = this.options;
+    for (const volume of registry.byIds(registry.indexes.byTrait.ids('revoked'))) this.trackVolume(volume);
   }
 
   // ---- as a node ----

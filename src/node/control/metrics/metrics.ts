@@ -6,12 +6,11 @@ import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client'
 import type { AccountView } from '../../../api/admin.ts';
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { isHidden, type Registry } from '../../../registry/index.ts';
+import type { Registry } from '../../../registry/index.ts';
 import { FAILURES, IO_NAMES, type SeriesReport } from '../../../volume/index.ts';
 import type { GatewayStatistics } from '../../objects/methods.ts';
 import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
-import { visitInSlices } from '../admin/slices.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { GcSchedule } from '../jobs/gc-schedule.ts';
 import type { NodeLiveness } from '../leases/liveness.ts';
@@ -34,7 +33,10 @@ export interface MetricSources {
   readonly version: string;
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<Registry, 'byId' | 'collection' | 'removals' | 'nodes' | 'scrub' | 'sortedRecords' | 'table'>;
+  readonly registry: Pick<
+    Registry,
+    'byId' | 'collection' | 'removals' | 'nodes' | 'scrub' | 'byIds' | 'indexes' | 'table'
+  >;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
@@ -82,14 +84,13 @@ export class NodeMetrics {
 
   /** Returns the `archipelago_*` metrics. */
   async collect(): Promise<MetricFamily[]> {
-    const [remote, gateway, { unclean, lostWrites }] = await Promise.all([
+    const [remote, gateway] = await Promise.all([
       this.fetchRemote(),
       objectGatewayMetrics(this.sources.gatewayStatistics()),
-      this.scanVolumes(),
     ]);
     const { data } = remote;
     return [
-      ...this.ofNode(remote, unclean),
+      ...this.ofNode(remote, this.sources.registry.indexes.byTrait.count('unclean')),
       ...this.ofRaft(),
       ...this.ofLinks(remote),
       ...(data === null ? [] : [...ofIo(data), ...volumeMetrics(data.series, this.sources.registry)]),
@@ -97,7 +98,7 @@ export class NodeMetrics {
       gauge(
         'lost_writes_timestamp_seconds',
         'When a write-back error of the store was last detected for a volume.',
-        lostWrites,
+        this.lostWrites(),
       ),
       ...gateway,
       ...ofAccounts(remote.accounts),
@@ -209,15 +210,12 @@ export class NodeMetrics {
     ];
   }
 
-  private async scanVolumes(): Promise<{ unclean: number; lostWrites: Sample[] }> {
-    const found = { unclean: 0, lostWrites: [] as Sample[] };
-    await visitInSlices(this.sources.registry.sortedRecords(), ({ name, owner, clean, lostWrites }) => {
-      if (isHidden(name)) return;
-      if (owner === null && !clean) found.unclean++;
-      if (lostWrites)
-        found.lostWrites.push({ value: Date.parse(lostWrites.noticedAt) / 1000, labels: { volume: name } });
-    });
-    return found;
+  private lostWrites(): Sample[] {
+    const { registry } = this.sources;
+    return registry.byIds(registry.indexes.byTrait.ids('lostWrites')).map(({ name, lostWrites }) => ({
+      value: Date.parse(lostWrites!.noticedAt) / 1000,
+      labels: { volume: name },
+    }));
   }
 
   private gcMetrics(): MetricFamily[] {

@@ -19,8 +19,10 @@ export async function backupOf({ clusterId, registry, raft, clock }: BackupOptio
   const savedAt = new Date(clock.wallMs()).toISOString();
   const origin = { clusterId, incarnation: registry.incarnation, index, term, savedAt };
   const entries = registry.entries();
-  const records = [...registry.volumes()];
-  const volumes = records.filter(({ kind }) => kind === 'volume').length;
-  const view = { ...origin, level: registry.level, volumes, snapshots: records.length - volumes };
+  const { volumes, snapshots } = registry.indexes.totals();
+  const imports = registry
+    .nodes()
+    .flatMap(({ name }) => registry.volumesOf(name).filter(({ importer }) => importer !== null));
+  const view = { ...origin, level: registry.level, volumes: volumes + imports.length, snapshots };
   return { ...view, content: (await packBackup(origin, entries)).toString('base64') };
 }
