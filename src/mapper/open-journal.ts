@@ -401,7 +401,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     this.older.forget(segment);
   }
 
-  private fail(error: ArchipelagoError): void {
+  fail(error: ArchipelagoError): void {
     if (this.failure) return;
     this.failure = error;
     this.options.log.error(

@@ -5,7 +5,7 @@
  * change objects. It cools in the opposite order: the owner stops using it with no change in flight, and then appends
  * the record. The log therefore shows a region as hot for as long as a change in it can reach the store.
  */
-import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, type Timer } from '../../base/index.ts';
 import { eachRange, type OpenMap } from '../../mapper/index.ts';
 import { VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
@@ -16,6 +16,10 @@ export const REGION_BLOCKS = 64;
 export const COOLING_INTERVAL_MS = 10_000;
 /** A region cools after this many whole intervals without a change. */
 export const IDLE_INTERVALS = 2;
+/** An unreadable log counts as sealed, so one failed read must not end the ownership. */
+const SEAL_CHECKS = 3;
+/** How long a change waits for the next owner once the log is sealed. A drain that waits for it delays that owner. */
+const SEALED_WAIT_MS = 5000;
 
 interface Region {
   /** The pending mark; null once the region is hot. */
@@ -61,6 +65,7 @@ export class HotSet {
   private timer: Timer | null = null;
   /** The block of the last change, which identifies a sequential writer. */
   private lastIndex = -1;
+  private readonly ownership = new AbortController();
 
   constructor(options: HotSetOptions) {
     this.options = options;
@@ -91,14 +96,14 @@ export class HotSet {
   /**
    * Resolves when the block's objects may be changed. The caller must have locked the block. Marks that start together
    * share an append.
-   * @param waitsForLease false if the end of the ownership could not interrupt the wait.
+   * @param mayWait false if the end of the ownership could not interrupt a wait.
    */
-  mark(index: number, waitsForLease = true): Promise<void> {
+  mark(index: number, mayWait = true): Promise<void> {
     const number = Math.floor(index / REGION_BLOCKS);
     let region = this.regions.get(number);
     if (region === undefined) {
       region = this.add(number);
-      if (!this.options.map.isWhollyHot) region.marking = this.markRegion(number, region, waitsForLease);
+      if (!this.options.map.isWhollyHot) region.marking = this.markRegion(number, region, mayWait);
     }
     region.usedIn = this.interval;
     return region.marking ?? Promise.resolve();
@@ -111,12 +116,12 @@ export class HotSet {
     return region;
   }
 
-  private async markRegion(number: number, region: Region, waitsForLease: boolean): Promise<void> {
+  private async markRegion(number: number, region: Region, mayWait: boolean): Promise<void> {
     const { responses } = this.options;
     responses.inFlight++;
     try {
       await this.append(number);
-      await this.confirmOwnership(waitsForLease);
+      await this.confirmOwnership(mayWait);
       region.marking = null;
     } catch (error) {
       this.regions.delete(number);
@@ -139,15 +144,28 @@ export class HotSet {
     }
   }
 
-  /** Resolves if every successor will read the records that were appended before the call. */
-  private async confirmOwnership(waitsForLease: boolean): Promise<void> {
-    const { lease, responses } = this.options;
-    if (!waitsForLease && !lease.valid)
+  /**
+   * Resolves if every successor will read the records that were appended before the call. The seal proves that even if
+   * this host's clock has stopped. The check of a response comes first, because it waits while the outcome is open.
+   */
+  private async confirmOwnership(mayWait: boolean): Promise<void> {
+    const { lease, responses, map, clock } = this.options;
+    if (!mayWait && !lease.valid)
       throw new ArchipelagoError('unavailable', 'this node has no lease', { hint: 'see `archipelago cluster status`' });
     const confirmation = new Confirmation();
     responses.inFlight++;
     responses.respond(confirmation, null);
     await confirmation.outcome.promise;
+    for (let check = 0; check < SEAL_CHECKS; check++) if (await map.store.isUnsealed()) return;
+    if (responses.revoked) throw ownershipEnded();
+    // Only a takeover yields an unsealed log. The change is resent if the ownership ends in time.
+    const sealed = new ArchipelagoError('io-error', `the log of volume ${map.store.volume} is sealed or unreadable`, {
+      hint: 'the volume is taken over; if that fails, check the store',
+    });
+    map.stop(sealed);
+    responses.onFailed?.();
+    if (mayWait && clock !== null) await pause(clock, SEALED_WAIT_MS, this.ownership.signal);
+    throw map.failed ?? sealed;
   }
 
   /** Must be called when admission resumes, and when the feature level rises. */
@@ -160,6 +178,7 @@ export class HotSet {
 
   /** Called when the ownership has ended. */
   end(): void {
+    this.ownership.abort();
     this.timer?.cancel();
     this.timer = null;
   }

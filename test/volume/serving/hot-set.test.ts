@@ -71,6 +71,18 @@ test('an owner that cannot confirm its ownership changes nothing in a cold regio
   ]);
 });
 
+test('an owner with a lease but a sealed log changes nothing, gives the volume up and returns the change', async () => {
+  const volume = await coldVolume();
+  const [onFailed, takeBack] = [vi.fn(), vi.fn()];
+  volume.served.onFailed = onFailed;
+  await volume.store.sealLog(volume.served.map.store.volume, 2 as Epoch);
+  const io = volume.submit(A);
+  await nextTurn();
+  expect([onFailed.mock.calls.length, volume.served.admits]).toEqual([1, false]);
+  await volume.served.revoke(takeBack);
+  expect([volume.counts.get('write'), io.result, takeBack.mock.calls]).toEqual([undefined, undefined, [[io]]]);
+});
+
 test('a region with a change in flight does not cool', async () => {
   const volume = await coldVolume();
   await volume.write([A, B]);
