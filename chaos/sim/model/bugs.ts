@@ -3,6 +3,7 @@ import type { Epoch } from '../../../src/base/index.ts';
 import { Marking } from '../../../src/mapper/gc/marking.ts';
 import { OpenMap } from '../../../src/mapper/index.ts';
 import { AccountRemoval } from '../../../src/node/control/admin/account-removal.ts';
+import { ScopeMembers } from '../../../src/node/index/scope-members.ts';
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
 import { findBackups, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
@@ -49,6 +50,18 @@ const node = Node.prototype;
 const objects = ObjectService.prototype;
 
 const GC_BUGS: readonly ModelBug[] = [
+  {
+    name: 'scope-lacks-descendants',
+    mistake: 'a scoped cycle marks only the volume and its own snapshots',
+    seed: 1,
+    caughtBy: 'scoped-deletions',
+    plant: () =>
+      replace(ScopeMembers.prototype, ScopeMembers.prototype.of, (original, removals) =>
+        original(removals).filter(({ gcScope }) =>
+          removals.some(({ scope }) => scope.path.at(-1) === gcScope?.path.at(-1)),
+        ),
+      ),
+  },
   {
     name: 'gc-trusts-damaged-log',
     mistake: "garbage collection takes the journal records that parse, without an owner's checks",

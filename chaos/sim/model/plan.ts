@@ -11,6 +11,7 @@ import { OPERATIONS } from './operations/index.ts';
 import { backUp, collect, raiseLevel } from './operations/maintenance.ts';
 import { endStoreFaults } from './operations/store-faults.ts';
 import { type Operation, Run } from './run.ts';
+import { watchScopedCycles } from './scoped-cycles.ts';
 
 const STEPS = 100;
 /** Gives the other operations data to act on. */
@@ -72,6 +73,7 @@ export async function execute(plan: Plan): Promise<Execution> {
   const cluster = new Cluster(plan);
   cluster.faults.isExact = plan.isStoreExact;
   const run = new Run(cluster);
+  const scopedCycles = watchScopedCycles(run);
   try {
     run.note(
       'start',
@@ -85,16 +87,19 @@ export async function execute(plan: Plan): Promise<Execution> {
     for (const { operation, seed } of plan.steps) {
       run.random = new Prng(seed);
       await operation.perform(run);
+      scopedCycles.check();
       checkRegistry(run);
     }
     run.random = new Prng(0);
     await endStoreFaults(run);
     await collect(run);
+    scopedCycles.check();
     await checkEverything(run);
     return { run, error: null };
   } catch (error) {
     return { run, error: error as Error };
   } finally {
+    scopedCycles.stop();
     for (const name of cluster.names) cluster.kill(name);
   }
 }

@@ -5,8 +5,11 @@ import type { Clock } from '../../../src/base/index.ts';
 import { GcCycle } from '../../../src/mapper/gc/collector.ts';
 import { type ClosedLogs, decodeHeader, PageWalk } from '../../../src/mapper/index.ts';
 import { TableWalk } from '../../../src/mapper/table/core/walk.ts';
+import { ScopeMembers } from '../../../src/node/index/scope-members.ts';
+import type { Removal } from '../../../src/registry/index.ts';
 import { checkNoneDead } from '../../checkers/all-dead-objects-freed.ts';
 import { checkNoneMissing } from '../../checkers/no-live-object-freed.ts';
+import { checkScopedDeletions } from '../../checkers/scoped-deletions.ts';
 import { nextTurn } from '../turns.ts';
 import type { SimRegistry } from './registry.ts';
 import type { SteppedStore, StorageBackend } from './setting.ts';
@@ -38,7 +41,10 @@ export class SimCollector {
     seed: number,
     closed: ClosedLogs,
     plant?: (collection: GcCycle) => void,
+    mayBeScoped = false,
   ) {
+    const { begun, removals } = registry.beginRemovals();
+    const isScoped = mayBeScoped && removals.length > 0;
     this.store = disk.open(seed);
     const { store } = this;
     const options = {
@@ -46,24 +52,43 @@ export class SimCollector {
       bootId: `boot ${disk.boot}`,
       closed,
       // Reads the registry at some point between request and response.
-      records: () => store.promise(() => registry.records()),
+      records: () => store.promise(() => (isScoped ? membersOf(registry, removals) : registry.records())),
       takeOver: () => Promise.resolve(),
       mayRemove: () => Promise.resolve(),
       clock: PATIENT_CLOCK,
       maxOperationsPerSecond: Number.POSITIVE_INFINITY,
       memoryBytes: 1 << 20,
     };
-    this.collection = new GcCycle(registry.beginCollection(), options);
+    this.collection = new GcCycle(isScoped ? begun : registry.beginCollection(), options);
     plant?.(this.collection);
     const ended = (error: unknown) => {
       this.outcome = { error };
     };
-    this.collection.run().then(() => ended(null), ended);
+    (isScoped ? this.runScoped(registry, removals) : this.collection.run()).then(() => ended(null), ended);
+  }
+
+  private async runScoped(registry: SimRegistry, removals: readonly Removal[]): Promise<void> {
+    checkScopedDeletions(
+      this.collection,
+      () => registry.records(),
+      (violation) => {
+        if (violation !== null) throw violation;
+      },
+    );
+    // Safety must not depend on sparing the pages that another collector reads.
+    await this.collection.runScoped(removals, () => false);
+    registry.finishRemovals(removals);
   }
 
   get freed(): number {
     return this.collection.progress.freedObjects;
   }
+}
+
+function membersOf(registry: SimRegistry, removals: readonly Removal[]) {
+  const members = new ScopeMembers();
+  for (const record of registry.records()) members.put(record);
+  return members.of(removals);
 }
 
 /** Checks that the disk holds exactly the reachable data. The disk must be idle and all volumes released. */

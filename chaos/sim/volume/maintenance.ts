@@ -120,7 +120,6 @@ export async function remove(sim: VolumeSimulation, volume: Disk): Promise<void>
     sim.volumes.splice(sim.volumes.indexOf(volume), 1);
     served.forgetBlocks();
     await map.drain();
-    if (life === sim.life) await sim.store.removeLog(volume.id);
   } catch (error) {
     sim.expected(error, life);
   } finally {

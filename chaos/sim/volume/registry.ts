@@ -10,7 +10,7 @@ import {
   type VolumeId,
 } from '../../../src/base/index.ts';
 import { decodeResult, encodeCommand } from '../../../src/registry/codec.ts';
-import type { Command, CommandValues, VolumeRecord } from '../../../src/registry/index.ts';
+import type { Command, CommandValues, Removal, VolumeRecord } from '../../../src/registry/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { Registry } from '../../../src/registry/registry.ts';
 
@@ -115,6 +115,27 @@ export class SimRegistry {
     const livenessEpoch = this.registry.node(COLLECTING_NODE)?.livenessEpoch;
     if (livenessEpoch === undefined) throw new Error('the collecting node was started');
     return this.apply({ type: 'beginCollection', node: COLLECTING_NODE, livenessEpoch, startedAt: CREATED_AT });
+  }
+
+  raiseLevel(): void {
+    while (this.level < LATEST_LEVEL) this.apply({ type: 'raiseLevel', level: this.level + 1 });
+  }
+
+  /** Returns the pending removals, and the start of a scoped cycle for them. */
+  beginRemovals(): { begun: CommandValues['beginCollection']; removals: Removal[] } {
+    const { nextGeneration, nextVolumeId, removals } = this.registry;
+    return { begun: { cycle: 0, nextGeneration, nextVolumeId }, removals: [...removals.values()] };
+  }
+
+  finishRemovals(removals: readonly Removal[]): void {
+    const result = {
+      node: COLLECTING_NODE,
+      startedAt: CREATED_AT,
+      finishedAt: CREATED_AT,
+      freedObjects: 0,
+      freedBytes: 0,
+    };
+    this.apply({ type: 'finishRemovals', ids: removals.map(({ id }) => id), outcome: 'complete', ...result });
   }
 
   private startNodesOf(id: VolumeId): void {

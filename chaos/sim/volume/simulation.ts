@@ -122,6 +122,7 @@ export class VolumeSimulation {
   }
 
   async run(): Promise<void> {
+    this.registry.raiseLevel();
     if (this.options.isPlaced) await this.pump(addPlacedVolume(this));
     else this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
@@ -264,7 +265,8 @@ export class VolumeSimulation {
 
   private stepCollectors(): void {
     const { prng } = this;
-    if (this.collectors.length < 2 && prng.chance(this.options.collections ?? 0.02)) this.startCollector();
+    if (this.collectors.length < 2 && prng.chance(this.options.collections ?? 0.02))
+      this.startCollector(prng.chance(0.5));
     // A collector occasionally pauses for a long time.
     for (const { store } of this.collectors)
       if (prng.chance(0.6)) for (let i = prng.below(12); i > 0; i--) store.step();
@@ -275,13 +277,14 @@ export class VolumeSimulation {
     this.endCollectors();
   }
 
-  private startCollector(): SimCollector {
+  private startCollector(mayBeScoped = false): SimCollector {
     const collector = new SimCollector(
       this.disk,
       this.registry,
       this.prng.next32(),
       this.closedLogs,
       this.options.hooks?.collection,
+      mayBeScoped,
     );
     this.collectors.push(collector);
     return collector;

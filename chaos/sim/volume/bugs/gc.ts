@@ -15,6 +15,23 @@ function alterMarks(collection: GcCycle, alter: (marks: Marks) => Partial<Marks>
 
 export const GC_BUGS: readonly Bug[] = [
   {
+    name: 'scope-includes-inherited',
+    mistake: 'a scoped cycle also deletes what the removed map has inherited',
+    seed: 1,
+    caughtBy: 'scoped-deletions',
+    hooks: {
+      collection(collection) {
+        const runScoped = collection.runScoped.bind(collection);
+        const firstGeneration = 0 as Generation;
+        collection.runScoped = (removals, ...rest) =>
+          runScoped(
+            removals.map((removal) => ({ ...removal, scope: { ...removal.scope, firstGeneration } })),
+            ...rest,
+          );
+      },
+    },
+  },
+  {
     name: 'collect-open-generations',
     mistake: 'GC sweeps generations that are still being written',
     seed: 2,

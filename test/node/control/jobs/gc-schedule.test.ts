@@ -5,7 +5,7 @@ import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import { JobTable } from '../../../../src/gateway/admin/job-table.ts';
 import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
-import type { GcResult } from '../../../../src/node/protocol.ts';
+import type { GcResult, RemovalsResult } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
 import { epoch, RegistryHarness } from '../../../registry/harness.ts';
 
@@ -16,8 +16,9 @@ class ScheduledNode {
   readonly story = new RegistryHarness();
   readonly schedule: GcSchedule;
   /** The cycles of the data process. The test ends each one. */
-  readonly cycles: { resolve: (collected: GcResult) => void; reject: (error: Error) => void }[] = [];
+  readonly cycles: { resolve: (collected: RemovalsResult) => void; reject: (error: Error) => void }[] = [];
   readonly jobs = new JobTable({ node: 'a', runId: '00000000', clock: this.clock, log: silentLog });
+  readonly methods: string[] = [];
   stops = 0;
   availableBytes = 1000;
   checkpoints: () => Promise<void> = async () => undefined;
@@ -45,10 +46,12 @@ class ScheduledNode {
   private request(method: string): Promise<unknown> {
     if (method === 'collection') return Promise.resolve({ phase: 'marking', volumesRead: 2, volumes: 5 });
     if (method === 'storeStatus') return Promise.resolve({ usedBytes: 1000, availableBytes: this.availableBytes });
-    if (method === 'stopCollecting') {
+    if (method === 'scopeOwners') return Promise.resolve([]);
+    if (method === 'stopCollecting' || method === 'stopRemovals') {
       this.stops++;
       return Promise.resolve(null);
     }
+    this.methods.push(method);
     return new Promise((resolve, reject) => this.cycles.push({ resolve, reject }));
   }
 
@@ -66,7 +69,9 @@ class ScheduledNode {
   }
 
   async end(freedObjects: number, error: GcResult['error'] = null): Promise<void> {
-    this.cycles.at(-1)?.resolve({ freedObjects, freedBytes: 512 * freedObjects, seen: 2 * freedObjects, error });
+    this.cycles
+      .at(-1)
+      ?.resolve({ freedObjects, freedBytes: 512 * freedObjects, seen: 2 * freedObjects, error, isComplete: true });
     await this.pass(0);
   }
 
@@ -190,4 +195,52 @@ it.each([
   const late = node.jobs.cancel(node.jobs.list(1)[0]!.id, 'anna');
   await node.end(1);
   expect([(await late).state, node.record.last?.error]).toEqual(['done', null]);
+});
+
+function leaderAtLevel4(intervalMs = INTERVAL_MS): ScheduledNode {
+  const node = new ScheduledNode(intervalMs);
+  for (const level of [2, 3, 4]) node.story.do({ type: 'raiseLevel', level });
+  node.schedule.leaderChanged(true);
+  return node;
+}
+
+it('at level 4 a removal starts a scoped cycle, which neither delays a full scan nor waits for one', async () => {
+  const node = leaderAtLevel4();
+  node.remove();
+  await node.pass(4000);
+  await node.end(2);
+  expect(node.record.last).toMatchObject({ cycle: 1, removals: 1, freedObjects: 2 });
+  await node.pass(INTERVAL_MS - 4000);
+  node.remove();
+  await node.pass(4000);
+  await node.end(3);
+  expect(node.methods).toEqual(['collectRemovals', 'collect', 'collectRemovals']);
+  // A client that waits for cycle 2 must not take the scoped cycle for it.
+  expect(node.record).toMatchObject({ running: { cycle: 2 }, last: { cycle: 1 }, totals: { freedObjects: 5 } });
+});
+
+it('a removal outlives a leader, and passes to a full scan if its scoped cycle fails', async () => {
+  const node = leaderAtLevel4();
+  node.remove();
+  await node.pass(4000);
+  node.schedule.leaderChanged(false);
+  await node.end(0, { code: 'unavailable', message: 'stopped', hint: null });
+  node.schedule.leaderChanged(true);
+  await node.pass(4000);
+  await node.end(0, { code: 'corrupt', message: 'a map cannot be read', hint: null });
+  await node.pass(4000);
+  expect([node.stops, node.methods]).toEqual([1, ['collectRemovals', 'collectRemovals', 'collect']]);
+});
+
+it.each([
+  [10 * INTERVAL_MS, ['collectRemovals', 'collect']],
+  [0, []],
+])('with an interval of %d, a removal and low space start %j', async (intervalMs, methods) => {
+  const node = leaderAtLevel4(intervalMs);
+  node.remove();
+  for (const _ of [1, 2]) await node.pass(30_000);
+  expect(node.methods).not.toContain('collect');
+  node.availableBytes = 10;
+  for (const _ of [1, 2]) await node.pass(30_000);
+  expect(node.methods).toEqual(methods);
 });
