@@ -32,6 +32,15 @@ export interface StoreWaiter {
   storeDone(error: ArchipelagoError | null): void;
 }
 
+/**
+ * The progress of a listing, in terms that only the driver knows; 0 is the start. A listing begins at `position` and
+ * advances it. Another listing from that position, also in another process, includes every name that the caller had not
+ * received before it asked for a further batch. It may repeat names: a driver that is not persistent repeats all.
+ */
+export interface ListingCursor {
+  position: number;
+}
+
 export interface ObjectName {
   readonly generation: Generation;
   /** The index of the block for which the object was created. */
@@ -357,7 +366,11 @@ export interface BlockStore {
    * Lists the names in the generations that `wanted` selects, unordered and in bounded batches. Every name that exists
    * throughout the listing is included; one that is created or removed meanwhile may or may not be.
    */
-  list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]>;
+  list(
+    kind: CollectedKind,
+    wanted: (generation: Generation) => boolean,
+    cursor?: ListingCursor,
+  ): AsyncIterable<readonly ObjectName[]>;
   /** Lists the volumes that have a log, with the same guarantees as `list`. */
   listLogs(): AsyncIterable<readonly VolumeId[]>;
   /**

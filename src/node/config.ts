@@ -193,8 +193,10 @@ const gcSchema = z.strictObject({
     .int()
     .min(1 << 20)
     .max(2 ** 40)
-    .default(64 << 20)
-    .describe("The memory for GC's set of live objects. If the set is larger, GC makes several passes over the maps"),
+    .default(256 << 20)
+    .describe(
+      "The memory limit for GC's set of live objects. If the set is larger, GC makes several passes over the maps",
+    ),
 });
 
 const scrubSchema = z.strictObject({

@@ -1,8 +1,19 @@
 /** Commands for garbage collection (GC) of unreferenced objects. */
 import { ArchipelagoError } from '../base/index.ts';
 import { command } from './command.ts';
+import { GC_SCOPE_LEVEL } from './gc-scopes.ts';
 import { checkTime, quote } from './names.ts';
-import { counter, errorBody, freed, gcCycleStart, gcRecord, livenessEpoch, node, time } from './records.ts';
+import {
+  counter,
+  errorBody,
+  freed,
+  gcCycleStart,
+  gcRecord,
+  livenessEpoch,
+  node,
+  sweepPosition,
+  time,
+} from './records.ts';
 import { dropRemovalsBefore } from './removals.ts';
 
 export function gcSuspendedError(): ArchipelagoError {
@@ -19,7 +30,10 @@ export const gcCommands = {
   /** Returns the number of the next cycle. A running cycle may already have passed the caller's garbage. */
   requestCollection: command({}, counter, (state) => state.requestGc().wanted),
 
-  /** Starts a cycle and supersedes any running one. It is harmless if the superseded cycle keeps running. */
+  /**
+   * Starts a cycle and supersedes any running one, or resumes it if it has recorded a position. A resumed cycle keeps its
+   * number, so later requests still get a whole cycle. It is harmless if the previous process keeps running.
+   */
   beginCollection: command(
     { node, livenessEpoch, startedAt: time },
     gcCycleStart,
@@ -34,10 +48,27 @@ export const gcCommands = {
       }
       const { hasLeftovers: _, ...before } = state.gc();
       if (before.suspended) throw gcSuspendedError();
+      if (before.running?.position !== undefined) {
+        const { cycle, position } = before.running;
+        state.putGc({ ...state.gc(), running: { ...before.running, node, livenessEpoch } });
+        return { cycle, ...state.nextNumbers(), position };
+      }
       const cycle = before.cycle + 1;
       state.putGc({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
       return { cycle, ...state.nextNumbers() };
     },
+  ),
+
+  /** Records how far a cycle has swept. Does nothing if it has ended. */
+  advanceCollection: command(
+    { cycle: counter, position: sweepPosition },
+    gcRecord,
+    (state, { cycle, position }) => {
+      const before = state.gc();
+      const { running } = before;
+      return running?.cycle === cycle ? state.putGc({ ...before, running: { ...running, position } }) : before;
+    },
+    GC_SCOPE_LEVEL,
   ),
 
   finishCollection: command(

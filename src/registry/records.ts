@@ -226,6 +226,11 @@ export const freed = {
 
 export type FreedSpace = Frozen<z.output<z.ZodObject<typeof freed>>>;
 
+/** How far a full scan has swept: it lists the block objects and then the pages. `cursor` is the store driver's. */
+export const sweepPosition = z.strictObject({ kind: z.enum(['object', 'page']), cursor: counter });
+
+export type SweepPosition = Frozen<z.output<typeof sweepPosition>>;
+
 export const gcRecord = z.strictObject({
   /** The number of the last cycle started. */
   cycle: counter,
@@ -233,8 +238,10 @@ export const gcRecord = z.strictObject({
    * The highest cycle requested. It exceeds `cycle` after a removal or an explicit request since that cycle started.
    */
   wanted: counter,
-  /** The running cycle. It is abandoned if the processes of `node` exit or another cycle starts. */
-  running: z.strictObject({ cycle: counter, node, livenessEpoch, startedAt: time }).nullable(),
+  /** The running cycle. If it is interrupted, the next start resumes it from `position`, or else abandons it. */
+  running: z
+    .strictObject({ cycle: counter, node, livenessEpoch, startedAt: time, position: sweepPosition.optional() })
+    .nullable(),
   last: z
     .strictObject({
       cycle: counter,
@@ -280,6 +287,8 @@ export const gcCycleStart = z.strictObject({
   /** Only objects of lower generations were allocated before the cycle. */
   nextGeneration: generation,
   nextVolumeId: volumeId,
+  /** Set if the cycle was interrupted before. It marks everything again, and sweeps only the rest. */
+  position: sweepPosition.optional(),
 });
 
 export type GcCycleStart = Frozen<z.output<typeof gcCycleStart>>;

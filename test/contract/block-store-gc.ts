@@ -60,6 +60,25 @@ function listingContract(open: () => Promise<StoreUnderTest>): void {
     expect(await listed(at.other, 'page', (generation) => generation !== 9)).toEqual([]);
   });
 
+  it('resumes a listing from its cursor in another process', async () => {
+    const volume = await owner(at.store);
+    // Only `rados` reads ahead, and needs this many names to advance its cursor.
+    const perGeneration = at.store.kind === 'rados' ? 600 : 4;
+    const generations = [...Array(10).keys()].map((place) => 1 + 37 * place);
+    for (const generation of generations)
+      await Promise.all(Array.from({ length: perGeneration }, (_, index) => create(volume, generation, index)));
+    const cursor = { position: 0 };
+    const finished: string[] = [];
+    for await (const batch of at.store.list('object', all, cursor)) {
+      if (finished.length >= 7 * perGeneration) break;
+      finished.push(...batch.map(text));
+    }
+    const rest: string[] = [];
+    for await (const batch of at.other.list('object', all, { ...cursor })) rest.push(...batch.map(text));
+    expect(new Set([...finished, ...rest]).size).toBe(10 * perGeneration);
+    if (at.store.kind !== 'memory') expect(rest.length).toBeLessThan(7 * perGeneration);
+  }, 60_000);
+
   it('lists every name that exists throughout, despite concurrent changes', async () => {
     const volume = await owner(at.store);
     const count = 3 * LIST_BATCH;

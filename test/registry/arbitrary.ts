@@ -111,6 +111,11 @@ export const anyCommand = fc.oneof(
     freedBytes: counter,
   }),
   shape({ type: fc.constant('requestCollection') }),
+  shape({
+    type: fc.constant('advanceCollection'),
+    cycle: counter,
+    position: shape({ kind: fc.constantFrom('object', 'page'), cursor: counter }),
+  }),
   shape({ type: fc.constant('beginCollection'), node: text, livenessEpoch: counter.map(life), startedAt: text }),
   shape({
     type: fc.constant('finishCollection'),
@@ -284,6 +289,7 @@ const TYPES: [Command['type'], number][] = [
   ['cancelReservation', 4],
   ['requestCollection', 3],
   ['beginCollection', 6],
+  ['advanceCollection', 3],
   ['finishCollection', 6],
   ['finishRemovals', 3],
   ['snapshot', 36],
@@ -439,6 +445,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       };
     case 'requestCollection':
       return { type };
+    case 'advanceCollection':
+      return { type, cycle: registry.collection().cycle, position: { kind: 'object', cursor: intent.size } };
     case 'beginCollection':
       return { type, node, livenessEpoch, startedAt: NOON };
     case 'finishCollection':

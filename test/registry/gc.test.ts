@@ -73,6 +73,21 @@ describe('a GC cycle', () => {
       error,
     }) as const;
 
+  it('is resumed under its number once it has recorded a position, and a later request still waits', () => {
+    const harness = ownedDisk();
+    harness.do({ type: 'raiseLevel', level: 4 });
+    const position = { kind: 'object', cursor: 77 } as const;
+    begin(harness, 'a');
+    expect(begin(harness, 'b').cycle).toBe(2);
+    harness.do({ type: 'advanceCollection', cycle: 1, position });
+    expect(harness.registry.collection().running?.position).toBeUndefined();
+    harness.do({ type: 'advanceCollection', cycle: 2, position });
+    expect(harness.do({ type: 'requestCollection' })).toBe(3);
+    expect(begin(harness, 'a')).toMatchObject({ cycle: 2, position });
+    expect(harness.do(finish(2, 0))).toMatchObject({ cycle: 2, wanted: 3, running: null });
+    expect(begin(harness, 'a')).toEqual({ cycle: 3, nextGeneration: 4, nextVolumeId: 3 });
+  });
+
   it('gets the counters at its start and adds to the totals at its end', () => {
     const harness = ownedDisk();
     expect(begin(harness, 'a')).toEqual({ cycle: 1, nextGeneration: 4, nextVolumeId: 3 });

@@ -1,7 +1,7 @@
 /** Lists and removes the objects and pages of a store directory, for GC. */
 import { ArchipelagoError, type Generation, hex16, type VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
-import type { CollectedKind, ObjectName, RemovalResult } from '../store.ts';
+import type { CollectedKind, ListingCursor, ObjectName, RemovalResult } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
 import { BLOCKS, objectPath, PAGES, pagePath, unfinishedPath, VOLUMES } from './layout.ts';
 
@@ -15,17 +15,23 @@ interface Entry {
   readonly name: string;
 }
 
+/** Lists the generations in ascending order. The cursor is the first generation that is not complete. */
 export async function* listNames(
   files: FileSystem,
   directory: string,
   kind: CollectedKind,
   wanted: (generation: Generation) => boolean,
+  cursor: ListingCursor = { position: 0 },
 ): AsyncGenerator<readonly ObjectName[]> {
   const parent = `${directory}/${DIRECTORIES[kind]}`;
+  const generations: Generation[] = [];
   for await (const { name } of entries(files, parent)) {
     const generation = Number.parseInt(name, 16) as Generation;
-    if (!GENERATION.test(name) || !wanted(generation)) continue;
-    yield* inBatches(entries(files, `${parent}/${name}`), (file) =>
+    if (GENERATION.test(name) && generation >= cursor.position && wanted(generation)) generations.push(generation);
+  }
+  for (const generation of generations.sort((a, b) => a - b)) {
+    cursor.position = generation;
+    yield* inBatches(entries(files, `${parent}/${hex16(generation)}`), (file) =>
       NAMES[kind].test(file) ? { generation, index: Number.parseInt(file, 16) } : null,
     );
   }

@@ -22,6 +22,7 @@ import type {
   BlockStore,
   CollectedKind,
   IndexReserve,
+  ListingCursor,
   ObjectHold,
   ObjectName,
   RemovalResult,
@@ -310,8 +311,12 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     return readLogDurably(this.parts, volume);
   }
 
-  list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]> {
-    return listNames(this.parts.files, this.parts.directory, kind, wanted);
+  list(
+    kind: CollectedKind,
+    wanted: (generation: Generation) => boolean,
+    cursor?: ListingCursor,
+  ): AsyncIterable<readonly ObjectName[]> {
+    return listNames(this.parts.files, this.parts.directory, kind, wanted, cursor);
   }
 
   listLogs(): AsyncIterable<readonly VolumeId[]> {

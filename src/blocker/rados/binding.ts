@@ -99,7 +99,7 @@ export interface NativeBinding {
    * Completes with the number of names in the slot's text, one per line. `listing` is an id that the caller chooses. A
    * listing starts with its first call, and ends with a short batch or when `limit` is 0.
    */
-  list(cluster: NativeCluster, slot: number, pool: number, listing: number, limit: number): void;
+  list(cluster: NativeCluster, slot: number, pool: number, listing: number, limit: number, start: number): void;
   /** Sends a JSON command to the monitors. The slot's text is the reply. */
   monitorCommand(cluster: NativeCluster, slot: number, command: string): void;
   takeText(cluster: NativeCluster, slot: number): string;

@@ -1,7 +1,7 @@
 /** Lists and removes objects in the pools, for GC. librados lists a pool in hash order, so names are unordered. */
 import type { Generation, VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
-import type { CollectedKind, ObjectName, RemovalResult } from '../store.ts';
+import type { CollectedKind, ListingCursor, ObjectName, RemovalResult } from '../store.ts';
 import { BLOCK, BLOCKS_POOL, MAPS_POOL, PAGE } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';
@@ -10,6 +10,9 @@ import { removeObject } from './volume-log.ts';
 
 /** The number of concurrent removals. */
 const PARALLEL = 16;
+
+/** librados reports the position of its buffer's end. That buffer holds up to 1,024 names, and this is twice as many. */
+const READ_AHEAD_BATCHES = 2048 / LIST_BATCH;
 
 let lastListing = 0;
 
@@ -21,9 +24,10 @@ export async function* listNames(
   client: RadosClient,
   kind: CollectedKind,
   wanted: (generation: Generation) => boolean,
+  cursor: ListingCursor = { position: 0 },
 ): AsyncGenerator<readonly ObjectName[]> {
   const [pool, pattern] = kind === 'object' ? [BLOCKS_POOL, OBJECT_NAME] : [MAPS_POOL, PAGE_NAME];
-  for await (const lines of batchesOf(client, pool)) {
+  for await (const lines of batchesOf(client, pool, cursor)) {
     const names: ObjectName[] = [];
     for (const line of lines) {
       const found = pattern.exec(line);
@@ -46,20 +50,30 @@ export async function* listLogs(client: RadosClient): AsyncGenerator<readonly Vo
   }
 }
 
-export async function* batchesOf(client: RadosClient, pool: number): AsyncGenerator<string[]> {
+/** The cursor is a position in the pool's hash order. */
+export async function* batchesOf(
+  client: RadosClient,
+  pool: number,
+  cursor: ListingCursor = { position: 0 },
+): AsyncGenerator<string[]> {
   const listing = ++lastListing;
+  const start = cursor.position;
+  const positions: number[] = [];
   let ended = false;
   try {
     while (!ended) {
       const { result, text } = await client.call((cluster, slot, binding) =>
-        binding.list(cluster, slot, pool, listing, LIST_BATCH),
+        binding.list(cluster, slot, pool, listing, LIST_BATCH, start),
       );
       if (result < 0) throw radosError(result, 'listing a pool');
       ended = result < LIST_BATCH;
-      yield text.split('\n').filter(Boolean);
+      const lines = text.split('\n');
+      positions.push(Number(lines.pop()));
+      yield lines;
+      if (positions.length > READ_AHEAD_BATCHES) cursor.position = positions.shift()!;
     }
   } finally {
-    if (!ended) await client.call((cluster, slot, binding) => binding.list(cluster, slot, pool, listing, 0));
+    if (!ended) await client.call((cluster, slot, binding) => binding.list(cluster, slot, pool, listing, 0, 0));
   }
 }
 

@@ -11,6 +11,7 @@ import type { SpaceMeter } from '../space-meter.ts';
 import type {
   BlockObject,
   CollectedKind,
+  ListingCursor,
   NodeStore,
   ObjectName,
   RemovalResult,
@@ -148,8 +149,12 @@ class RadosStore implements NodeStore {
     return log?.epoch == null ? null : { epoch: log.epoch, header: log.header, segments: log.segments };
   }
 
-  list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]> {
-    return listNames(this.client, kind, wanted);
+  list(
+    kind: CollectedKind,
+    wanted: (generation: Generation) => boolean,
+    cursor?: ListingCursor,
+  ): AsyncIterable<readonly ObjectName[]> {
+    return listNames(this.client, kind, wanted, cursor);
   }
 
   listLogs(): AsyncIterable<readonly VolumeId[]> {

@@ -1,7 +1,8 @@
 /**
  * An exact set of block object ids or page ids (generation, index) in bounded memory. The indexes of a generation are
  * kept in containers of 65,536, each a sorted array or, if dense, a bitmap. Ten million block objects of full volumes
- * take little more than a megabyte.
+ * take little more than a megabyte. A container of only the first few indexes is a number, because each file and the
+ * pages of each snapshot have a small generation of their own.
  *
  * When the memory runs out, the set drops its highest ids, and from then on covers only ids below its `limit`. To
  * process the rest, the caller creates another set that starts at that limit.
@@ -20,7 +21,9 @@ const BITMAP_BYTES = SPAN / 8;
 const ARRAY_MIN = 8;
 /** Measured memory overhead, rounded up. */
 const CONTAINER_BYTES = 256;
-const GENERATION_BYTES = 256;
+const ENTRY_BYTES = 48;
+/** Values below this fit into the bits of a small integer. */
+const MASK_BITS = 30;
 /** A full set shrinks to this share of its budget, so that not every further id costs a search for the highest. */
 const KEPT_WHEN_FULL = 0.75;
 /** Large enough for one container and its overhead. */
@@ -29,7 +32,8 @@ export const ID_SET_MIN_BYTES = 65_536;
 export class IdSet {
   private readonly budgetBytes: number;
   private readonly from: BlockId | null;
-  private readonly generations = new Map<number, Map<number, Container>>();
+  /** By the high part of the index, and then by generation. */
+  private readonly spans = new Map<number, Map<Generation, Container | number>>();
   private usedBytes = 0;
   private end: BlockId | null = null;
 
@@ -60,52 +64,64 @@ export class IdSet {
   /** Returns false if the id was already in the set. An id outside the covered range is not stored. */
   add(generation: Generation, index: number): boolean {
     if (!this.covers(generation, index)) return true;
-    let containers = this.generations.get(generation);
-    if (containers === undefined) {
-      containers = new Map();
-      this.generations.set(generation, containers);
-      this.usedBytes += GENERATION_BYTES;
-    }
     const high = Math.floor(index / SPAN);
-    let container = containers.get(high);
-    if (container === undefined) {
-      container = new Container();
-      containers.set(high, container);
-      this.usedBytes += container.bytes;
+    const low = index % SPAN;
+    let span = this.spans.get(high);
+    if (span === undefined) {
+      span = new Map();
+      this.spans.set(high, span);
     }
-    const before = container.bytes;
-    if (!container.add(index % SPAN)) return false;
-    this.usedBytes += container.bytes - before;
+    const present = span.get(generation);
+    const before = present === undefined ? 0 : bytesOf(present);
+    let values = present ?? 0;
+    if (typeof values !== 'number') {
+      if (!values.add(low)) return false;
+    } else {
+      if (isInMask(values, low)) return false;
+      values = low < MASK_BITS ? values | (1 << low) : containerOf(values, low);
+      span.set(generation, values);
+    }
+    this.usedBytes += bytesOf(values) - before;
     if (this.usedBytes > this.budgetBytes) this.forgetHighest();
     return true;
   }
 
   has(generation: Generation, index: number): boolean {
-    return (
-      this.generations
-        .get(generation)
-        ?.get(Math.floor(index / SPAN))
-        ?.has(index % SPAN) ?? false
-    );
+    const values = this.spans.get(Math.floor(index / SPAN))?.get(generation) ?? 0;
+    return typeof values === 'number' ? isInMask(values, index % SPAN) : values.has(index % SPAN);
   }
 
   private forgetHighest(): void {
     const target = this.budgetBytes * KEPT_WHEN_FULL;
-    const generations = [...this.generations.keys()].sort((a, b) => b - a);
-    for (const [place, generation] of generations.entries()) {
-      const containers = this.generations.get(generation) as Map<number, Container>;
-      for (const high of [...containers.keys()].sort((a, b) => b - a)) {
-        // Keep one container regardless of the budget, so that each pass makes progress.
-        const isLast = place === generations.length - 1 && containers.size === 1;
-        if (this.usedBytes <= target || isLast) return;
-        this.usedBytes -= (containers.get(high) as Container).bytes;
-        containers.delete(high);
-        this.end = { generation: generation as Generation, index: high * SPAN };
-      }
-      this.generations.delete(generation);
-      this.usedBytes -= GENERATION_BYTES;
+    const containers = [...this.spans]
+      .flatMap(([high, span]) => Array.from(span.keys(), (generation) => ({ generation, high })))
+      .sort((a, b) => b.generation - a.generation || b.high - a.high);
+    // Keep one container regardless of the budget, so that each pass makes progress.
+    for (const { generation, high } of containers.slice(0, -1)) {
+      if (this.usedBytes <= target) return;
+      const span = this.spans.get(high)!;
+      this.usedBytes -= bytesOf(span.get(generation)!);
+      span.delete(generation);
+      if (span.size === 0) this.spans.delete(high);
+      this.end = { generation, index: high * SPAN };
     }
   }
+}
+
+function isInMask(mask: number, low: number): boolean {
+  return low < MASK_BITS && (mask & (1 << low)) !== 0;
+}
+
+/** Returns a container with the values of a mask, and `low`. */
+function containerOf(mask: number, low: number): Container {
+  const container = new Container();
+  for (let value = 0; value < MASK_BITS; value++) if (isInMask(mask, value)) container.add(value);
+  container.add(low);
+  return container;
+}
+
+function bytesOf(values: Container | number): number {
+  return ENTRY_BYTES + (typeof values === 'number' ? 0 : values.bytes);
 }
 
 function isBefore(generation: number, index: number, other: BlockId): boolean {

@@ -2,6 +2,7 @@
 import { ArchipelagoError, type Clock, pause, type VolumeId } from '../../base/index.ts';
 import type { BlockStore, CollectedKind, ObjectName } from '../../blocker/index.ts';
 import type { FreedSpace, GcCycleStart, VolumeRecord } from '../../registry/index.ts';
+import type { SweepPosition } from '../../registry/records.ts';
 import type { ClosedLogs } from './closed-logs.ts';
 import { RateLimiter } from './rate-limiter.ts';
 
@@ -44,6 +45,8 @@ export interface GcProgress extends FreedSpace {
   readonly pagesRead: number;
   /** Block objects and pages listed in this pass. */
   readonly listed: number;
+  /** Set once a full scan could be resumed. */
+  readonly position?: SweepPosition;
 }
 
 export class CycleContext {
@@ -52,6 +55,7 @@ export class CycleContext {
   counts = { phase: 'marking' as GcProgress['phase'], pass: 0, volumesRead: 0, volumes: 0, pagesRead: 0, listed: 0 };
   /** Block objects and pages examined in all passes. */
   seen = 0;
+  position: SweepPosition | null = null;
   private readonly rateLimiter: RateLimiter;
   private stopped = false;
   private freedObjects = 0;
@@ -64,7 +68,8 @@ export class CycleContext {
   }
 
   get progress(): GcProgress {
-    return { cycle: this.begun.cycle, ...this.counts, freedObjects: this.freedObjects, freedBytes: this.freedBytes };
+    const { freedObjects, freedBytes, position } = this;
+    return { cycle: this.begun.cycle, ...this.counts, freedObjects, freedBytes, ...(position && { position }) };
   }
 
   /** Aborts the cycle at its next step. */

@@ -27,6 +27,8 @@ const SPACE_CHECK_MS = 5000;
  * reads.
  */
 const DAMAGED_READS = 3;
+/** Concurrent page reads. */
+const PAGE_READS = 16;
 /** Share of the memory for page ids. There are a thousand times fewer pages than block objects. */
 const PAGES_PART = 0.25;
 
@@ -198,16 +200,18 @@ export class Marking {
   ): Promise<void> {
     const walk: TreeWalk = record.kind === 'table' ? reached.tables : reached.maps;
     walk.add(root);
-    for (let page = walk.next(); page !== null; page = walk.next()) {
-      await this.context.take(1);
+    const { store } = this.context.options;
+    for (let pages = nextPages(walk); pages.length > 0; pages = nextPages(walk)) {
+      await this.context.take(pages.length);
       try {
-        walk.supply(page, await this.context.options.store.readPage(page.generation, page.sequence));
+        const contents = await Promise.all(pages.map((page) => store.readPage(page.generation, page.sequence)));
+        for (const [place, page] of pages.entries()) walk.supply(page, contents[place]!);
       } catch (error) {
         if (error instanceof ArchipelagoError && error.code === 'not-found')
           await this.expectNotOvertaken(record, header);
         throw unreadable(record, error);
       }
-      this.context.counts.pagesRead++;
+      this.context.counts.pagesRead += pages.length;
     }
   }
 
@@ -265,6 +269,16 @@ export class Marking {
       hint: 'see `archipelago cluster status`; the next cycle retries',
     });
   }
+}
+
+function nextPages(walk: TreeWalk): PageRef[] {
+  const pages: PageRef[] = [];
+  while (pages.length < PAGE_READS) {
+    const page = walk.next();
+    if (page === null) break;
+    pages.push(page);
+  }
+  return pages;
 }
 
 function supersededBy(logs: Iterable<LogSummary>): SupersededLimits {

@@ -1,11 +1,12 @@
 /** The sweep of a full scan: its candidates come from a listing of the store. */
+import type { Generation } from '../../base/index.ts';
 import type { CollectedKind } from '../../blocker/index.ts';
 import { logOf } from '../../registry/generations.ts';
 import type { CycleContext } from './cycle-context.ts';
 import { candidateLimit, isGarbage, type Marks } from './marks.ts';
 
 /** Listing this many ids costs as much as removing one block object. */
-const IDS_PER_OPERATION = 16;
+const IDS_PER_OPERATION = 64;
 
 export class StoreSweep {
   private readonly context: CycleContext;
@@ -14,12 +15,17 @@ export class StoreSweep {
     this.context = context;
   }
 
+  /** Starts at the position of an interrupted cycle, if there is one. */
   async sweep(kind: CollectedKind, marks: Marks): Promise<void> {
     const { context } = this;
-    for await (const batch of context.options.store.list(
-      kind,
-      (generation) => candidateLimit(marks, kind, generation) > 0,
-    )) {
+    const resumed = context.begun.position;
+    if (kind === 'object' && resumed?.kind === 'page') return;
+    const cursor = { position: resumed?.kind === kind ? resumed.cursor : 0 };
+    // With several passes, the part before the cursor is not finished.
+    const isResumable = context.counts.pass === 1 && marks.object.limit === null && marks.page.limit === null;
+    const wanted = (generation: Generation) => candidateLimit(marks, kind, generation) > 0;
+    for await (const batch of context.options.store.list(kind, wanted, cursor)) {
+      if (isResumable) context.position = { kind, cursor: cursor.position };
       await context.take(batch.length / IDS_PER_OPERATION);
       context.countExamined(batch.length);
       await context.remove(

@@ -96,6 +96,17 @@ describe('an id set', () => {
     },
   );
 
+  it('holds the blocks of 200,000 small files in ten megabytes', () => {
+    const set = new IdSet(10 << 20);
+    for (let generation = 1; generation <= 200_000; generation++)
+      for (const index of [0, 5, 29]) set.add(generationOf(generation), index);
+    expect(set.limit).toBeNull();
+    const generation = generationOf(7);
+    expect([set.add(generation, 5), set.add(generation, 37), set.add(generation, 29)]).toEqual([false, true, false]);
+    expect([0, 1, 5, 29, 30, 32, 37].filter((index) => set.has(generation, index))).toEqual([0, 5, 29, 37]);
+    expect([32, 37, 61].filter((index) => set.has(generationOf(8), index))).toEqual([]);
+  });
+
   it('holds ten million block objects of full volumes in little memory', () => {
     const set = new IdSet(64 << 20);
     for (let generation = 1; generation <= 100; generation++)

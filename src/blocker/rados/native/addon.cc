@@ -705,8 +705,9 @@ napi_value connect(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-// list(cluster, slot, pool, listing, limit): completes with the number of names, which are `takeText` of the slot, one a line. A listing is a
+// list(cluster, slot, pool, listing, limit, start): completes with the number of names, which are `takeText` of the slot, one a line. A listing is a
 // number of the caller's choice; it begins with its first call, and ends with a batch of fewer names than `limit`, or when `limit` is 0.
+// It begins at the hash position `start`. Unless it has ended, a last line without a newline holds the position that librados has read to.
 napi_value list(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   Cluster* cluster = arguments.cluster();
@@ -714,6 +715,7 @@ napi_value list(napi_env env, napi_callback_info info) {
   const uint32_t pool = arguments.u32(2);
   const uint32_t number = arguments.u32(3);
   const uint32_t limit = arguments.u32(4);
+  const uint32_t start = arguments.u32(5);
   REQUIRE(env, arguments.valid && pool < 2 && cluster->pools[pool] != nullptr, "list: wrong arguments");
   cluster->listing.later([=] {
     std::string names;
@@ -724,6 +726,7 @@ napi_value list(napi_env env, napi_callback_info info) {
       rados_list_ctx_t opened = nullptr;
       result = rados_nobjects_list_open(cluster->pools[pool], &opened);
       if (result == 0) found = cluster->listings.emplace(number, opened).first;
+      if (result == 0 && start != 0) rados_nobjects_list_seek(opened, start);
     }
     while (result == 0 && count < limit) {
       const char* name = nullptr;
@@ -733,6 +736,7 @@ napi_value list(napi_env env, napi_callback_info info) {
       names.append(name, length).push_back('\n');
       count++;
     }
+    if (limit > 0 && count == limit) names.append(std::to_string(rados_nobjects_list_get_pg_hash_position(found->second)));
     // The end of the list is an error to librados.
     if (count < limit || limit == 0) {
       if (found != cluster->listings.end()) {

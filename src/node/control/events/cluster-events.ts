@@ -88,9 +88,10 @@ function freedText(bytes: number, objects: number): string {
 
 const MAINTENANCE_EVENTS = {
   requestCollection: null,
-  beginCollection: ({ command: { node }, value: { cycle } }) => ({
+  advanceCollection: null,
+  beginCollection: ({ command: { node }, value: { cycle, position } }) => ({
     type: 'gc.started',
-    message: `${node} started garbage collection cycle ${cycle}`,
+    message: `${node} ${position === undefined ? 'started' : 'resumed'} garbage collection cycle ${cycle}`,
     nodes: [node],
     details: { cycle },
   }),

@@ -1,6 +1,6 @@
 /**
  * Schedules garbage collection. It runs on the Raft leader, one full scan at a time. A deposed leader stops its scan,
- * and its successor starts a new one. It is harmless if both run for a while. `RemovalSchedule` has the scoped cycles.
+ * and its successor resumes it. It is harmless if both run for a while. `RemovalSchedule` has the scoped cycles.
  */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../../api/job.ts';
@@ -13,6 +13,8 @@ import { RemovalSchedule } from './removal-schedule.ts';
 
 /** A scan that no client or removal depends on waits this many times as long as the previous scan took. */
 const REST_FACTOR = 10;
+/** A scan records its position at this interval. */
+const POSITION_MS = 5000;
 const SPACE_CHECK_MS = 30_000;
 /** The store is low on space if less than this share of it is free. */
 const LOW_SPACE = 0.05;
@@ -193,7 +195,7 @@ export class GcSchedule {
   }
 
   private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
-    const { request, clock } = this.options;
+    const { request, clock, registry, propose } = this.options;
     const { signal } = job;
     await this.requestCheckpoints();
     if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
@@ -201,15 +203,22 @@ export class GcSchedule {
     // If either call fails, the data process has exited, and its cycle has ended with it.
     const stop = () => void request('stopCollecting', {}).catch(() => undefined);
     onAbort(signal, stop);
+    let positionDueMs = clock.nowMs() + POSITION_MS;
     void repeatUntil(ended.signal, clock, async () => {
-      // The progress is only displayed.
+      // The scan does not depend on its progress.
       const progress = await request('collection', {}).catch(() => null);
       if (progress === null || ended.signal.aborted) return;
-      const { phase, volumesRead, volumes, listed } = progress;
+      const { phase, volumesRead, volumes, listed, position } = progress;
       job.progress =
         phase === 'sweeping'
           ? { done: listed, total: null, unit: 'objects', phase }
           : { done: volumesRead, total: volumes, unit: 'volumes', phase };
+      if (position === undefined || registry.level < GC_SCOPE_LEVEL || clock.nowMs() < positionDueMs) return;
+      positionDueMs = clock.nowMs() + POSITION_MS;
+      // Without this record, a successor only repeats more of the sweep.
+      await propose<'advanceCollection'>({ type: 'advanceCollection', cycle: begun.cycle, position }).catch(
+        () => undefined,
+      );
     });
     try {
       const result = await request('collect', begun);
