@@ -83,6 +83,15 @@ it('names the unit of a stopped voter on a host with a service node', () => {
   expect(health(fields, false)).toContain('Start n2: archipelago node start --config FILE');
 });
 
+it('counts the nodes of a failed zone instead of naming each', () => {
+  const failed = Array.from({ length: 100 }, (_, place) => node(`z${place}`, { ...down, role: 'learner' }));
+  expect(health({ nodes: [node('n1'), node('n2'), node('n3'), ...failed] }).split('\n')).toEqual([
+    expect.stringMatching(/^100 NODES ARE DOWN\. /),
+    expect.stringContaining('archipelago cluster invite'),
+    '  archipelago cluster remove NODE',
+  ]);
+});
+
 it('lists all problems, most severe first', () => {
   expect(health({ level: 2, nodes: [node('n1'), node('n2'), node('n3', down)] }).split('\n')).toEqual([
     expect.stringMatching(/^n3 IS DOWN/),

@@ -2,8 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { localAdmin } from '../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { ArchipelagoError, nextTurn, type VolumeId } from '../../../src/base/index.ts';
+import { ArchipelagoError, nextTurn, pause, type VolumeId } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/node/control/admin/cluster-access.ts';
+import { Diagnostics } from '../../../src/node/control/admin/diagnostics.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/admin/handlers.ts';
 import { Fanout } from '../../../src/node/control/fanout/fanout.ts';
 import { REGISTER_TIMEOUT_MS, RELAY_BYTES } from '../../../src/node/control/fanout/methods.ts';
@@ -75,6 +76,7 @@ async function newCluster(level = 4) {
       clients: () => attached.map(() => 'unix'),
       storedBlocks: () => [],
       jobs: () => [],
+      measure: () => ({ wallMs: clock.wallMs() + (node === 'n200' ? 5000 : 0) }),
       settle: () => undefined,
     };
     const heartbeat = () => fanout.reports.addTo({ node, livenessEpoch: record.livenessEpoch });
@@ -97,7 +99,7 @@ async function newCluster(level = 4) {
   const config = { objects: null, nbd: {}, store: { kind: 'file' } };
   const { request } = localAdmin(adminHandlers(access, { config, raft, links } as unknown as AdminOptions));
   return {
-    ...{ clock, nodes, raftStatus, faults, calls, beat, access, request },
+    ...{ clock, nodes, raftStatus, faults, calls, beat, access, request, registry },
     attach: (node: string) => nodes.get(node)!.clients.attach('base'),
     called: () => [...new Set(calls.splice(0).map(({ to }) => to))].sort(),
     dialled: () => calls.filter(({ from, to }) => from !== to && !VOTERS.includes(from) && !VOTERS.includes(to)),
@@ -217,6 +219,27 @@ describe('a request to all members', () => {
     const lists = await access.tryNodes(called, 'clients', () => ({ id: 1 as VolumeId, name: '' }));
     expect(lists.map((list) => list?.[0])).toEqual(called);
     expect(calls.filter(({ method }) => method === 'relay')).toHaveLength(3);
+  });
+
+  test('measures the clock of each node through the relay, while another node is slow', async () => {
+    const { clock, nodes, registry } = await newCluster();
+    nodes.get('n201')!.methods.measure = () => pause(clock, 800).then(() => ({ wallMs: clock.wallMs() - 400 }));
+    const { links, fanout } = nodes.get('n100')!;
+    const viewing = new Diagnostics({
+      config: { name: 'n100', gc: {} } as never,
+      registry,
+      links: () => links,
+      relay: fanout.relay,
+      dataPid: () => null,
+      clock,
+    }).view();
+    await nextTurn();
+    clock.advance(800);
+    const measured = (await viewing).nodes;
+    expect(measured).toHaveLength(NAMES.length);
+    expect(measured.filter(({ clockOffsetMs }) => clockOffsetMs !== 0)).toMatchObject([
+      { name: 'n200', clockOffsetMs: 5000 },
+    ]);
   });
 
   test('a relay refuses a method that is not idempotent', async () => {

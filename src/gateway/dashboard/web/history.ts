@@ -4,6 +4,8 @@ export const HISTORY_MS = 10 * 60_000;
 const MAX_SAMPLES = 700;
 /** Samples arrive each second. A longer pause than this is drawn as a gap. */
 const MAX_PAUSE_MS = 4000;
+/** A large cluster sends its load less often. */
+const PAUSE_MS_PER_NODE = 20;
 export const MAX_EVENTS = 500;
 
 /** A null value marks the start of a period without data. */
@@ -12,11 +14,12 @@ export interface Sample<Value> {
   value: Value | null;
 }
 
-export function addSample<Value>(samples: readonly Sample<Value>[], timeMs: number, value: Value | null) {
+export function addSample<Value>(samples: readonly Sample<Value>[], timeMs: number, value: Value | null, nodes = 0) {
   // The second condition keeps the order if the clock was set back.
   const kept = samples.filter((sample) => sample.timeMs > timeMs - HISTORY_MS && sample.timeMs < timeMs);
   const last = kept.at(-1);
-  if (last !== undefined && timeMs - last.timeMs > MAX_PAUSE_MS) kept.push({ timeMs: last.timeMs + 1, value: null });
+  if (last !== undefined && timeMs - last.timeMs > MAX_PAUSE_MS + nodes * PAUSE_MS_PER_NODE)
+    kept.push({ timeMs: last.timeMs + 1, value: null });
   kept.push({ timeMs, value });
   return kept.slice(-MAX_SAMPLES);
 }

@@ -117,7 +117,12 @@ function receiveCluster(view: ClusterView): void {
 
 function receiveLoad(view: LoadView): void {
   const timeMs = nowMs();
-  samples = addSample(samples, timeMs, view.nodes.length === 0 ? null : view.total);
+  samples = addSample(
+    samples,
+    timeMs,
+    view.nodes.length === 0 ? null : view.total,
+    view.nodes.length + view.missing.length,
+  );
   const shownMs = loadHistory.value.at(-1)?.timeMs ?? 0;
   if (load.value !== null && Math.abs(timeMs - shownMs) < MIN_LOAD_PAUSE_MS) return;
   batch(() => {

@@ -5,7 +5,7 @@ import type { VolumeStats } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 
 /** A node without a report receives at most this many ids. For more, it returns all volumes that it has open. */
-const MAX_BROADCAST_IDS = 1000;
+const MAX_BROADCAST_IDS = 100;
 /** With the default lease, a node that has failed loses its report well within this time. */
 const IN_USE_TIMEOUT_MS = 10_000;
 
@@ -28,7 +28,7 @@ export async function requestStats(
     const reported = await cluster.reportedClients(ids);
     const wanted = new Map([...reported].map(([node, used]) => [node, new Set<VolumeId>(used)]));
     if (needsBlocks) for (const { id, owner } of records) if (owner !== null) wanted.get(owner.node)?.add(id);
-    const all = ids.length <= MAX_BROADCAST_IDS || reported.size === 0 ? { ids } : {};
+    const all = ids.length <= MAX_BROADCAST_IDS ? { ids } : {};
     const nodes = cluster.members().filter((node) => wanted.get(node)?.size !== 0);
     const responses = await cluster.tryNodes(nodes, 'stats', (node) =>
       wanted.has(node) ? { ids: [...wanted.get(node)!] } : all,

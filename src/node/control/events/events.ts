@@ -10,6 +10,7 @@ import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import { maySee } from './cursor.ts';
+import { feedIntervalTicks } from './feed.ts';
 import { logIndexOf } from './history.ts';
 import { EventRecorder, type RecorderOptions } from './recorder.ts';
 import { EventStreams } from './streams.ts';
@@ -18,8 +19,6 @@ import { EventStreams } from './streams.ts';
 const BARRIER_TIMEOUT_MS = 3000;
 /** How long a listing waits for the history of the peers. */
 const FILL_TIMEOUT_MS = 3000;
-/** Each read of the jobs calls all members, so a large cluster is read less often. */
-const JOB_CALLS_PER_TICK = 64;
 
 export interface NodeEventsOptions extends Pick<RecorderOptions, 'limits'> {
   readonly node: string;
@@ -59,12 +58,17 @@ export class NodeEvents {
   addFeeds(handlers: AdminHandlers): void {
     const context = { principal: SOCKET_CLIENT, signal: new AbortController().signal, requestId: 'events' };
     const query = { limit: DEFAULT_LOAD_VOLUMES, sort: 'iops' } as const;
+    const intervalTicks = () => feedIntervalTicks(this.options.links().memberNames().length);
     this.streams.addFeed('cluster', { read: () => handlers.clusterStatus({}, context) });
     this.streams.addFeed('jobs', {
       read: () => handlers.listJobs({ query: { limit: DEFAULT_LISTED_JOBS } }, context),
-      intervalTicks: () => Math.ceil(this.options.links().memberNames().length / JOB_CALLS_PER_TICK) || 1,
+      intervalTicks,
     });
-    this.streams.addFeed('load', { read: () => handlers.clusterLoad({ query }, context), repeats: true });
+    this.streams.addFeed('load', {
+      read: () => handlers.clusterLoad({ query }, context),
+      repeats: true,
+      intervalTicks,
+    });
   }
 
   async list({ limit, before, after }: Input<'listEvents'>['query'], role: Role): Promise<Output<'listEvents'>> {

@@ -10,6 +10,16 @@ export interface FeedSource {
   readonly intervalTicks?: () => number;
 }
 
+const CALLS_PER_TICK = 64;
+
+/**
+ * Returns the interval of a feed that calls all members. It is never 2: a load window is discarded at that age, so the
+ * load would need two calls per node.
+ */
+export function feedIntervalTicks(members: number): number {
+  return members <= 2 * CALLS_PER_TICK ? 1 : Math.ceil(members / CALLS_PER_TICK);
+}
+
 export class Feed {
   /** Null while no client includes the feed. A new object for each value that must be sent. */
   latest: { readonly value: unknown; readonly json: string } | null = null;

@@ -7,6 +7,7 @@ import type { AdminHandlers } from '../../../../src/api/handlers.ts';
 import { type Principal, SOCKET_CLIENT } from '../../../../src/api/roles.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
 import { eventHandlers } from '../../../../src/node/control/events/events.ts';
+import { feedIntervalTicks } from '../../../../src/node/control/events/feed.ts';
 import { EventClient } from '../../../e2e/support/events.ts';
 import { ask, serve } from '../../../gateway/admin/serve.ts';
 import { creation, hashOf } from '../../../registry/harness.ts';
@@ -77,6 +78,17 @@ describe('a stream', () => {
       ['a', 'b'],
       ['a', 'b'],
     ]);
+  });
+
+  it('reads a feed that calls 300 members at once, and then every five seconds', async () => {
+    const { cluster, node, pass } = await setUp();
+    let reads = 0;
+    node.events.streams.addFeed('jobs', { read: async () => ++reads, intervalTicks: () => feedIntervalTicks(300) });
+    node.follow({ after: '0', include: 'jobs' });
+    await cluster.settle();
+    expect(reads).toBe(1);
+    await pass(10);
+    expect(reads).toBe(3);
   });
 
   it('ends when its client stalls or its credential ends, and the others continue', async () => {
