@@ -11,6 +11,8 @@ const nodeView = (z: Zod) =>
     name: z.string(),
     peerId: z.string(),
     role: z.enum(['voter', 'learner']),
+    zone: z.string().exactOptional().describe('absent if the node has none, and below feature level 4'),
+    mayVote: z.literal(false).exactOptional().describe('present if the node is configured with `voter = false`'),
     up: z.boolean(),
     lease: z.boolean(),
     volumes: z.number().describe('the number of volumes that the node owns'),

@@ -31,6 +31,7 @@ export const EVENT_TYPES = [
   'node.removed',
   'node.placed',
   'cluster.leader',
+  'cluster.voters',
   'cluster.upgraded',
   'cluster.recovered',
   'cluster.secretRotated',

@@ -457,10 +457,18 @@ export class RaftNode {
   private apply(entry: Entry): void {
     if (entry.kind === 'noop')
       this.options.onTermStarted?.(entry.index, entry.term, entry.term === this.core.term ? this.core.leader : null);
+    if (entry.kind === 'configuration') this.noteVoters(entry.index);
     if (entry.kind !== 'command') return;
     const outcome = this.applier.apply(entry);
     if (entry.clientId === this.options.id && entry.session === this.storage.starts)
       this.proposals.settle(entry.sequence, outcome);
+  }
+
+  private noteVoters(index: Entry['index']): void {
+    const votersAt = (at: number) => this.core.metaAt(at as Entry['index']).configuration.voters;
+    const [voters, previous] = [votersAt(index), votersAt(index - 1)];
+    if (voters.length !== previous.length || voters.some((id) => !previous.includes(id)))
+      this.options.onVotersChanged?.(index, voters, previous);
   }
 
   private noteApplied(index: Entry['index']): void {

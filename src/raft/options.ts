@@ -95,6 +95,8 @@ export interface RaftOptions {
    * leader, so it is null if this member is in a later term. Must not throw.
    */
   readonly onTermStarted?: (index: number, term: number, leader: NodeId | null) => void;
+  /** Called when an entry that changes the voters is applied, in log order with the commands. Must not throw. */
+  readonly onVotersChanged?: (index: number, voters: readonly NodeId[], previous: readonly NodeId[]) => void;
   /** Called with the latency of each synced write of entries or a vote. Must not throw. */
   readonly onSynced?: (elapsedMs: number) => void;
   /** Called when a proposal of this member ends, with null if it was applied. Must not throw. */

@@ -17,6 +17,7 @@ import {
   cephOptions,
   type GatewayOptions,
   type InitOptions,
+  type PlacementOptions,
   type ServiceOptions,
 } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
@@ -66,7 +67,7 @@ interface UpFlags extends CephFlags {
   timeout?: string;
 }
 
-export interface JoinOptions extends Partial<ServiceOptions> {
+export interface JoinOptions extends Partial<ServiceOptions>, PlacementOptions {
   /** `-` for standard input. */
   token: string;
   name: string;

@@ -11,6 +11,7 @@ const WIDTH = 100;
 export type CheckName =
   | 'node'
   | 'quorum'
+  | 'zones'
   | 'versions'
   | 'clock'
   | 'file-limits'

@@ -1,6 +1,7 @@
 /** The health summary of `cluster status`: problems and their remedies, most severe first. */
 
 import type { ClusterView } from '../../api/admin.ts';
+import { majorityZone } from '../../api/zones.ts';
 import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
@@ -24,6 +25,7 @@ export function healthLines(view: ClusterView, isService = serviceNodes(hostPath
     ...nodeLines(view),
     ...clientLines(view),
     ...storeLines(view),
+    ...zoneLines(view),
     ...upgradeLines(view),
   ];
   if (lines.length > 0) return lines;
@@ -110,6 +112,16 @@ function storeLines({ store }: ClusterView): string[] {
     `THE STORE IS ${availableBytes === 0 ? 'FULL' : `NEARLY FULL: ${formatSize(availableBytes)} left`}. ` +
       'Remove volumes and snapshots, then:',
     '  archipelago gc run',
+  ];
+}
+
+function zoneLines({ nodes }: ClusterView): string[] {
+  const crowded = majorityZone(nodes);
+  if (crowded === null) return [];
+  return [
+    `ZONE ${crowded.zone} HOLDS THE MAJORITY: it has ${crowded.votes} of ${crowded.all} votes, ` +
+      'so the cluster stops if that zone fails.',
+    '  Run nodes that may vote in at least three zones. The votes then spread automatically.',
   ];
 }
 

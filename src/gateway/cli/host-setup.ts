@@ -20,7 +20,13 @@ export interface GatewayOptions {
   insecure: boolean;
 }
 
-export interface InitOptions extends ServiceOptions {
+/** These are also the options under commander's names. */
+export interface PlacementOptions {
+  zone?: string;
+  voter?: boolean;
+}
+
+export interface InitOptions extends ServiceOptions, PlacementOptions {
   name: string;
   listen: string;
   dataListen: string | null;
@@ -51,7 +57,7 @@ export interface CephFlags {
   cephNamespace?: string;
 }
 
-interface InitFlags extends ServiceFlags, GatewayFlags, CephFlags {
+interface InitFlags extends PlacementOptions, ServiceFlags, GatewayFlags, CephFlags {
   name: string;
   listen: string;
   dataListen?: string;
@@ -74,6 +80,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
       ).makeOptionMandatory(),
       new Option('--data-listen <address>', "address of the node's data process (default: the next port)"),
       new Option('--name <name>', 'node name').default('n1'),
+      zoneOption(),
       new Option('--store <kind>', 'store backend').choices(['file', 'rados']).default('file'),
       new Option(
         '--store-directory <dir>',
@@ -101,7 +108,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
         ceph: cephOf(options),
         objects: gatewayOf(options),
       };
-      await handlers.init({ ...node, ...serviceOf(options) }, outputFor(asJson));
+      await handlers.init({ ...node, ...placementOf(options), ...serviceOf(options) }, outputFor(asJson));
       return null;
     },
   });
@@ -143,6 +150,15 @@ export function serviceOptions(): Option[] {
 
 export function serviceOf({ user, timeout }: ServiceFlags): ServiceOptions {
   return { user: user ?? null, timeoutMs: timeout === undefined ? null : parseTimeout(timeout) };
+}
+
+export function zoneOption(): Option {
+  return new Option('--zone <name>', "the node's failure domain, such as a rack; the voters are spread over the zones");
+}
+
+/** Returns only the settings that differ from their defaults, as node.toml has them. */
+export function placementOf({ zone, voter }: PlacementOptions): PlacementOptions {
+  return { ...(zone !== undefined && { zone }), ...(voter === false && { voter }) };
 }
 
 export function gatewayOptions(): Option[] {

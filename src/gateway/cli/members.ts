@@ -11,9 +11,12 @@ import {
   type GatewayFlags,
   gatewayOf,
   gatewayOptions,
+  type PlacementOptions,
+  placementOf,
   type ServiceFlags,
   serviceOf,
   serviceOptions,
+  zoneOption,
 } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { upgradeReport } from './views.ts';
@@ -129,7 +132,7 @@ function joinOptionsHint(): string {
   return installation().kind === 'deb' ? '--listen ADDRESS' : `--listen ADDRESS --data ${HOST_DIRECTORY}`;
 }
 
-interface JoinFlags extends ServiceFlags, GatewayFlags {
+interface JoinFlags extends PlacementOptions, ServiceFlags, GatewayFlags {
   name: string;
   data?: string;
   listen?: string;
@@ -165,19 +168,24 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
         '--store-directory <dir>',
         "path of the cluster's `file` store on this host (default: the same as on the inviting node)",
       ),
+      zoneOption(),
+      new Option('--no-voter', 'keep the node a Raft learner, so that it never votes or leads'),
       ...gatewayOptions(),
       ...serviceOptions(),
     ],
     examples: [
       'ssh 10.0.0.1 archipelago cluster invite | archipelago cluster join - --name n2 --listen 10.0.0.2',
-      'cluster join - --name n4 < token',
+      'cluster join - --name n4 --zone rack2 < token',
       'cluster join - --name n4 --data /var/lib/archipelago --listen /ip4/10.0.0.4/tcp/7001',
     ],
     local: true,
     async run({ args, options, asJson }) {
       const { name, data: directory = null, listen = null, dataListen = null, storeDirectory = null } = options;
       const node = { name, directory, listen, dataListen, storeDirectory, objects: gatewayOf(options) };
-      await handlers.join({ token: args[0]!, ...node, ...serviceOf(options) }, outputFor(asJson));
+      await handlers.join(
+        { token: args[0]!, ...node, ...placementOf(options), ...serviceOf(options) },
+        outputFor(asJson),
+      );
       return null;
     },
   });

@@ -124,9 +124,11 @@ export function clusterReport(view: ClusterView): string {
       ? [['', `its registry backup is ${Math.round((store.copyBehindMs ?? 0) / 1000)} s behind`] as const]
       : []),
   ]).replace(/^: +/gm, (colon) => ' '.repeat(colon.length));
+  const hasZones = nodes.some(({ zone }) => zone !== undefined);
   const rows = nodes.map((node) => [
     node.name,
     node.role,
+    ...(hasZones ? [node.zone ?? NOTHING] : []),
     node.up ? 'yes' : 'NO',
     node.lease ? 'yes' : 'NO',
     String(node.volumes),
@@ -135,7 +137,8 @@ export function clusterReport(view: ClusterView): string {
     [node.pids.control, ...node.pids.data].filter((pid) => pid !== null).join(' ') || NOTHING,
     node.peerId.length > PEER_ID_SUFFIX ? `…${node.peerId.slice(-PEER_ID_SUFFIX)}` : node.peerId,
   ]);
-  const header = ['NODE', 'ROLE', 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'];
+  const zone = hasZones ? ['ZONE'] : [];
+  const header = ['NODE', 'ROLE', ...zone, 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'];
   return [healthLines(view).join('\n'), head, table(header, rows, ['VOLUMES', 'CLIENTS'])].join('\n\n');
 }
 

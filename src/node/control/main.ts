@@ -288,6 +288,7 @@ class ControlProcess {
       },
       onLoaded: (index) => node.events.recorder.loaded(index),
       onTermStarted: (index, term, leader) => node.events.recorder.termStarted(index, term, leader),
+      onVotersChanged: (index, voters, previous) => node.events.recorder.votersChanged(index, voters, previous),
       onProposalEnded: (error) => node.counts.proposalEnded(error),
       onSynced: (elapsedMs) => {
         node.counts.syncs.add(0, elapsedMs);

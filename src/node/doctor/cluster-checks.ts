@@ -1,5 +1,6 @@
 /** Checks of the cluster status, which nodes of older versions report as well. */
 import type { ClusterView } from '../../api/admin.ts';
+import { majorityZone } from '../../api/zones.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -37,6 +38,20 @@ export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
       `The cluster has no quorum: ${up} of ${all} voters are up, and ${needed} are needed.`,
       reason,
       remedy,
+    ),
+  ];
+}
+
+export function checkZones({ nodes }: ClusterView): Finding[] {
+  const crowded = majorityZone(nodes);
+  if (crowded === null) return [];
+  return [
+    warning(
+      'zones',
+      `Zone ${crowded.zone} holds the majority: it has ${crowded.votes} of ${crowded.all} votes.`,
+      'The cluster stops if that zone fails.',
+      'Run nodes that may vote in at least three zones, and set `zone` in each node.toml. The votes then spread ' +
+        'automatically.',
     ),
   ];
 }

@@ -7,7 +7,7 @@ import { currentContext, type LocateContext } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
 import { MEASURE_LEVEL } from '../control/admin/diagnostics.ts';
-import { checkMembers, checkQuorum, checkSpace, checkVersions } from './cluster-checks.ts';
+import { checkMembers, checkQuorum, checkSpace, checkVersions, checkZones } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
 import { checkModules, checkTools } from './host-checks.ts';
@@ -124,6 +124,7 @@ async function checkCluster(
     : [unchecked('gc', 'Garbage collection', 'Its status needs a quorum.', 'Restore the quorum first.')];
   return [
     ...checkQuorum(view, remedies),
+    ...checkZones(view),
     ...checkMembers(view, reported, remedies),
     ...checkVersions(view, local, version, remedies),
     ...checkSpace(view, remedies),

@@ -16,7 +16,7 @@ import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
 import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../local/layout.ts';
 import { lockDirectory } from '../local/lock.ts';
-import { objectsTable, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
+import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { prepareStoreDirectory } from './new-store.ts';
 import {
@@ -87,6 +87,7 @@ function nodeToml(options: InitOptions, clusterId: string, peerId: string): stri
     clusterId,
     listen: control,
     dataListen: data,
+    ...placementKeys(options),
     store: storeTable(options),
     ...objectsTable(options.objects),
     bootstrap: { members: [{ name, peerId, control, data }] },

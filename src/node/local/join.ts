@@ -54,7 +54,7 @@ import {
   writeDirectoryFile,
 } from './layout.ts';
 import { lockDirectory } from './lock.ts';
-import { objectsTable, refuseOtherSettings, refuseUsed } from './new-node.ts';
+import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from './new-node.ts';
 import { freePorts } from './ports.ts';
 
 const DEFAULT_DIRECTORY = 'archipelago-data';
@@ -133,6 +133,7 @@ async function planNode(options: JoinOptions, token: Token, directory: string): 
     clusterId: token.cluster,
     listen: control,
     dataListen: data,
+    ...placementKeys(options),
     store: inside ? { ...store, directory: relative(paths.directory, store.directory) } : store,
     ...objectsTable(options.objects),
   };

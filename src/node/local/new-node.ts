@@ -2,8 +2,9 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, isLoopback } from '../../base/index.ts';
+import { ArchipelagoError, isLoopback, refuseProblem, zoneProblem } from '../../base/index.ts';
 import type { JoinOptions } from '../../gateway/cli/cluster.ts';
+import { type PlacementOptions, placementOf } from '../../gateway/cli/host-setup.ts';
 import type { NodeConfig } from '../config.ts';
 
 /** Files that an interrupted run may leave: the identity, and temporary files from atomic writes. */
@@ -48,13 +49,21 @@ export function objectsTable(objects: JoinOptions['objects']): { objects?: objec
   };
 }
 
+/** Returns the keys `zone` and `voter` of node.toml. */
+export function placementKeys(options: PlacementOptions): PlacementOptions {
+  if (options.zone !== undefined) refuseProblem(`--zone '${options.zone}'`, zoneProblem(options.zone));
+  return placementOf(options);
+}
+
 /** A repeated command continues with the existing node.toml, so its options must match that file. */
 export function refuseOtherSettings(existing: NodeConfig, planned: NodeConfig): void {
-  const settings = ({ listen, dataListen, store, objects }: NodeConfig) => ({
+  const settings = ({ listen, dataListen, store, objects, zone, voter }: NodeConfig) => ({
     listen,
     dataListen,
     store: { ...store, cacheBytes: null },
-    // A gateway that was configured later does not conflict with the command.
+    // A zone, `voter = false` or a gateway that was configured later does not conflict with the command.
+    zone: planned.zone && zone,
+    voter: planned.voter || voter,
     objects: planned.objects && objects && [objects.host, objects.port, objects.tls],
   });
   const [has, wanted] = [settings(existing), settings(planned)];

@@ -1,5 +1,7 @@
 /** The health of the cluster in one sentence, with the next step for each problem. It needs no browser. */
+
 import type { ClusterView, NodeView, ScrubView, SummaryView } from '../../../api/admin.ts';
+import { majorityZone } from '../../../api/zones.ts';
 import { formatBytes, formatList, plural } from './format.ts';
 
 /** The fraction of free space below which the store is nearly full, as in `cluster status`. */
@@ -40,7 +42,7 @@ export function assessHealth(input: HealthInput): [Finding, ...Finding[]] {
     scrub && damageFinding(scrub),
     ...(summary ? volumeFindings(summary, input.nowMs) : []),
     // The remedies of these need a quorum.
-    ...(cluster.quorum ? [...nodeFindings(cluster), upgradeFinding(cluster)] : []),
+    ...(cluster.quorum ? [...nodeFindings(cluster), zoneFinding(cluster), upgradeFinding(cluster)] : []),
   ].filter((finding) => finding != null);
   const [first, ...others] = findings.toSorted((a, b) => Number(b.tone === 'danger') - Number(a.tone === 'danger'));
   if (first !== undefined) return [first, ...others];
@@ -67,6 +69,17 @@ const STARTING: Finding = {
 };
 
 const NODES_LINK = { text: 'Show the nodes', href: '#/nodes' };
+
+function zoneFinding({ nodes }: ClusterView): Finding | null {
+  const crowded = majorityZone(nodes);
+  if (crowded === null) return null;
+  return {
+    tone: 'warning',
+    title: `Zone ${crowded.zone} holds the majority`,
+    detail: `it has ${crowded.votes} of ${crowded.all} votes, so the cluster stops if that zone fails.`,
+    step: 'Run nodes that may vote in at least three zones. The votes then spread automatically.',
+  };
+}
 
 function votersOf({ nodes }: ClusterView) {
   const voters = nodes.filter(({ role }) => role === 'voter');

@@ -62,10 +62,13 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
   const { volumes, snapshots } = registry.indexes.totals();
   const nodes = members.map(({ name, peerId }): NodeView => {
     const status = statuses.has(name) ? statuses.get(name)! : (reported.get(name) ?? null);
+    const { zone, voter } = registry.node(name) ?? {};
     return {
       name,
       peerId,
       role: voters.includes(name) ? 'voter' : 'learner',
+      ...(zone !== undefined && { zone }),
+      ...(voter === false && { mayVote: voter }),
       up: status !== null,
       lease: status?.lease ?? false,
       volumes: registry.volumeCountOf(name),

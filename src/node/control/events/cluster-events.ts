@@ -17,6 +17,21 @@ export function describeElection(leader: string | null, term: number): Descripti
   };
 }
 
+export function describeVoters(voters: readonly string[], previous: readonly string[]): Description {
+  const added = voters.filter((name) => !previous.includes(name));
+  const dropped = previous.filter((name) => !voters.includes(name));
+  const changes = [
+    ...(added.length > 0 ? [`${added.join(', ')} gained a vote`] : []),
+    ...(dropped.length > 0 ? [`${dropped.join(', ')} lost a vote`] : []),
+  ];
+  return {
+    type: 'cluster.voters',
+    message: `${changes.join(', and ')}; the cluster has ${counted(voters.length, 'voter')}`,
+    nodes: [...added, ...dropped],
+    details: { voters: voters.join(' ') },
+  };
+}
+
 /** Records the ownerships that a command has ended, and returns the visible volumes among them. */
 function recordLosses(changes: readonly RegistryChange[], cause: LostOwner['cause'], lostOwners: LostOwners) {
   const volumes: VolumeRecord[] = [];

@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, type Clock, CoalescedRuns, type Log, pause, retryUntil } from '../../../base/index.ts';
 import type { AppliedCommand, Command, Registry } from '../../../registry/index.ts';
-import { CLUSTER_EVENTS, describeElection } from './cluster-events.ts';
+import { CLUSTER_EVENTS, describeElection, describeVoters } from './cluster-events.ts';
 import { type Describer, type Describers, type Description, fieldsOf } from './description.ts';
 import { EventHistory, type HistoryPage, seriesOf } from './history.ts';
 import { type LostOwner, LostOwners } from './lost-owners.ts';
@@ -91,6 +91,10 @@ export class EventRecorder {
 
   termStarted(index: number, term: number, leader: string | null): void {
     this.record(index, describeElection(leader, term));
+  }
+
+  votersChanged(index: number, voters: readonly string[], previous: readonly string[]): void {
+    this.record(index, describeVoters(voters, previous));
   }
 
   leaderChanged(leader: string | null): void {

@@ -2,8 +2,10 @@
  * Collects `/metrics` at each scrape from the registry, Raft, the links, this process's counters and the data process.
  * docs/reference/metrics.md describes each metric.
  */
+
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
 import type { AccountView } from '../../../api/admin.ts';
+import { majorityZone } from '../../../api/zones.ts';
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
@@ -164,6 +166,11 @@ export class NodeMetrics {
     const { raft, links, node, counts, registry } = this.sources;
     const { leader, term, appliedIndex, voters } = raft.status();
     const isUp = (name: string) => name === node || links.isConnected(name);
+    const crowded = majorityZone(
+      registry
+        .nodes()
+        .map(({ name, zone }) => ({ role: voters.includes(name) ? 'voter' : 'learner', ...(zone && { zone }) })),
+    );
     const epochs = registry
       .nodes()
       .map(({ name, livenessEpoch }) => ({ value: livenessEpoch, labels: { node: name } }));
@@ -191,6 +198,7 @@ export class NodeMetrics {
         'Voting members that are connected to this node, including itself.',
         voters.filter(isUp).length,
       ),
+      gauge('cluster_majority_in_one_zone', '1 while one zone holds the majority of the votes.', crowded ? 1 : 0),
       counter('node_lives_total', 'The liveness epoch of a node: its number of starts and lease expiries.', epochs),
     ];
   }

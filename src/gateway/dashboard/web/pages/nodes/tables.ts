@@ -49,12 +49,14 @@ export function Members({ view }: { view: ClusterView }) {
     ];
     return html`<${Menu} small label="Actions for ${node.name}" items=${items} />`;
   };
+  const hasZones = view.nodes.some(({ zone }) => zone !== undefined);
   // Each action needs a quorum, and another node.
   const hasActions = view.quorum && view.nodes.length > 1 && (can('drainNode') || can('removeNode'));
   const columns: (Column<NodeView> | false)[] = [
     NAME,
     { header: 'State', cell: (node) => html`<${NodeState} node=${node} />`, sortBy: ({ up, lease }) => +up + +lease },
     { header: 'Role', cell: role },
+    hasZones && { header: 'Zone', cell: ({ zone }) => zone ?? '–', sortBy: ({ zone }) => zone ?? null },
     { header: 'Version', cell: ({ version }) => version || '–', sortBy: ({ version }) => version },
     { header: 'Volumes', kind: 'number', cell: volumes, sortBy: ({ volumes }) => volumes },
     { header: 'Clients', kind: 'number', cell: clients, sortBy: ({ clients }) => clients?.attached ?? null },
