@@ -49,7 +49,7 @@ describe('node.toml', () => {
       objects: null,
       raft: { heartbeatMs: 250, electionTimeoutMs: 1000 },
       volume: { mergeBytesPerSecond: 16 * 1024 * 1024 },
-      gc: { intervalMs: 600_000, maxOperationsPerSecond: 1_000, memoryBytes: 64 * 1024 * 1024 },
+      gc: { intervalMs: 600_000, maxOperationsPerSecond: 1_000, memoryBytes: 256 * 1024 * 1024 },
       scrub: { intervalMs: 604_800_000, bytesPerSecond: 128 << 20 },
       metrics: { maxVolumes: 100 },
       lease: { durationMs: 2000, renewMs: 500, driftMs: 100 },

@@ -252,7 +252,7 @@ describe('a cycle', () => {
     const disk = fixture.create('disk');
     await fixture.open(disk);
     // One container each: far more than fits.
-    const places = Array.from({ length: 1000 }, (_, place) => place * 65_536);
+    const places = Array.from({ length: 1000 }, (_, place) => place * 65_536 + 100);
     await fixture.write(disk, ...places);
     const base = await fixture.snapshot(disk, 'base');
     for (const [place, index] of places.entries())
