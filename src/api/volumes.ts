@@ -92,6 +92,10 @@ const volumeInfoView = (z: Zod) =>
     attached: z.array(clientView(z)).describe('the clients on the nodes that respond; empty below feature level 3'),
     hold: holdView(z).describe('the open mode'),
     lostWritesAt: z.string().nullable().describe("when the store's disk was last found to have lost writes; ISO 8601"),
+    unfencedBytes: z
+      .number()
+      .optional()
+      .describe('only while the owner fences a previous one: an upper bound of the data that is left'),
   });
 
 export const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });

@@ -124,6 +124,7 @@ export interface DataStatistics extends IoStatistics {
   /** The number of attached NBD clients. */
   readonly clients: number;
   readonly clientLimit: number;
+  readonly unfencedBytes: number;
   readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
 }
 

@@ -48,6 +48,8 @@ export interface VolumeStats {
   readonly clients: number;
   /** Null if the map is not open here; -1 if the count cannot be determined. */
   readonly blocks: number | null;
+  /** An upper bound of the blocks that the owner has yet to fence. Absent if there are none. */
+  readonly unfencedBlocks?: number;
 }
 
 /** A snapshot that clients of this process are attached to. */
@@ -400,11 +402,33 @@ export class Volumes implements DeviceDirectory {
     const stats: VolumeStats[] = [];
     for (const id of ids) {
       const volume = this.open.get(id);
-      if (volume) stats.push({ id, clients: volume.clients, blocks: volume.served?.pages.blocks ?? null });
+      if (volume) {
+        const { clients, served } = volume;
+        const unfencedBlocks = served?.fencer?.remainingBlocks ?? 0;
+        stats.push({
+          id,
+          clients,
+          blocks: served?.pages.blocks ?? null,
+          ...(unfencedBlocks > 0 && { unfencedBlocks }),
+        });
+      }
       const snapshot = this.snapshots.get(id);
       if (snapshot) stats.push({ id, clients: snapshot.clients, blocks: snapshot.served.pages.blocks });
     }
     return stats;
+  }
+
+  /** An upper bound of the data that this process has yet to fence. */
+  get unfencedBytes(): number {
+    let bytes = 0;
+    for (const { served } of this.open.values())
+      if (served?.fencer) bytes += served.fencer.remainingBlocks * served.blockSizeBytes;
+    return bytes;
+  }
+
+  /** The logs of idle volumes may be able to get a hot set now. */
+  levelChanged(): void {
+    for (const { served } of this.open.values()) served?.hotSet?.scheduleCooling();
   }
 
   /** Returns the volumes that this process serves as their owner, with their client counts across all nodes. */

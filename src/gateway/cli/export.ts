@@ -28,7 +28,8 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   const { name, destination } = request;
   return interruptible('the export', async (signal) => {
     // Drop the fields that only `volume info` reports: they do not describe the exported image.
-    const { attached: _, hold: __, lostWritesAt: ___, ...volume } = await client.request('volumeInfo', { name });
+    const info = await client.request('volumeInfo', { name });
+    const { attached: _, hold: __, lostWritesAt: ___, unfencedBytes: ____, ...volume } = info;
     const isTemporary = volume.kind === 'volume';
     const session = await (isTemporary ? openSnapshot(name, client) : openJob(volume, client));
     const { value: snapshot, lost } = session;

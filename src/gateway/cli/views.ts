@@ -54,6 +54,9 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
       ? [['open', openModeText(volume.hold)] as const]
       : []),
+    ...(volume.unfencedBytes
+      ? [['fencing', `at most ${formatSize(volume.unfencedBytes)} left; a snapshot waits for it`] as const]
+      : []),
     ['created', volume.createdAt],
     ['labels', labelsText(volume) || NOTHING],
     ...(volume.lostWritesAt

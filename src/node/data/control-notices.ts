@@ -48,7 +48,7 @@ export class ControlNotices {
 
   table({ volumes, nodes, level }: RegistryTable): void {
     this.index.notify('table', { volumes, nodes, level });
-    this.level = level;
+    this.setLevel(level);
     this.peers.replaceAll(nodes);
     for (const volume of volumes) this.disconnects.update(volume);
     this.volumes.replaceAll(volumes);
@@ -67,8 +67,13 @@ export class ControlNotices {
       this.disconnects.remove(notice.removed);
       this.volumes.remove(notice.removed);
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
-    else if ('level' in notice) this.level = notice.level;
+    else if ('level' in notice) this.setLevel(notice.level);
     else this.peers.update(notice.node);
+  }
+
+  private setLevel(level: number): void {
+    this.level = level;
+    this.volumes.levelChanged();
   }
 
   private checkSizes(): void {

@@ -192,6 +192,7 @@ function statistics(): DataStatistics {
   const { meter, servers, peers } = data();
   return {
     ...meter.statistics(),
+    unfencedBytes: data().volumes.unfencedBytes,
     clients: servers.reduce((sum, { clients }) => sum + clients, 0),
     clientLimit: maxNbdClients(),
     links: peers.links().map(({ name, connected }) => ({ peer: name, isUp: connected })),

@@ -56,6 +56,17 @@ export async function viewVolume(
   return volumeView(cluster.registry, record, await gather(cluster, [record], true, isInUseCheck));
 }
 
+/** Like `viewVolume`, with the progress of fencing. */
+export async function viewVolumeInDetail(
+  cluster: ClusterAccess,
+  record: VolumeRecord,
+): Promise<VolumeView & { unfencedBytes?: number }> {
+  const stats = await gather(cluster, [record]);
+  const blocks = stats.get(record.id)?.unfencedBlocks;
+  const view = volumeView(cluster.registry, record, stats);
+  return blocks === undefined ? view : { ...view, unfencedBytes: blocks * record.blockSizeBytes };
+}
+
 /** Collects statistics from the responsive nodes, and from the store for volumes that no node has open. */
 async function gather(
   cluster: ClusterAccess,

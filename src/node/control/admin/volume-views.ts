@@ -9,15 +9,22 @@ import type { VolumeStats } from '../../../volume/index.ts';
 export const UNKNOWN = -1;
 
 /** The statistics of all responsive nodes, summed per volume. */
-export type GatheredStats = ReadonlyMap<VolumeId, { clients: number; blocks: number | null }>;
+export type GatheredStats = ReadonlyMap<VolumeId, StatsSum>;
+
+interface StatsSum {
+  clients: number;
+  blocks: number | null;
+  unfencedBlocks?: number;
+}
 
 export function gatherStats(responses: readonly (readonly VolumeStats[])[]): GatheredStats {
-  const gathered = new Map<VolumeId, { clients: number; blocks: number | null }>();
-  for (const { id, clients, blocks } of responses.flat()) {
+  const gathered = new Map<VolumeId, StatsSum>();
+  for (const { id, clients, blocks, unfencedBlocks } of responses.flat()) {
     const sum = gathered.get(id) ?? { clients: 0, blocks: null };
     sum.clients += clients;
     // Only the owner has a volume's map open. A snapshot's map is the same on every node.
     sum.blocks ??= blocks;
+    if (unfencedBlocks !== undefined) sum.unfencedBlocks = unfencedBlocks;
     gathered.set(id, sum);
   }
   return gathered;

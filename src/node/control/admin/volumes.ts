@@ -16,7 +16,7 @@ import { diffVolume } from './diff.ts';
 import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { revertVolume } from './reverting.ts';
-import { countVolumes, listVolumes, viewVolume } from './volume-lists.ts';
+import { countVolumes, listVolumes, viewVolume, viewVolumeInDetail } from './volume-lists.ts';
 import { holdView, volumeView } from './volume-views.ts';
 
 const DEFAULT_BLOCK_BYTES = 4 << 20;
@@ -35,7 +35,7 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     },
     async volumeInfo({ name }) {
       const record = await cluster.find(name);
-      const [view, attached] = await Promise.all([viewVolume(cluster, record), listClients(cluster, record)]);
+      const [view, attached] = await Promise.all([viewVolumeInDetail(cluster, record), listClients(cluster, record)]);
       return { ...view, attached, hold: holdView(record), lostWritesAt: record.lostWrites?.noticedAt ?? null };
     },
     removeVolume: ({ name, query }) =>

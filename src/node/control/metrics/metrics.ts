@@ -157,6 +157,11 @@ export class NodeMetrics {
             histogram('handover_pause_seconds', 'How long I/O was paused by handovers from this node.', [
               { statistics: data.handoverPauses },
             ]),
+            gauge(
+              'unfenced_bytes',
+              'At most this much data is still to be fenced after takeovers.',
+              data.unfencedBytes,
+            ),
             gauge('nbd_clients', 'Attached NBD clients.', data.clients),
           ]),
     ];

@@ -1,6 +1,6 @@
 /** The notices at the top of a volume's page: what is wrong or is happening, and the next step. */
 import type { VolumeInfoView } from '../../../../../api/admin.ts';
-import { formatList, plainText, sentence } from '../../format.ts';
+import { formatBytes, formatList, plainText, sentence } from '../../format.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
 import { Button, html, Notice, Time } from '../../ui.ts';
@@ -13,7 +13,7 @@ import { DOUBT_LABEL } from './target.ts';
 const RECENT_MS = 60_000;
 
 export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
-  const { kind, labels, lostWritesAt, hold } = volume;
+  const { kind, labels, lostWritesAt, hold, unfencedBytes } = volume;
   const doubt = labels[DOUBT_LABEL];
   const check = can('checkVolume') && html`<${Button} small onClick=${() => checkVolume(volume)}>Check<//>`;
   const accept = can('acceptVolume') && html`<${Button} small onClick=${() => acceptVolume(volume)}>Accept<//>`;
@@ -34,6 +34,11 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
           Examine that disk with dmesg and smartctl. Then check the file system in the volume, or revert it to an
           earlier snapshot.
         </p>
+      <//>`,
+    unfencedBytes !== undefined &&
+      html`<${Notice}>
+        The owner is fencing a previous owner: at most ${formatBytes(unfencedBytes)} left. I/O continues, and a snapshot
+        waits until fencing has ended.
       <//>`,
     hold.fenced.length > 0 &&
       html`<${Notice} tone="warning">
