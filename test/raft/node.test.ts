@@ -1,6 +1,7 @@
 /** Tests of running members on real directories. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/index.ts';
+import type { StateMachine } from '../../src/raft/index.ts';
 import { decodeFrame } from '../../src/raft/wire.ts';
 import { Cluster } from './support/cluster.ts';
 import { Registers } from './support/register.ts';
@@ -301,6 +302,25 @@ describe('a snapshot transfer', () => {
   it('completes despite lost chunks', async () => {
     await lagging((chunk) => chunk % 3 !== 1);
     await cluster.until(hasAll, 'it caught up');
+  });
+
+  it('applies no command while the state machine loads it in slices', async () => {
+    await lagging(() => true);
+    const machine = cluster.machine(away);
+    const appliedWhileLoading: number[] = [];
+    (machine as StateMachine).loadInSlices = function* (entries) {
+      const loaded = [...entries];
+      void cluster.node(leader).propose(Registers.command({ key: 'key-0', append: 'y' }));
+      for (let slice = 0; slice < 5; slice++) {
+        yield;
+        appliedWhileLoading.push(cluster.node(away).status().appliedIndex);
+      }
+      machine.load(loaded);
+    };
+    await cluster.until(() => machine.values.get('key-0')?.endsWith('xy') === true, 'it caught up');
+    expect(appliedWhileLoading).toHaveLength(5);
+    expect(Math.max(...appliedWhileLoading)).toBeLessThan(KEYS);
+    expect(machine.values).toEqual(cluster.machine(leader).values);
   });
 
   it('counts as applied only once the state machine has loaded it', async () => {

@@ -16,6 +16,7 @@ import { Registry } from '../../src/registry/registry.ts';
 import type { RegistryChange } from '../../src/registry/state.ts';
 import { anyCommand, commandFor, intents } from './arbitrary.ts';
 import { creation, RegistryHarness, snapshotOf } from './harness.ts';
+import { checkIndexes } from './indexes.ts';
 
 type Volumes = ReadonlyMap<VolumeId, VolumeRecord>;
 
@@ -224,6 +225,7 @@ describe('any sequence of commands', () => {
           const before = volumesOf(harness.registry);
           const result = harness.apply(command);
           watch.check(harness.registry, before, command, result);
+          checkIndexes(harness.registry);
           const outcome = `${command.type} ${'ok' in result ? 'ok' : result.error.code}`;
           outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
           const bytes = encodeCommand(command);

@@ -112,6 +112,10 @@ function registryWith(snapshots: SnapshotsInMemory): SnapshotObjectsOptions['cal
   });
   const ask = async (method: string, { account, name }: { account: string | null; name?: string }) => {
     const visible = rows.filter((row) => account === null || row.account === account);
+    if (method === 'snapshotTotals') {
+      const bytes = visible.length * SNAPSHOT_CONTENT.length;
+      return { objects: visible.length, bytes, modifiedAtMs: Date.parse(rows[0]!.createdAt) };
+    }
     return method === 'snapshots' ? visible : (visible.find((row) => row.name === name) ?? null);
   };
   return ask as unknown as SnapshotObjectsOptions['call'];

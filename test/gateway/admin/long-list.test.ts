@@ -1,0 +1,19 @@
+/** A list that is too long for one slice, from the real server to the CLI's paging. */
+import { expect, it, onTestFinished } from 'vitest';
+import type { VolumeView } from '../../../src/api/admin.ts';
+import { AdminClient } from '../../../src/api/client.ts';
+import { listInPages } from '../../../src/gateway/cli/volume-pages.ts';
+import { systemClock } from '../../../src/node/clock.ts';
+import { serve } from './serve.ts';
+
+it.each([1000, 1001, 3000])('of %i volumes arrives whole, as a stream and in pages', async (length) => {
+  const volumes = Array.from({ length }, (_, place) => ({ name: `é${10_000 + place}` }) as VolumeView);
+  const served = await serve();
+  onTestFinished(() => served.stop());
+  served.admin.handlers.listVolumes = async ({ query }) =>
+    volumes.filter(({ name }) => name > (query.after ?? '')).slice(0, query.limit);
+  const client = new AdminClient(served.socketPath, systemClock);
+  expect(await client.request('listVolumes')).toEqual(volumes);
+  expect(await listInPages(client.request.bind(client), {})).toEqual(volumes);
+  expect(await listInPages(client.request.bind(client), { after: 'é10004' })).toEqual(volumes.slice(5));
+});
