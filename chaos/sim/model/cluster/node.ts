@@ -5,6 +5,7 @@
 
 import type { AdoptionView } from '../../../../src/api/admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
+import { startJob } from '../../../../src/api/job.ts';
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import { AccountRemoval } from '../../../../src/node/control/admin/account-removal.ts';
@@ -135,6 +136,14 @@ export class Node {
   leaderChanged(isLeader: boolean): void {
     this.schedule.leaderChanged(isLeader);
     this.backups.leaderChanged(isLeader);
+  }
+
+  /** Runs a scoped cycle at once, also if garbage collection does not run by itself. This node must be the leader. */
+  async collectRemovals(): Promise<unknown> {
+    const schedule = this.schedule['removals'];
+    const removals = [...this.registry.removals.values()];
+    if (schedule['cycle'] !== null) return;
+    return startJob('gc', null, (job) => schedule['runCycle'](removals, job)).result;
   }
 
   /** This method and the next exist so that planted bugs can replace them. */

@@ -38,6 +38,14 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
   if (result.freedObjects > 0) run.count('gc run that deleted something');
 }
 
+async function collectRemovals(run: Run): Promise<void> {
+  const { cluster, registry } = run;
+  const leader = cluster.nodes.get(cluster.log.leader ?? '');
+  if (leader === undefined || registry.removals.size === 0 || registry.collection().suspended) return;
+  run.note('scoped cycle', `for ${registry.removals.size} removals`);
+  await run.attempt(leader.collectRemovals(), run.mayFail('read', ...run.damaged) || cluster.faults.refusesBackups);
+}
+
 async function drain(run: Run): Promise<void> {
   const node = run.anyNode();
   run.note('drain', node.name);
@@ -87,6 +95,7 @@ export async function wait(run: Run, seconds = run.pick([1, 1, 1, 1, 1, 1, 5, 15
 
 export const MAINTENANCE: readonly Operation[] = [
   { name: 'gc run', weight: 6, perform: collect },
+  { name: 'scoped cycle', weight: 6, prelude: ['snapshot', 'clone', 'remove', 'remove'], perform: collectRemovals },
   { name: 'drain', weight: 2, perform: drain },
   { name: 'kill and restart', weight: 2, perform: restart },
   { name: 'elect', weight: 2, perform: elect },
