@@ -170,7 +170,7 @@ export class VolumeSimulation {
     const deaths = (this.options.deaths ?? 0.004) + ((this.inFlightOperations.get('remove') ?? 0) > 0 ? 0.1 : 0);
     if (prng.chance(deaths) || this.volumes.some(({ map }) => map?.failed && prng.chance(0.05)))
       await this.die(prng.chance(0.5));
-    if (prng.chance(this.options.failovers ?? 0.004)) await this.failOver();
+    if (prng.chance(this.options.failovers ?? 0.004)) await this.failOverWithRegions();
     await nextTurn();
   }
 
@@ -387,6 +387,24 @@ export class VolumeSimulation {
       this.registry.remove(gone.id);
     }
     await nextTurn();
+  }
+
+  /** Favors what hot regions must survive: a change that outlasts their cooling, and a successor that fails at once. */
+  private async failOverWithRegions(): Promise<void> {
+    const { prng } = this;
+    if (this.allowsRegions && prng.chance(0.4)) {
+      const { store } = this;
+      const { atOnce } = store;
+      // The changes in flight stay there, while the journal's appends complete.
+      store.atOnce = 1;
+      this.process.clock.advance(4 * COOLING_INTERVAL_MS);
+      await nextTurn();
+      store.atOnce = atOnce;
+    }
+    await this.failOver();
+    if (!this.allowsRegions || !prng.chance(0.3)) return;
+    await this.openAll();
+    await this.failOver();
   }
 
   /** Pauses the process beyond its lease. Another one takes over, possibly a previous owner. */
