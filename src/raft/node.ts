@@ -467,6 +467,8 @@ export class RaftNode {
   private noteVoters(index: Entry['index']): void {
     const votersAt = (at: number) => this.core.metaAt(at as Entry['index']).configuration.voters;
     const [voters, previous] = [votersAt(index), votersAt(index - 1)];
+    // The bootstrap entry changes nothing.
+    if (previous.length === 0) return;
     if (voters.length !== previous.length || voters.some((id) => !previous.includes(id)))
       this.options.onVotersChanged?.(index, voters, previous);
   }
