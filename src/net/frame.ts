@@ -10,12 +10,14 @@
  *    16  u32  maximum payload bytes of the reply to this request
  *    20       metadata, then the raw payload
  *
- * This is wire version 1. The three handshake kinds keep this layout in all versions, so that any two versions can
+ * Wire version 2 adds CLOSE, STAY and the keep-alive factor. The three handshake kinds keep this layout in all versions, so that any two versions can
  * report a mismatch.
  */
 import { ArchipelagoError, assert } from '../base/index.ts';
 
-export const WIRE_VERSION = 1;
+export const WIRE_VERSION = 2;
+/** The first wire version that closes idle connections and has the keep-alive factor. */
+export const IDLE_CLOSE_VERSION = 2;
 export const HEADER_BYTES = 20;
 const LENGTH_FIELD_BYTES = 4;
 
@@ -24,8 +26,12 @@ export const KIND_REQUEST = 1;
 export const KIND_REPLY = 2;
 /** A failed request. The metadata is the error's JSON body. */
 export const KIND_FAILURE = 3;
-/** Carries no data; it only shows that the sender is alive. */
+/** Shows that the sender is alive. Its type is the sender's keep-alive factor from now on; 0 means 1. */
 export const KIND_KEEP_ALIVE = 4;
+/** Proposes to close an idle connection. Its request id is a frame count; see `idle-close.ts`. */
+export const KIND_CLOSE = 5;
+/** Declines a CLOSE. */
+export const KIND_STAY = 6;
 export const KIND_HELLO = 16;
 export const KIND_READY = 17;
 export const KIND_REFUSED = 18;

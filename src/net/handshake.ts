@@ -8,6 +8,10 @@
  *
  * The dialer is connected when it has sent READY, and the listener when it has read it. A dialer that is not on the
  * allow-list gets no response: its dial resolves and the connection then closes, which ends its handshake.
+ *
+ * If both ends dial at once, only one attempt gets as far as READY, so no request is sent on a connection that is about
+ * to be replaced. A listener that accepts a HELLO abandons its own attempt. The lower PeerId ignores a HELLO once it has
+ * sent its own, which the other end will accept.
  */
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
@@ -61,15 +65,17 @@ export function handshakeAsDialer(channel: Channel, ours: OurHello, end: Handsha
   channel.send(KIND_HELLO, 0, 0, encodeJson(helloBody(ours)));
 }
 
-/** Runs the listener's side. */
-export function handshakeAsListener(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
+/** Runs the listener's side. A valid HELLO gets no response if `accepts` returns false. */
+export function handshakeAsListener(channel: Channel, ours: OurHello, accepts: () => boolean, end: HandshakeEnd): void {
   let agreement: Agreement | null = null;
   exchange(channel, end, (kind, metadata) => {
     if (agreement !== null) {
       expect(KIND_READY, kind, metadata);
       return agreement;
     }
-    agreement = agree(ours, decodeHello(expect(KIND_HELLO, kind, metadata)));
+    const offered = agree(ours, decodeHello(expect(KIND_HELLO, kind, metadata)));
+    if (!accepts()) return null;
+    agreement = offered;
     channel.send(KIND_HELLO, 0, 0, encodeJson(helloBody(ours)));
     return null;
   });

@@ -1,10 +1,12 @@
 /**
  * The network endpoint of one process: the allow-list, one link per peer and traffic class, and the keep-alive timer.
  */
-import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../base/index.ts';
+import { randomInt } from 'node:crypto';
+import { ArchipelagoError, assert, type Clock, type Log, Prng, type Timer } from '../base/index.ts';
 import { abortConnection } from './abort.ts';
 import { Channel } from './channel.ts';
-import { Dialer, RefusedError } from './dialer.ts';
+import { DialPacer } from './dial-pacer.ts';
+import { Dialer, type DialerContext, RefusedError } from './dialer.ts';
 import {
   type Agreement,
   handshakeAsDialer,
@@ -39,12 +41,14 @@ interface KnownPeer {
   dialer: Dialer | null;
 }
 
-export class NetHost implements LinkContext {
+export class NetHost implements LinkContext, DialerContext {
   readonly peerId: string;
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: Limits;
   readonly timing: Timing;
+  readonly random = new Prng(randomInt(2 ** 32));
+  readonly pacer = new DialPacer();
   private readonly traffic: readonly Traffic[];
   private readonly protocolPrefix: string;
   private readonly hello: OurHello;
@@ -120,8 +124,8 @@ export class NetHost implements LinkContext {
   }
 
   /**
-   * Replaces the allow-list; our own entry is ignored. The side with the lower PeerId dials. The other side dials if no
-   * connection arrives, because a host that has moved cannot be reached at its old address.
+   * Replaces the allow-list; our own entry is ignored. Both ends of a standing link dial if no connection arrives,
+   * because a host that has moved cannot be reached at its old address.
    */
   setPeers(peers: Peer[]): void {
     if (this.stopping !== null) return;
@@ -132,9 +136,12 @@ export class NetHost implements LinkContext {
     for (const peer of wanted.values()) {
       const known = this.peerFor(peer.peerId);
       known.allowed = true;
-      for (const traffic of TRAFFIC_CLASSES) known.links[traffic].name = peer.name;
-      if (known.dialer !== null) known.dialer.setAddresses(peer.addresses);
-      else known.dialer = this.dialerFor(known, peer);
+      known.dialer ??= this.dialerFor(peer.peerId, known);
+      for (const traffic of TRAFFIC_CLASSES) {
+        known.links[traffic].name = peer.name;
+        known.links[traffic].keepAliveFactor = peer.keepAliveFactor ?? 1;
+      }
+      known.dialer.configure(peer.addresses, peer.policy ?? 'mutual');
     }
   }
 
@@ -165,10 +172,6 @@ export class NetHost implements LinkContext {
 
   handler(traffic: Traffic): Handler | null {
     return this.handlers.get(traffic) ?? null;
-  }
-
-  lost(link: PeerLink): void {
-    this.known.get(link.peerId)?.dialer?.lost(link);
   }
 
   private async close(): Promise<void> {
@@ -203,25 +206,25 @@ export class NetHost implements LinkContext {
     known.dialer?.stop();
     known.dialer = null;
     for (const traffic of TRAFFIC_CLASSES) {
-      known.links[traffic].detach(error);
-      known.links[traffic].setState({ status: 'idle', error });
+      const link = known.links[traffic];
+      link.dialer = null;
+      link.detach(error);
+      link.setState({ status: 'idle', error });
+      link.dialFailed();
     }
   }
 
-  private dialerFor(known: KnownPeer, { peerId, addresses }: Peer): Dialer {
+  private dialerFor(peerId: string, known: KnownPeer): Dialer {
     const links = this.traffic.map((traffic) => known.links[traffic]);
-    const dialGraceMs = this.peerId < peerId ? 0 : this.timing.dialGraceMs;
-    return new Dialer(
-      links,
-      addresses,
-      (link, to, signal) => this.connect(link, to, signal),
-      this.clock,
-      this.timing,
-      dialGraceMs,
-    );
+    const dialer = new Dialer(peerId, links, this);
+    for (const link of links) link.dialer = dialer;
+    return dialer;
   }
 
-  /** If both sides dial simultaneously, both keep the connection that the lower PeerId opened. */
+  /**
+   * A peer of wire version 1 may complete its attempt although ours has succeeded. Both ends then keep the connection
+   * that the lower PeerId opened.
+   */
   private attach(link: PeerLink, channel: Channel, agreement: Agreement, dialledBy: string): void {
     const other = dialledBy === this.peerId ? link.peerId : this.peerId;
     if (link.connected && dialledBy > other)
@@ -229,13 +232,14 @@ export class NetHost implements LinkContext {
     else link.attach(channel, agreement);
   }
 
-  /** Opens a connection for a link and runs the handshake. */
-  private async connect(link: PeerLink, address: string, signal: AbortSignal): Promise<void> {
+  /** Opens a connection for a link and runs the handshake. Only for dialers. */
+  async connect(link: PeerLink, address: string, signal: AbortSignal): Promise<void> {
     assert(this.node !== null, 'a host that dials has been started');
     const opened = await this.node.open(link.peerId, address, this.protocolPrefix + link.traffic, signal);
     const channel = this.track(opened);
     const onAbort = () => channel.end(new ArchipelagoError('unavailable', `the handshake with ${link.name} timed out`));
     signal.addEventListener('abort', onAbort);
+    link.hasSentHello = true;
     try {
       await new Promise<void>((resolve, reject) => {
         handshakeAsDialer(channel, this.hello, {
@@ -252,6 +256,7 @@ export class NetHost implements LinkContext {
         if (signal.aborted) onAbort();
       });
     } finally {
+      link.hasSentHello = false;
       signal.removeEventListener('abort', onAbort);
       this.untrack(channel);
     }
@@ -269,11 +274,20 @@ export class NetHost implements LinkContext {
     const timer = this.clock.setTimer(this.timing.connectTimeoutMs, () => {
       channel.end(new ArchipelagoError('unavailable', `the handshake from ${link.name} timed out`));
     });
+    let isAccepted = false;
+    const accepts = () => {
+      if (link.hasSentHello && this.peerId < peerId) return false;
+      isAccepted = true;
+      link.inboundHandshakes++;
+      link.dialer?.yieldToPeer(link);
+      return true;
+    };
     const over = () => {
       timer.cancel();
       this.untrack(channel);
+      if (isAccepted) link.inboundHandshakes--;
     };
-    handshakeAsListener(channel, this.hello, {
+    handshakeAsListener(channel, this.hello, accepts, {
       agreed: (agreement) => {
         over();
         this.attach(link, channel, agreement, peerId);
@@ -282,10 +296,14 @@ export class NetHost implements LinkContext {
         over();
         if (refusedBy === 'us') this.linger(channel, error);
         else channel.end(error);
+        // The peer abandons its attempt when it accepts ours.
+        if (refusedBy === 'neither' && !isAccepted && link.hasSentHello) return;
         link.setState({ status: refusedBy === 'neither' ? 'idle' : 'refused', error });
+        if (isAccepted) link.dialer?.resume();
       },
     });
   }
+
   private track(opened: Opened): Channel {
     const channel = new Channel(opened.stream, opened.connection);
     this.handshakes.add(channel);
@@ -322,6 +340,7 @@ export class NetHost implements LinkContext {
       for (const { links } of this.known.values()) {
         for (const traffic of this.traffic) links[traffic].tick(elapsedMs);
       }
+      this.pacer.tick();
       if (this.stopping === null) this.scheduleTick();
     });
   }

@@ -11,6 +11,7 @@ export {
   type HostAgreement,
   type Limits,
   type Link,
+  type LinkPolicy,
   type LinkState,
   type NetOptions,
   type PayloadSink,

@@ -25,7 +25,11 @@ const INBOUND_UPGRADE_TIMEOUT_MS = 3000;
 /** All nodes of an embedded cluster connect from one address, and all reconnect at once. */
 const INBOUND_CONNECTIONS_PER_SECOND = 200;
 const MAX_PENDING_INBOUND = 100;
-const MAX_CONNECTIONS = 1000;
+/**
+ * Above this, libp2p closes connections of its own choice. It leaves space for two traffic classes to each of 1,024
+ * members, while each is being replaced.
+ */
+const MAX_CONNECTIONS = 4096;
 /** A connection without one of our streams is closed after this time. */
 const IDLE_CONNECTION_MS = 10_000;
 
@@ -84,6 +88,9 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
+      // Each peer has at most one dial in flight. In a queue, it would time out behind dials to unresponsive peers.
+      maxParallelDials: MAX_CONNECTIONS,
+      maxDialQueueLength: MAX_CONNECTIONS,
       inboundConnectionThreshold: INBOUND_CONNECTIONS_PER_SECOND,
       maxIncomingPendingConnections: MAX_PENDING_INBOUND,
       inboundUpgradeTimeout: INBOUND_UPGRADE_TIMEOUT_MS,

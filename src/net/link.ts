@@ -1,6 +1,7 @@
 /** The implementation of `Link`: a stable object that outlives its connections. */
 import { ArchipelagoError, assert, type Clock, EMPTY, type Log } from '../base/index.ts';
 import type { Channel } from './channel.ts';
+import type { Dialer } from './dialer.ts';
 import type { Agreement } from './handshake.ts';
 import { Session, type SessionOwner } from './session.ts';
 import {
@@ -23,8 +24,12 @@ export interface LinkContext {
   readonly limits: Limits;
   readonly timing: Timing;
   handler(traffic: Traffic): Handler | null;
-  /** Called when the link has lost its connection, so that the dialer can open another. */
-  lost(link: PeerLink): void;
+}
+
+/** A caller of `waitUp` or `reach`. */
+interface Waiter {
+  readonly failsFast: boolean;
+  end(error: ArchipelagoError | null): void;
 }
 
 export class PeerLink implements Link, SessionOwner {
@@ -33,8 +38,19 @@ export class PeerLink implements Link, SessionOwner {
   name: string;
   incarnation = 0;
   state: LinkState = { status: 'idle', error: null };
+  keepAliveFactor = 1;
+  /** Null while the peer is not in the list. */
+  dialer: Dialer | null = null;
+  /** Inbound handshakes whose HELLO this end has accepted. It must not dial meanwhile. */
+  inboundHandshakes = 0;
+  /** True from the HELLO of this end's dial until the end of that handshake. */
+  hasSentHello = false;
   private readonly context: LinkContext;
   private session: Session | null = null;
+  private holds = 0;
+  /** True from a dropped message until the end of the dial that it caused. */
+  private hasDropped = false;
+  private readonly waiters = new Set<Waiter>();
   /** True if a caller has hit backpressure and is waiting for `onWritable`. */
   private blocked = false;
   private readonly upListeners = new Set<(incarnation: number) => void>();
@@ -49,11 +65,19 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   get connected(): boolean {
-    return this.session !== null;
+    return this.usable !== null;
+  }
+
+  get dormant(): boolean {
+    return !this.connected && !this.isWanted && !this.dialer?.hasFailedLately;
+  }
+
+  private get usable(): Session | null {
+    return this.session?.closing ? null : this.session;
   }
 
   get writable(): boolean {
-    const writable = this.session?.writable ?? false;
+    const writable = this.usable?.writable ?? false;
     if (!writable) this.blocked = true;
     return writable;
   }
@@ -67,15 +91,20 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   canRequest(payloadBytes: number, replyBytes = DEFAULT_REPLY_BYTES): boolean {
-    const can = this.session?.canRequest(payloadBytes + replyBytes) ?? false;
+    const can = this.usable?.canRequest(payloadBytes + replyBytes) ?? false;
     if (!can) this.blocked = true;
     return can;
   }
 
   send(type: number, metadata: Uint8Array, payload: Uint8Array = EMPTY): boolean {
-    const sent = this.session?.sendMessage(type, metadata, payload) ?? false;
-    if (!sent) this.blocked = true;
-    return sent;
+    const sent = this.usable?.sendMessage(type, metadata, payload) ?? false;
+    if (sent) return true;
+    this.blocked = true;
+    if (this.session === null && !this.hasDropped) {
+      this.hasDropped = true;
+      this.dialer?.demand();
+    }
+    return false;
   }
 
   flush(): void {
@@ -95,7 +124,7 @@ export class PeerLink implements Link, SessionOwner {
       return;
     }
     const error =
-      this.session === null
+      this.usable === null
         ? this.notConnected()
         : new ArchipelagoError('unavailable', `too many requests are outstanding at ${this.name}`);
     this.blocked = true;
@@ -127,20 +156,46 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   waitUp(timeoutMs: number): Promise<void> {
-    if (this.session !== null) return Promise.resolve();
-    return new Promise((resolve, reject) => {
+    return this.connected ? Promise.resolve() : this.wait(timeoutMs, false);
+  }
+
+  reach(timeoutMs: number): Promise<void> {
+    if (this.connected) return Promise.resolve();
+    // A closing connection is about to stay or to be dialled again, whatever the policy has become.
+    const limitMs = Math.min(timeoutMs, this.session === null ? (this.dialer?.patienceMs ?? 0) : timeoutMs);
+    return limitMs > 0 ? this.wait(limitMs, true) : Promise.reject(this.notConnected());
+  }
+
+  hold(): () => void {
+    let isHeld = true;
+    this.holds++;
+    if (this.session === null) this.dialer?.demand();
+    return () => {
+      if (isHeld) this.holds--;
+      isHeld = false;
+    };
+  }
+
+  private wait(timeoutMs: number, failsFast: boolean): Promise<void> {
+    const waiting = new Promise<void>((resolve, reject) => {
       const timer = this.context.clock.setTimer(timeoutMs, () => {
-        unsubscribe();
-        reject(
-          this.state.error ?? new ArchipelagoError('timeout', `no connection to ${this.name} within ${timeoutMs} ms`),
-        );
+        const message = `no connection to ${this.name} within ${Math.round(timeoutMs)} ms`;
+        if (failsFast) waiter.end(new ArchipelagoError('unavailable', message, { cause: this.state.error }));
+        else waiter.end(this.state.error ?? new ArchipelagoError('timeout', message));
       });
-      const unsubscribe = this.onUp(() => {
-        unsubscribe();
-        timer.cancel();
-        resolve();
-      });
+      const waiter: Waiter = {
+        failsFast,
+        end: (error) => {
+          timer.cancel();
+          this.waiters.delete(waiter);
+          if (error === null) resolve();
+          else reject(error);
+        },
+      };
+      this.waiters.add(waiter);
     });
+    // The hold ends in a microtask, so no frame can close the connection before the caller has used it.
+    return waiting.finally(this.hold());
   }
 
   onUp(listener: (incarnation: number) => void): () => void {
@@ -159,6 +214,14 @@ export class PeerLink implements Link, SessionOwner {
 
   get link(): Link {
     return this;
+  }
+
+  get isWanted(): boolean {
+    return this.holds > 0 || this.hasDropped || (this.dialer?.isStanding ?? false);
+  }
+
+  get needsDial(): boolean {
+    return this.session === null && this.inboundHandshakes === 0 && this.isWanted;
   }
 
   get limits(): Limits {
@@ -186,8 +249,23 @@ export class PeerLink implements Link, SessionOwner {
       { peer: this.name, traffic: this.traffic, incarnation: this.incarnation, wireVersion: agreement.version },
       'link up',
     );
+    this.hasDropped = false;
+    this.dialer?.connected(this);
     for (const listener of [...this.upListeners]) listener(this.incarnation);
+    this.resumed();
+  }
+
+  resumed(): void {
+    if (!this.connected) return;
+    for (const waiter of [...this.waiters]) waiter.end(null);
     this.progressed();
+  }
+
+  /** Called when every address has failed, or the peer has left the list. */
+  dialFailed(): void {
+    this.hasDropped = false;
+    if (this.session !== null || this.inboundHandshakes > 0) return;
+    for (const waiter of [...this.waiters]) if (waiter.failsFast) waiter.end(this.notConnected());
   }
 
   /** Closes the connection, if there is one. */
@@ -212,7 +290,7 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   progressed(): void {
-    if (!this.blocked || !this.session?.writable) return;
+    if (!this.blocked || !this.usable?.writable) return;
     this.blocked = false;
     for (const listener of [...this.writableListeners]) listener();
   }
@@ -221,8 +299,10 @@ export class PeerLink implements Link, SessionOwner {
     assert(session === this.session, "only the link's current session ends");
     const incarnation = this.incarnation;
     this.session = null;
-    this.state = { status: 'idle', error };
-    this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation, reason: error.message }, 'link down');
+    const wasIdle = session.closing;
+    this.state = { status: 'idle', error: wasIdle ? null : error };
+    const reason = wasIdle ? 'idle' : error.message;
+    this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation, reason }, 'link down');
     // Not `unavailable`: the peer may have executed the request.
     session.failOutstanding(
       new ArchipelagoError('timeout', `connection to ${this.name} lost before its response: ${error.message}`, {
@@ -230,7 +310,8 @@ export class PeerLink implements Link, SessionOwner {
       }),
     );
     for (const listener of [...this.downListeners]) listener(incarnation, error);
-    this.context.lost(this);
+    if (wasIdle) this.dialer?.dialNext();
+    else this.dialer?.lost(this);
   }
 
   private notConnected(): ArchipelagoError {

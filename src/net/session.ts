@@ -10,17 +10,22 @@ import { ArchipelagoError, assert, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
 import {
   type FrameHeader,
+  IDLE_CLOSE_VERSION,
+  KIND_CLOSE,
   KIND_FAILURE,
   KIND_KEEP_ALIVE,
   KIND_MESSAGE,
   KIND_REPLY,
   KIND_REQUEST,
+  KIND_STAY,
   ProtocolError,
 } from './frame.ts';
 import { type Agreement, decodeError, encodeError } from './handshake.ts';
+import { IdleClose } from './idle-close.ts';
 import type { Completion, Handler, Limits, Link, PayloadSink, Release, Responder, Timing } from './types.ts';
 
 const MAX_REQUEST_ID = 0xffff_ffff;
+const MAX_KEEP_ALIVE_FACTOR = 8;
 
 /** An outstanding request. */
 interface Pending {
@@ -33,7 +38,12 @@ export interface SessionOwner {
   readonly link: Link;
   readonly limits: Limits;
   readonly timing: Timing;
+  /** False if the link is on demand and nothing holds it. */
+  readonly isWanted: boolean;
+  readonly keepAliveFactor: number;
   handler(): Handler | null;
+  /** Called when a closing connection stays open after all. */
+  resumed(): void;
   /** Called when request credit or queue space has become available. */
   progressed(): void;
   /**
@@ -60,6 +70,10 @@ export class Session {
   private inboundBytes = 0;
   private receiveIdleMs = 0;
   private sendIdleMs = 0;
+  /** The keep-alive factors that each end has announced. */
+  private ownFactor = 1;
+  private peerFactor = 1;
+  private readonly idle = new IdleClose();
   private ended = false;
 
   constructor(channel: Channel, agreement: Agreement, owner: SessionOwner) {
@@ -73,6 +87,11 @@ export class Session {
     this.maxBytes = Math.min(owner.limits.maxOutstandingBytes, peerLimits.maxOutstandingBytes);
     channel.admit(owner.limits.maxMetadataBytes, owner.limits.maxPayloadBytes, this.placePayload);
     channel.listen(this.onFrame, this.onEnd, () => owner.progressed());
+  }
+
+  /** True if the connection is closing, or has closed, because it was idle. Nothing may be sent then. */
+  get closing(): boolean {
+    return this.idle.closing;
   }
 
   get queuedBytes(): number {
@@ -98,6 +117,7 @@ export class Session {
   sendMessage(type: number, metadata: Uint8Array, payload: Uint8Array): boolean {
     this.checkSizes(metadata, payload);
     if (this.queuedBytes >= this.owner.limits.maxQueuedBytes) return false;
+    this.idle.sent();
     this.channel.send(KIND_MESSAGE, 0, type, metadata, payload);
     return true;
   }
@@ -120,25 +140,52 @@ export class Session {
     const id = this.takeRequestId();
     this.pending.set(id, { completion, bytes });
     this.pendingBytes += bytes;
+    this.idle.sent();
     this.channel.send(KIND_REQUEST, id, type, metadata, payload, replyBytes);
   }
 
   /** Called by the host's timer. `elapsedMs` is capped near the timer interval, so that our own pauses do not count. */
   tick(elapsedMs: number): void {
-    const { keepAliveMs, deadPeerMs } = this.owner.timing;
+    const { keepAliveMs, deadPeerMs, idleMs } = this.owner.timing;
     this.receiveIdleMs = this.channel.takeReceived() ? 0 : this.receiveIdleMs + elapsedMs;
     this.sendIdleMs = this.channel.takeSent() ? 0 : this.sendIdleMs + elapsedMs;
-    if (this.receiveIdleMs >= deadPeerMs) {
+    if (this.receiveIdleMs >= deadPeerMs * this.peerFactor) {
       this.end(
         new ArchipelagoError(
           'unavailable',
           `${this.owner.link.name} was unresponsive for ${Math.round(this.receiveIdleMs)} ms`,
         ),
       );
-    } else if (this.sendIdleMs >= keepAliveMs / 2) {
-      this.channel.send(KIND_KEEP_ALIVE, 0, 0, EMPTY);
+      return;
+    }
+    const isRecent = this.version >= IDLE_CLOSE_VERSION;
+    const factor = isRecent ? Math.min(this.owner.keepAliveFactor, MAX_KEEP_ALIVE_FACTOR) : 1;
+    // The tick after a frame does not count as idle, hence the half.
+    if (factor !== this.ownFactor || this.sendIdleMs >= keepAliveMs * (factor - 0.5)) {
+      this.ownFactor = factor;
+      this.channel.send(KIND_KEEP_ALIVE, 0, factor === 1 ? 0 : factor, EMPTY);
       this.sendIdleMs = 0;
     }
+    if (isRecent && this.idle.tick(elapsedMs, this.isUnused, idleMs))
+      this.channel.send(KIND_CLOSE, this.idle.receivedFrames, 0, EMPTY);
+  }
+
+  private get isUnused(): boolean {
+    return !this.owner.isWanted && this.pending.size === 0 && this.inboundRequests === 0;
+  }
+
+  private takeClose(peerReceivedFrames: number): void {
+    if (this.isUnused && this.idle.isComplete(peerReceivedFrames)) {
+      this.idle.closing = true;
+      this.end(new ArchipelagoError('unavailable', 'the link was idle'));
+    } else this.channel.send(KIND_STAY, 0, 0, EMPTY);
+  }
+
+  /** Must precede the frame's handler, which may use the link. */
+  private countFrame(): void {
+    const wasClosing = this.idle.closing;
+    this.idle.received();
+    if (wasClosing) this.owner.resumed();
   }
 
   end(error: ArchipelagoError): void {
@@ -168,6 +215,7 @@ export class Session {
     this.inboundRequests -= 1;
     this.inboundBytes -= bytes;
     assert(this.inboundRequests >= 0 && this.inboundBytes >= 0, 'only counted requests get a response');
+    this.idle.sent();
     this.channel.send(kind, id, status, metadata, payload, 0, release);
   }
 
@@ -195,6 +243,7 @@ export class Session {
   };
 
   private readonly onFrame = (header: FrameHeader, metadata: Uint8Array, payload: Uint8Array): void => {
+    if (header.kind <= KIND_FAILURE) this.countFrame();
     switch (header.kind) {
       case KIND_MESSAGE:
         this.owner.handler()?.message(this.owner.link, header.type, metadata, payload);
@@ -211,6 +260,14 @@ export class Session {
         this.owner.progressed();
         break;
       case KIND_KEEP_ALIVE:
+        this.peerFactor = Math.min(Math.max(header.type, 1), MAX_KEEP_ALIVE_FACTOR);
+        break;
+      case KIND_CLOSE:
+        this.takeClose(header.requestId);
+        break;
+      case KIND_STAY:
+        this.idle.stay();
+        this.owner.resumed();
         break;
       default:
         throw new ProtocolError(`frame of unknown kind ${header.kind}`);

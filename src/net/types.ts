@@ -8,6 +8,16 @@ export type Traffic = 'control' | 'bulk';
 
 export const TRAFFIC_CLASSES: readonly Traffic[] = ['control', 'bulk'];
 
+/**
+ * When a host connects to a peer. All but `on-demand` are standing links, which are redialled until they connect.
+ *
+ * - `mutual`: the lower PeerId dials, and the other end only after `dialGraceMs`.
+ * - `dial`: this end dials.
+ * - `accept`: the peer is expected to dial. This end dials after `dialGraceMs` or at first use, at a limited rate.
+ * - `on-demand`: this end dials at first use. The link closes after `idleMs` without use, if both ends have this policy.
+ */
+export type LinkPolicy = 'mutual' | 'dial' | 'accept' | 'on-demand';
+
 /** Another host that may connect to us and that we connect to. */
 export interface Peer {
   peerId: string;
@@ -15,6 +25,10 @@ export interface Peer {
   name: string;
   /** Multiaddrs without the `/p2p/…` part, tried in this order. */
   addresses: string[];
+  /** `mutual` by default. */
+  policy?: LinkPolicy;
+  /** Multiplies this end's keep-alive interval, and the peer's timeout for it. From 1, the default, to 8. */
+  keepAliveFactor?: number;
 }
 
 /** The limits of a host. Each peer announces its own in the handshake, and a sender observes the smaller of the two. */
@@ -46,13 +60,15 @@ export interface Timing {
   deadPeerMs: number;
   /** The total time for connecting, the Noise handshake and our handshake. */
   connectTimeoutMs: number;
-  /** The first and the longest delay before reconnecting. The delay doubles with each failure. */
+  /** The first and the longest delay before reconnecting. It doubles with each failure, less up to half as jitter. */
   minBackoffMs: number;
   maxBackoffMs: number;
   /** The delay after a refused handshake: configuration rarely changes within seconds. */
   refusedBackoffMs: number;
   /** How long to wait for a peer that should dial before dialling it instead. It may have a stale address for us. */
   dialGraceMs: number;
+  /** An on-demand link closes after this time without use. */
+  idleMs: number;
 }
 
 export const DEFAULT_TIMING: Timing = {
@@ -63,6 +79,7 @@ export const DEFAULT_TIMING: Timing = {
   maxBackoffMs: 1000,
   refusedBackoffMs: 3000,
   dialGraceMs: 4000,
+  idleMs: 10_000,
 };
 
 export interface HostAgreement {
@@ -184,8 +201,8 @@ export const DEFAULT_REPLY_BYTES = 64 * 1024;
 
 export interface LinkState {
   /**
-   * `idle`: the peer is not in the list, or it is the dialling side and has not connected. `refused`: one side refused
-   * the handshake.
+   * `idle`: the peer is not in the list, it is the dialling side and has not connected, or the link is not in use.
+   * `refused`: one side refused the handshake.
    */
   status: 'connected' | 'connecting' | 'refused' | 'idle';
   /** The reason why there is no connection, if known. */
@@ -201,6 +218,8 @@ export interface Link {
   /** The peer's name from `setPeers`, or its PeerId. */
   readonly name: string;
   readonly connected: boolean;
+  /** True for an on-demand link that is closed and has not been needed lately. The peer's state is then unknown. */
+  readonly dormant: boolean;
   /**
    * Counts connections. A request belongs to the connection on which it was sent and fails with it; it is never resent.
    */
@@ -214,8 +233,9 @@ export interface Link {
   /** Returns true if a request with these sizes would be accepted now. */
   canRequest(payloadBytes: number, replyBytes?: number): boolean;
   /**
-   * Sends a one-way message. Returns false and drops the message if the link is down or its queue is full. `metadata`
-   * is copied. Ownership of `payload` passes to the link, so the caller must not modify it afterwards.
+   * Sends a one-way message. Returns false and drops the message if the link is down or its queue is full. A
+   * dormant link is then dialled. `metadata` is copied. Ownership of `payload` passes to the link, so the caller must
+   * not modify it afterwards.
    */
   send(type: number, metadata: Uint8Array, payload?: Uint8Array): boolean;
   /**
@@ -241,10 +261,17 @@ export interface Link {
    */
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, options: CallOptions): Promise<Reply>;
   /**
-   * Resolves when the link is connected, immediately if it already is. Rejects with the link's last error, or
-   * `timeout`.
+   * Resolves when the link is connected, immediately if it already is. An on-demand link is dialled for that long.
+   * Rejects with the link's last error, or `timeout`.
    */
   waitUp(timeoutMs: number): Promise<void>;
+  /**
+   * Like `waitUp`, but fails fast, with `unavailable`: when one attempt at each address has failed, and at once for a
+   * standing link that is down.
+   */
+  reach(timeoutMs: number): Promise<void>;
+  /** Keeps an on-demand link connected until the returned function is called. */
+  hold(): () => void;
   /** Each of these returns a function that unsubscribes. */
   onUp(listener: (incarnation: number) => void): () => void;
   /** Called after the outstanding requests of that incarnation have failed. */

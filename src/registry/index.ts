@@ -11,7 +11,7 @@ export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
 export { LATEST_LEVEL } from './levels.ts';
 export { type ExpectedLog, expectedLog, hadLog, LOG_END_LEVEL, ownersOfLog } from './logs.ts';
-export { PLACEMENT_LEVEL } from './membership.ts';
+export { LARGE_CLUSTER_LEVEL, PLACEMENT_LEVEL, SMALL_CLUSTER_NODES } from './membership.ts';
 export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';

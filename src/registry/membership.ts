@@ -15,8 +15,11 @@ import type { State } from './state.ts';
 
 /** Maximum number of open invitations. Each gives non-member peers access to the join protocol. */
 const MAX_INVITATIONS = 32;
-/** Maximum number of voters and learners together. The leader replicates the log to each. */
-const MAX_NODES = 64;
+/** From this feature level on, only voters keep links to all members, which allows a large cluster. */
+export const LARGE_CLUSTER_LEVEL = 4;
+/** Maximum number of voters and learners together, below that level and from it on. */
+export const SMALL_CLUSTER_NODES = 64;
+const LARGE_CLUSTER_NODES = 1024;
 /** The feature level from which node records have `zone` and `voter`. */
 export const PLACEMENT_LEVEL = 4;
 const HEX_256 = /^[0-9a-f]{64}$/;
@@ -134,8 +137,9 @@ export const membershipCommands = {
       if (found.expiresAtMs <= command.nowMs) {
         throw refusal('forbidden', 'the invitation has expired', 'make another one with `archipelago cluster invite`');
       }
-      if (state.allNodes().length >= MAX_NODES)
-        throw refusal('conflict', `a cluster has at most ${MAX_NODES} nodes`, 'remove one first');
+      const maxNodes = state.level < LARGE_CLUSTER_LEVEL ? SMALL_CLUSTER_NODES : LARGE_CLUSTER_NODES;
+      if (state.allNodes().length >= maxNodes)
+        throw refusal('conflict', `a cluster has at most ${maxNodes} nodes`, 'remove one first');
       state.removeInvitation(found.id);
       return state.putNode(node);
     },

@@ -90,6 +90,8 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
     const steps = new StepTimes(context);
     assert(volume.ownership !== null, 'a volume served here is owned');
     const sender = new HandOverSender(link, volume.record.id, served, volume.ownership.completed, placed);
+    // A long sync may precede a message.
+    const release = link.hold();
     try {
       await sender.sendAhead();
       steps.ended('prepared');
@@ -106,6 +108,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       );
       return { epoch: record.epoch, pauseMs };
     } finally {
+      release();
       sender.end();
     }
   });

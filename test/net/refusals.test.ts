@@ -62,16 +62,16 @@ it('refuses another cluster, and both sides report it', async () => {
 });
 
 it('refuses an unsupported wire version, and picks the newest common one', async () => {
-  const [a, b] = await dialerAndListener({ wireVersions: { oldest: 2, newest: 3 } }, {});
+  const [a, b] = await dialerAndListener({ wireVersions: { oldest: 3, newest: 4 } }, {});
   introduce([a, b]);
   await until('refused', () => linkBetween(a, b, 'control').state.status === 'refused');
   expect(linkBetween(a, b, 'control').state.error).toMatchObject({
     code: 'unsupported-version',
-    message: 'wire versions 2 to 3 are incompatible with 1 to 1',
+    message: 'wire versions 3 to 4 are incompatible with 1 to 2',
   });
   const [c, d] = await dialerAndListener({ wireVersions: { oldest: 1, newest: 7 } }, {});
   await connectAll([c, d]);
-  expect(c.lines.find(({ message }) => message === 'link up')?.context['wireVersion']).toBe(1);
+  expect(c.lines.find(({ message }) => message === 'link up')?.context['wireVersion']).toBe(2);
 });
 
 it('does not connect hosts of different purposes', async () => {

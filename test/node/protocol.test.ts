@@ -21,7 +21,7 @@ function linkReplying(...replies: [number, string][]) {
     const reply = replies.shift();
     if (reply) completion.replied(reply[0], EMPTY, Buffer.from(reply[1]));
   };
-  return { link: { name: 'n2', request } as Link, frames };
+  return { link: { name: 'n2', connected: true, request } as Link, frames };
 }
 
 /** Resolves to the status, metadata and payload of the reply, or to the error body. */

@@ -18,6 +18,7 @@ export class SimLink implements Link {
   readonly name: string;
   incarnation = 0;
   connected = false;
+  readonly dormant = false;
   /** The other end. */
   peer: SimLink | null = null;
   handler: Handler | null = null;
@@ -147,6 +148,14 @@ export class SimLink implements Link {
         resolve();
       });
     });
+  }
+
+  async reach(): Promise<void> {
+    if (!this.connected) throw new ArchipelagoError('unavailable', `no connection to ${this.name}`);
+  }
+
+  hold(): () => void {
+    return () => undefined;
   }
 
   onUp(listener: (incarnation: number) => void): () => void {

@@ -49,11 +49,13 @@ import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { NodeEvents } from './events/events.ts';
 import { Fanout } from './fanout/fanout.ts';
+import { drainCandidates } from './jobs/drain-candidates.ts';
 import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
 import { ScrubSchedule } from './jobs/scrub-schedule.ts';
 import { NodeLeases } from './leases/leases.ts';
 import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
+import { topologyOf } from './link-plan.ts';
 import { Admission } from './membership/admission.ts';
 import { InitialLevel } from './membership/initial-level.ts';
 import { Invitations } from './membership/invitations.ts';
@@ -200,6 +202,7 @@ class ControlProcess {
       ...shared,
       child: this.child,
       others: () => this.otherNodes(),
+      candidates: () => drainCandidates(config.name, this.registry.nodes(), this.links),
       stateOf: (name) => this.links.call(name, 'drainState', {}),
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
@@ -224,6 +227,8 @@ class ControlProcess {
 
   private createMountCheck(): MountCheck {
     return new MountCheck({
+      self: this.config.name,
+      member: (name) => this.links.member(name),
       reachable: () => this.links.memberNames().filter((name) => this.links.isConnected(name)),
       change: (node, id) => this.links.call(node, 'changeShared', { id }),
       clock: systemClock,
@@ -256,6 +261,8 @@ class ControlProcess {
       handlers: node.createHandlers(),
       nonMembers: node.invitations,
       agreement: node.hosts,
+      topology: () => topologyOf(node.registry, node.raft),
+      isExpired: (name) => node.registry.node(name)?.alive === false,
     });
     // Takes the lock of `raft/`: from here on this is the only control process of the node.
     node.raft = await RaftNode.open({
@@ -274,6 +281,7 @@ class ControlProcess {
       onLeaderChange: (leader, term) => {
         log.info({ leader, term }, 'leader');
         node.counts.leaderChanged(leader);
+        if (node.membership) node.links.replan();
         node.membership?.kick();
         node.gcSchedule.leaderChanged(leader === config.name);
         node.scrubSchedule.leaderChanged(leader === config.name);
@@ -489,6 +497,7 @@ class ControlProcess {
     this.scrubSchedule.registryChanged(change);
     if (change.kind === 'collection') this.gcSchedule.changed();
     if (change.kind === 'collection') this.objectGateway.collected();
+    if (change.kind === 'level') this.links.replan();
     if (change.kind === 'users' || change.kind === 'reset') this.objectGateway.update();
     if (change.kind === 'node' || change.kind === 'nodeRemoved' || change.kind === 'reset') this.membershipChanged();
   }

@@ -24,7 +24,7 @@ export class ControlNotices {
   private readonly volumes: Volumes;
   private readonly index: IndexParts['index'];
   private readonly routes: IndexParts['routes'];
-  private readonly peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>;
+  private readonly peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
   private readonly servers: readonly Pick<NbdServer, 'checkSizes'>[];
@@ -32,7 +32,7 @@ export class ControlNotices {
   constructor(
     volumes: Volumes,
     { index, routes }: IndexParts,
-    peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>,
+    peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
     servers: readonly Pick<NbdServer, 'checkSizes'>[],
@@ -73,6 +73,7 @@ export class ControlNotices {
 
   private setLevel(level: number): void {
     this.level = level;
+    this.peers.setLevel(level);
     this.volumes.levelChanged();
   }
 

@@ -30,6 +30,8 @@ const INDEX_FRAMES: LinkFormat = {
 };
 /** An unresponsive owner loses its lease well within this time. */
 const TIMEOUT_MS = 10_000;
+/** Callers retry, by when the index may have another owner. A dial in flight continues meanwhile. */
+const DIAL_TIMEOUT_MS = 1500;
 
 /** Changes nothing. Like every request, it makes a node acquire an index that has no owner. */
 const PROBE = toJson({ name: 'keepGenerations', request: { generations: [], released: [] } } satisfies IndexCall);
@@ -39,7 +41,7 @@ export interface IndexRoutesOptions {
   readonly index: Pick<IndexChild, 'call' | 'isDrained' | 'socket'>;
   readonly registry: RegistryPort;
   readonly linkTo: (node: string) => Link | null;
-  /** The links to all other nodes. */
+  /** The links to the other nodes that may be reachable, the most likely first. */
   readonly links: () => readonly Link[];
   /** The cluster's feature level, as far as this node has applied the registry's log. */
   readonly level: () => number;
@@ -169,7 +171,8 @@ export class IndexRoutes {
     return this.options.index.call('relay', request);
   }
 
-  private forward(link: Link, request: Uint8Array): Promise<Uint8Array> {
+  private async forward(link: Link, request: Uint8Array): Promise<Uint8Array> {
+    if (!link.connected) await link.reach(DIAL_TIMEOUT_MS);
     return this.requests.send(link, 'files', request, (response) => response, TIMEOUT_MS);
   }
 

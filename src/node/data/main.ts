@@ -133,7 +133,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
-    links: () => peers.links(),
+    links: () => peers.reachable(),
     meter,
   });
   const { volumes, routes, lease } = services;
@@ -195,7 +195,7 @@ function statistics(): DataStatistics {
     unfencedBytes: data().volumes.unfencedBytes,
     clients: servers.reduce((sum, { clients }) => sum + clients, 0),
     clientLimit: maxNbdClients(),
-    links: peers.links().map(({ name, connected }) => ({ peer: name, isUp: connected })),
+    links: peers.active().map(({ name, connected }) => ({ peer: name, isUp: connected })),
   };
 }
 

@@ -1,7 +1,7 @@
-/** The links to the data processes of the other nodes in the registry. */
+/** The links to the data processes of the other nodes in the registry. From level 4 on, they connect on demand. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Link, NetHost } from '../../net/index.ts';
-import type { NodeRecord } from '../../registry/index.ts';
+import { LARGE_CLUSTER_LEVEL, type NodeRecord } from '../../registry/index.ts';
 
 export class Peers {
   private readonly self: string;
@@ -9,6 +9,7 @@ export class Peers {
   private readonly onLink: (link: Link) => void;
   private readonly nodes = new Map<string, NodeRecord>();
   private readonly watched = new Set<string>();
+  private isOnDemand = false;
 
   /** `onLink` is called once for each link. */
   constructor(self: string, net: NetHost, onLink: (link: Link) => void) {
@@ -23,9 +24,16 @@ export class Peers {
     this.apply();
   }
 
-  update(node: NodeRecord): void {
-    this.nodes.set(node.name, node);
+  setLevel(level: number): void {
+    this.isOnDemand = level >= LARGE_CLUSTER_LEVEL;
     this.apply();
+  }
+
+  update(node: NodeRecord): void {
+    const known = this.nodes.get(node.name);
+    this.nodes.set(node.name, node);
+    // Most updates only change the liveness epoch.
+    if (known?.peerId !== node.peerId || known.dataAddresses.join() !== node.dataAddresses.join()) this.apply();
   }
 
   /** Closes the connections of a node that was removed from the cluster. */
@@ -49,15 +57,27 @@ export class Peers {
     return node && name !== this.self ? this.net.link(node.peerId, 'bulk') : null;
   }
 
-  /** Returns the links to all other nodes. */
-  links(): Link[] {
+  /** Returns the links that are standing or in use, whether or not they are connected. */
+  active(): Link[] {
+    return this.links().filter(({ dormant }) => !dormant);
+  }
+
+  /** Returns the connected links, followed by the dormant ones to nodes that have a lease. */
+  reachable(): Link[] {
+    const links = this.links();
+    const isWorthDialling = ({ name, dormant }: Link) => dormant && this.nodes.get(name)?.alive;
+    return [...links.filter(({ connected }) => connected), ...links.filter(isWorthDialling)];
+  }
+
+  private links(): Link[] {
     return [...this.nodes.keys()].flatMap((name) => this.link(name) ?? []);
   }
 
   private apply(): void {
     const others = [...this.nodes.values()].filter(({ name }) => name !== this.self);
+    const policy = this.isOnDemand ? 'on-demand' : 'mutual';
     this.net.setPeers(
-      others.map(({ peerId, name, dataAddresses }) => ({ peerId, name, addresses: [...dataAddresses] })),
+      others.map(({ peerId, name, dataAddresses }) => ({ peerId, name, addresses: [...dataAddresses], policy })),
     );
     for (const { peerId } of others) {
       if (this.watched.has(peerId)) continue;

@@ -93,6 +93,8 @@ export class RemoteVolume {
   private readonly waiting = new IoQueue();
   private readonly unsubscribe: (() => void)[];
   private clients: number;
+  /** Until then the end of a connection is harmless: an idle one may have been closing when the session started. */
+  private hasUsedLink = false;
   private outstanding = 0;
   private nextOrder = 0;
   private state: 'opening' | 'open' | 'ending' | 'ended' = 'opening';
@@ -105,7 +107,11 @@ export class RemoteVolume {
     this.sequences = options.sequences;
     this.clients = options.clients;
     this.request.session = options.session;
-    this.unsubscribe = [this.link.onWritable(() => this.sendWaiting()), this.link.onDown(() => this.end())];
+    this.unsubscribe = [
+      this.link.hold(),
+      this.link.onWritable(() => this.sendWaiting()),
+      this.link.onDown(() => this.hasUsedLink && this.end()),
+    ];
   }
 
   get ended(): boolean {
@@ -116,6 +122,7 @@ export class RemoteVolume {
   async open(): Promise<void> {
     try {
       await this.link.waitUp(ATTACH_TIMEOUT_MS);
+      this.hasUsedLink = true;
       const message = this.attachMessage();
       const reply = await this.link.call(ATTACH, message, null, { timeoutMs: ATTACH_TIMEOUT_MS });
       if (reply.status !== DONE)

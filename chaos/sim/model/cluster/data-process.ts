@@ -50,6 +50,7 @@ export class DataProcess {
     });
     const { volumes, lease } = this.services;
     const peers = {
+      setLevel: () => undefined,
       replaceAll: () => undefined,
       update: () => undefined,
       remove: () => undefined,

@@ -5,16 +5,21 @@ import type { DrainState } from '../../protocol.ts';
 import { type TaskName, Tasks } from '../../tasks.ts';
 import type { DataChild } from '../data-child.ts';
 import { type DrainOptions, type DrainResult, drain } from './drain.ts';
+import { CANDIDATES_PER_ROUND } from './drain-candidates.ts';
 
 /** How long a stop waits for other nodes that are stopping too. */
 const OTHERS_WAIT_MS = 15_000;
 const POLL_MS = 20;
+/** A drain asks at most this many nodes for a target. */
+const MAX_CANDIDATES = 64;
 const NEXT_BATCH_WITHIN_MS = 1000;
 
 export interface DrainingOptions {
   readonly child: Pick<DataChild, 'request'>;
   /** Returns the other nodes that are connected. */
   readonly others: () => readonly string[];
+  /** Returns the nodes that may accept volumes, in order of preference. Defaults to `others`. */
+  readonly candidates?: () => readonly string[];
   /** Rejects if the node does not respond. */
   readonly stateOf: (node: string) => Promise<DrainState>;
   readonly clock: Clock;
@@ -70,7 +75,7 @@ export class Draining {
     const { clock, others } = this.options;
     const deadlineMs = clock.nowMs() + OTHERS_WAIT_MS;
     for (const name of others()) {
-      while (others().includes(name) && clock.nowMs() < deadlineMs) {
+      while (clock.nowMs() < deadlineMs) {
         if ((await this.stateOf(name)) !== 'draining') break;
         await pause(clock, POLL_MS);
       }
@@ -82,11 +87,17 @@ export class Draining {
     return drain({ child, targets: await this.targets(), last, task, clock, log });
   }
 
-  /** Returns the nodes that respond and are not draining. */
+  /** Returns the nodes that respond and are not draining, from the first round of candidates that has any. */
   private async targets(): Promise<string[]> {
-    const others = this.options.others();
-    const states = await Promise.all(others.map((name) => this.stateOf(name)));
-    return others.filter((_, index) => states[index] === 'serving');
+    const { others, candidates = others } = this.options;
+    const remaining = candidates().slice(0, MAX_CANDIDATES);
+    while (remaining.length > 0) {
+      const round = remaining.splice(0, CANDIDATES_PER_ROUND);
+      const states = await Promise.all(round.map((name) => this.stateOf(name)));
+      const serving = round.filter((_, index) => states[index] === 'serving');
+      if (serving.length > 0) return serving;
+    }
+    return [];
   }
 
   /** Resolves to null if the node does not respond. */

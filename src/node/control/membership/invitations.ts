@@ -4,7 +4,7 @@ import type { InvitationView, OpenInvitation } from '../../../api/admin.ts';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import type { NonMemberService } from '../../../net/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import { propose, type Registry } from '../../../registry/index.ts';
+import { propose, type Registry, SMALL_CLUSTER_NODES } from '../../../registry/index.ts';
 import { bootId } from '../../boot-id.ts';
 import type { FirstMember, NodeConfig } from '../../config.ts';
 import {
@@ -161,7 +161,7 @@ export class Invitations implements NonMemberService {
     } as const;
     await propose<'redeem', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
     const { config } = this.options;
-    return { members: this.membersForTheFile(), raft: { ...config.raft }, lease: { ...config.lease } };
+    return { members: this.membersForTheFile(name), raft: { ...config.raft }, lease: { ...config.lease } };
   }
 
   private isOpen(id: string, secretHash: string): boolean {
@@ -170,8 +170,11 @@ export class Invitations implements NonMemberService {
     return found !== undefined && timingSafeEqual(Buffer.from(found.secretHash), Buffer.from(secretHash));
   }
 
-  /** Returns the members with one control and one data address each, as node.toml lists them. */
-  private membersForTheFile(): FirstMember[] {
+  /**
+   * Returns the members with one control and one data address each, as node.toml lists them. Of a large cluster, it
+   * returns the new node, the voters and some learners: the new node finds the rest in the registry.
+   */
+  private membersForTheFile(joiner: string): FirstMember[] {
     const { registry, config } = this.options;
     const removed = registry.removedNodes();
     const first = (config.bootstrap ?? config.join)?.members ?? [];
@@ -183,7 +186,10 @@ export class Invitations implements NonMemberService {
       const [data] = dataAddresses;
       if (control !== undefined && data !== undefined) members.set(name, { name, peerId, control, data });
     }
-    return [...members.values()];
+    if (members.size <= SMALL_CLUSTER_NODES) return [...members.values()];
+    const { voters, outgoing } = this.raft().coreStatus().configuration;
+    const preferred = new Set([...voters, ...outgoing, joiner, ...members.keys()]);
+    return [...preferred].flatMap((name) => members.get(name) ?? []).slice(0, SMALL_CLUSTER_NODES);
   }
 
   private raft(): RaftNode {

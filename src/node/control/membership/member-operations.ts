@@ -21,6 +21,7 @@ const BARRIER_TIMEOUT_MS = 5_000;
 const PROPOSE_TIMEOUT_MS = 10_000;
 const DRAIN_TIMEOUT_MS = 60_000;
 const STATS_TIMEOUT_MS = 1_500;
+const DIAL_TIMEOUT_MS = 3_000;
 /** A drained node may acquire a volume again if a client attaches briefly. */
 const DRAIN_ATTEMPTS = 3;
 /** How long the leader may take to apply a registry change to Raft's configuration. */
@@ -176,8 +177,9 @@ export class MemberOperations {
   /** Returns true if this node can reach it. Throws `unavailable` if only other nodes can. */
   private async isReachable(name: string): Promise<boolean> {
     const { links, self } = this.options;
-    if (links.isConnected(name)) return true;
-    const others = links.memberNames().filter((each) => each !== self && each !== name && links.isConnected(each));
+    if (await links.reaches(name, DIAL_TIMEOUT_MS)) return true;
+    // These keep a link to every member, so that their response needs no dial.
+    const others = links.connectedHubs().filter((each) => each !== name);
     const seen = await Promise.all(
       others.map((other) => links.call(other, 'reaches', { node: name }).catch(() => false)),
     );

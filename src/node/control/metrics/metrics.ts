@@ -42,7 +42,7 @@ export interface MetricSources {
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
   readonly raft: Pick<RaftNode, 'status'>;
-  readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'call'>;
+  readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'isDormant' | 'connectedHubs' | 'call'>;
   readonly counts: ControlCounts;
   readonly liveness: Pick<NodeLiveness, 'expirations'>;
   /** True if this node has a lease and serves I/O. */
@@ -110,8 +110,9 @@ export class NodeMetrics {
   }
 
   private async fetchRemote(): Promise<RemoteValues> {
-    const { clock, links, node, store, dataStatistics, volumeSeries, registry } = this.sources;
-    const others = links.memberNames().filter((name) => name !== node && links.isConnected(name));
+    const { clock, links, store, dataStatistics, volumeSeries, registry } = this.sources;
+    // A ping would keep an on-demand link open, and a learner measures its links to the voters itself.
+    const others = links.connectedHubs();
     const roundTrip = async (name: string) => {
       const requestedMs = clock.nowMs();
       // the elapsed time is still reported
@@ -210,7 +211,7 @@ export class NodeMetrics {
 
   private ofLinks({ data, roundTrips }: RemoteValues): MetricFamily[] {
     const { links, node } = this.sources;
-    const others = links.memberNames().filter((name) => name !== node);
+    const others = links.memberNames().filter((name) => name !== node && !links.isDormant(name));
     const ups = [
       ...others.map((peer) => ({ peer, process: 'control', isUp: links.isConnected(peer) })),
       ...(data?.links ?? []).map((link) => ({ ...link, process: 'data' })),

@@ -10,6 +10,8 @@ import { type MetricSources, NodeMetrics } from '../../../../src/node/control/me
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
+const NO_LINKS = { isConnected: () => false, isDormant: () => false, connectedHubs: () => [] };
+
 const AT = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
 
 /** Behaves like a link to an unresponsive node. */
@@ -41,7 +43,13 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
         learners: [],
       }),
     },
-    links: { memberNames: () => ['a', 'b', 'c'], isConnected: (name) => name === 'b', call: silence },
+    links: {
+      memberNames: () => ['a', 'b', 'c', 'idle'],
+      isConnected: (name) => name === 'b',
+      isDormant: (name) => name === 'idle',
+      connectedHubs: () => ['b'],
+      call: silence,
+    },
     counts: new ControlCounts('a'),
     liveness: { expirations: 0 },
     isReady: () => true,
@@ -64,7 +72,7 @@ it("reports the registry's current GC statistics at each scrape", async () => {
   const story = new RegistryHarness();
   story.startNode('a');
   const schedule = { seen: 0 };
-  const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('nobody')) };
+  const links = { memberNames: () => [], ...NO_LINKS, call: () => Promise.reject(new Error('nobody')) };
   const metrics = nodeMetrics(story, { schedule, links });
   const told = () => values(metrics, 'archipelago_collection_');
   const nothing = {
@@ -125,7 +133,7 @@ it('counts takeovers, unclean volumes and liveness epochs', async () => {
   const story = new RegistryHarness();
   const counts = new ControlCounts('b');
   story.registry.onChange((change) => counts.registryChanged(change));
-  const links = { memberNames: () => [], isConnected: () => false, call: silence };
+  const links = { memberNames: () => [], ...NO_LINKS, call: silence };
   const metrics = nodeMetrics(story, { counts, links });
   story.startNode('a');
   story.startNode('b');
@@ -178,7 +186,7 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
     quotaObjects: null,
   });
   const accounts = { list: async () => Array.from({ length: 103 }, (_, index) => usage(index + 1)) };
-  const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('no peer')) };
+  const links = { memberNames: () => [], ...NO_LINKS, call: () => Promise.reject(new Error('no peer')) };
   const story = new RegistryHarness();
   const scrape = (owner: object | null) => {
     const registry = Object.assign(Object.create(story.registry), { table: () => ({ owner }) });
@@ -199,7 +207,7 @@ it('reports the object gateway, and only that it is down while it does not respo
     values(
       nodeMetrics(new RegistryHarness(), {
         gatewayStatistics,
-        links: { memberNames: () => ['a'], isConnected: () => false, call: silence },
+        links: { memberNames: () => ['a'], ...NO_LINKS, call: silence },
       }),
       'archipelago_object_',
     );
