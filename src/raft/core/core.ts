@@ -189,7 +189,7 @@ export class RaftCore {
     return (this.state.leadership?.batched.members.size ?? 0) > 0;
   }
 
-  /** True while a round to the batched learners is incomplete. The next heartbeat interval completes it at the latest. */
+  /** True while a round to the batched learners is incomplete, at most until the next heartbeat interval. */
   get hasQueuedLearners(): boolean {
     return this.state.leadership?.batched.hasQueued === true;
   }
