@@ -38,6 +38,7 @@ const LONG_ONLY = [
     'blocker/file-{read-helper,variants}',
     'e2e/dashboard-{jobs,nodes,pages,space,volume-states}',
     'e2e/learner-requests',
+    'e2e/voters',
     'e2e/{events-history,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
     'raft/catch-up',
     'volume/random-operations',
