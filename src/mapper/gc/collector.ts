@@ -63,10 +63,12 @@ export type { GcOptions, GcProgress };
 
 export class GcCycle {
   private readonly context: CycleContext;
+  private readonly marking: Marking;
   private readonly storeSweep: StoreSweep;
 
   constructor(begun: GcCycleStart, options: GcOptions) {
     this.context = new CycleContext(begun, options);
+    this.marking = new Marking(this.context);
     this.storeSweep = new StoreSweep(this.context);
   }
 
@@ -127,7 +129,7 @@ export class GcCycle {
   private async mark(from: PassStart): Promise<Marks> {
     const { context } = this;
     context.beginPass();
-    const marks = await new Marking(context).run(from);
+    const marks = await this.marking.run(from);
     await context.options.mayRemove();
     context.counts.phase = 'sweeping';
     return marks;

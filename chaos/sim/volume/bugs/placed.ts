@@ -14,7 +14,7 @@ export const PLACED_BUGS: readonly Bug[] = [
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
-        const inside = collection as unknown as CollectorInside;
+        const inside = collection['marking'] as unknown as CollectorInside;
         const markTree = inside.markTree.bind(inside);
         inside.markTree = (reached, ...rest) => {
           const { page, object } = reached.maps.visitor;
