@@ -31,6 +31,7 @@ import type {
   LoadReport,
   RemovedVolume,
   Resize,
+  Seal,
   SeriesReport,
   VolumeStats,
 } from '../volume/index.ts';
@@ -243,6 +244,7 @@ const PROCESS_METHODS = {
 export const FORWARDED_METHODS = {
   ...VOLUME_METHODS,
   // For the store:
+  sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: 4 }),
   storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
   /** Changes the files in the store's directory that the caller has read with `lookAtShared`. */
   changeShared: method<{ id: string }>({ timeoutMs: 5000, level: 3 }),

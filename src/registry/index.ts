@@ -16,7 +16,7 @@ export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
 export type { FreedSpace, GcCycleStart, GcRecord, LogEnd, NodeRecord, Removal, User, VolumeRecord } from './records.ts';
-export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
+export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';

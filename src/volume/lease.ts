@@ -49,9 +49,22 @@ export class Lease {
   }
 }
 
+/** Proves an ownership by the seal of its log while the lease is expired (ADR 32). */
+export interface SealCheck {
+  /** Returns false if a passed check would prove nothing. */
+  isAllowed(): boolean;
+  /** See `VolumeStore.isUnsealed`. */
+  isUnsealed(): Promise<boolean>;
+  readonly clock: Clock;
+  /** How long a response is held while the log is sealed. */
+  readonly timeoutMs: number;
+}
+
 /** The lease interface that the serving path uses. */
 export interface ServingLease {
   readonly valid: boolean;
+  /** Absent if only the lease proves the ownership. */
+  readonly seal?: SealCheck | undefined;
   whenExtended(callback: (extended: boolean) => void): void;
   /** Called when the ownership is revoked. */
   revoke?(): void;
@@ -63,6 +76,7 @@ export interface ServingLease {
  * reassignment late.
  */
 export class OwnershipLease implements ServingLease {
+  readonly seal: SealCheck | undefined;
   private readonly lease: Lease;
   private readonly clock: Clock;
   private lastMs = Number.POSITIVE_INFINITY;
@@ -70,7 +84,8 @@ export class OwnershipLease implements ServingLease {
   /**
    * If the ownership is already revoked, it is unknown which leases were granted before the revocation, so none counts.
    */
-  constructor(lease: Lease, clock: Clock, isRevoked: boolean) {
+  constructor(lease: Lease, clock: Clock, isRevoked: boolean, seal?: SealCheck) {
+    this.seal = seal;
     this.lease = lease;
     this.clock = clock;
     if (isRevoked) this.lastMs = Number.NEGATIVE_INFINITY;

@@ -7,6 +7,7 @@ import { ArchipelagoError, type Epoch, pause } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
+import { SEAL_LEVEL, sealLogs, sealOfPreviousOwners } from './seals.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import { dropShrunkSpace } from './shrink.ts';
 import type { Volume } from './volume.ts';
@@ -181,7 +182,12 @@ export function removeVolume(
       throw error;
     });
     const blocks = served?.pages.blocks ?? null;
-    await (served === null ? propose(volume.record.epoch) : volume.whileStopped(served, () => propose(served.epoch)));
+    if (served === null) {
+      const { record } = volume;
+      // The failed takeover may not have sealed the log.
+      if (context.level() >= SEAL_LEVEL) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
+      await propose(record.epoch);
+    } else await volume.whileStopped(served, () => propose(served.epoch));
     // The volume is removed once the registry has applied the command. A checkpoint in progress may take long, and if
     // this process dies first, GC removes the log.
     removeLogLater(context, volume.record, served).catch((error: unknown) => {

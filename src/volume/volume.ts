@@ -4,7 +4,7 @@
  * then reconciles this process with the record, so that no two transitions interleave.
  */
 import { ArchipelagoError, assert, type Epoch, type Log, pause, SerialQueue } from '../base/index.ts';
-import type { ObjectName } from '../blocker/index.ts';
+import type { ObjectName, VolumeStore } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
 import type { VolumeRecords } from './base-users.ts';
@@ -15,11 +15,12 @@ import { FollowWriter, type Writer, WritingClients } from './first-writes.ts';
 import { RemoteVolume } from './forwarding/remote-volume.ts';
 import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
 import { handOverVolume } from './handover.ts';
-import { OwnershipLease } from './lease.ts';
+import { OwnershipLease, type SealCheck } from './lease.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
 import { type AttemptMessage, type Preparation, Preparations } from './preparation.ts';
+import { SEAL_LEVEL } from './seals.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { dropShrunkSpace } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
@@ -109,8 +110,14 @@ export class Volume {
       name,
       livenessEpoch,
       onlyUnder: epoch,
-      isWanted: () => present() && !this.writers.any,
+      isWanted: () => present() && !this.writers.any && !this.isServingWithoutLease,
     });
+  }
+
+  /** The cluster may then have no quorum, and a handover would stop the volume until it has one again. */
+  private get isServingWithoutLease(): boolean {
+    const lease = this.servedVolume?.owned?.lease;
+    return lease?.valid === false && lease.seal?.isAllowed() === true;
   }
 
   /** Non-null while this process serves the volume as its owner. */
@@ -355,7 +362,8 @@ export class Volume {
     await this.context.takeovers.next(() => Math.min(this.admission.heldSinceMs, this.signal.sinceMs));
     const map = await openMap(context, () => this.record, epoch, clean, beginning, log);
     const { sizeBytes, blockSizeBytes } = this.record;
-    const owned = { map, epoch, lease: new OwnershipLease(context.lease(), context.clock, this.record.revoked) };
+    const seal = this.sealCheck(epoch, map.store);
+    const owned = { map, epoch, lease: new OwnershipLease(context.lease(), context.clock, this.record.revoked, seal) };
     // A handover must account for every checkpoint, so they are serialized.
     const checkpoint = () => this.exclusively(async () => served.admits && map.checkpoint());
     const served: ServedVolume = new ServedVolume({
@@ -377,6 +385,18 @@ export class Volume {
     this.ownership = { epoch, sinceMs: context.clock.nowMs(), placed: handedOver?.placed ?? false, completed };
     this.forgetHandOver(epoch);
     return served;
+  }
+
+  /** Must be called after the takeover of the log has returned. */
+  private sealCheck(epoch: Epoch, store: VolumeStore): SealCheck {
+    const { clock, level, ioTimeoutMs } = this.context;
+    const lease = this.context.lease();
+    const takenOverMs = clock.nowMs();
+    // Commands seal only after the lease has expired. A takeover that outlasted the lease may have created its log
+    // after their seal.
+    const isAllowed = () =>
+      level() >= SEAL_LEVEL && lease.deadline > takenOverMs && this.owns(epoch) && !this.record.revoked;
+    return { isAllowed, isUnsealed: () => store.isUnsealed(), clock, timeoutMs: ioTimeoutMs };
   }
 
   private async stopServing(): Promise<void> {

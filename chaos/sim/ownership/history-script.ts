@@ -6,6 +6,7 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
 import { revertVolume } from '../../../src/node/control/admin/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
+import { sealLogs } from '../../../src/volume/seals.ts';
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { fakeClusterAccess } from '../local-admin.ts';
 import { Stuck } from '../scenario.ts';
@@ -201,6 +202,7 @@ export class HistoryScript {
     this.cluster.raiseLevel();
     const { id } = this.volume;
     const access = fakeClusterAccess({
+      node: 'c',
       clock: host.clock,
       registry,
       propose: async (command) => this.cluster.take(command),
@@ -208,6 +210,7 @@ export class HistoryScript {
       methods: (node) => ({
         stats: () => this.node(node).volumes.stats([id]),
         release: () => this.node(node).volumes.release(id),
+        sealLogs: ({ seals }) => sealLogs(this.node(node).store, seals),
         settle: () => this.rest(),
       }),
     });

@@ -14,6 +14,7 @@ import {
   FencePacer,
   NodeLease,
   type RegistryPort,
+  sealLogs,
   type VolumeContext,
   Volumes,
 } from '../../volume/index.ts';
@@ -134,6 +135,7 @@ export function serviceMethods(
     stats: ({ ids }) => data().volumes.stats(ids),
     load: (query) => data().volumes.loads.windows.report(query),
     volumeSeries: ({ limit }) => data().volumes.loads.series.scrape(limit),
+    sealLogs: ({ seals }) => sealLogs(data().store, seals),
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),
     collect: (cycle) => data().index.call('collect', cycle),
     stopCollecting: () => data().index.stopCollecting(),

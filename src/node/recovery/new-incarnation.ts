@@ -4,6 +4,7 @@
  * log has the single-member configuration.
  */
 import { randomBytes } from 'node:crypto';
+import type { Epoch } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import type { Survivor } from '../../raft/index.ts';
 import {
@@ -11,6 +12,7 @@ import {
   canBeMarked,
   doubtLabel,
   hadLog,
+  INCARNATION_RANGE,
   LOG_IS_MISSING,
   levelOf,
   logOf,
@@ -20,6 +22,7 @@ import {
   type Token,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { sealLogs } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { listLogs } from '../data/log-inspection.ts';
 import type { StatusRecords } from './other-nodes.ts';
@@ -59,6 +62,7 @@ export async function startIncarnation({
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
   for (const record of statusRecords.values()) survivor.passTerm(record?.term ?? 0);
+  await stopAllOwners(store, incarnation);
   const apply = (command: Command) => propose(survivor, command);
   // Register this node first: the last node cannot be removed, and this voids its ownerships.
   await apply({ type: 'startNode', ...self });
@@ -91,6 +95,16 @@ export async function startIncarnation({
   );
   await record.write(start);
   return incarnation;
+}
+
+/**
+ * Seals every log, including those of volumes that this registry lacks. A paused owner would otherwise serve its guests
+ * again when it resumes.
+ */
+async function stopAllOwners(store: NodeStore, incarnation: number): Promise<void> {
+  const below = (incarnation * INCARNATION_RANGE) as Epoch;
+  const seals = (await listLogs(store)).map((log) => ({ log, below }));
+  await sealLogs(store, seals);
 }
 
 /**

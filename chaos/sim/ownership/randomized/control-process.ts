@@ -43,7 +43,10 @@ const CALL_FRAME = 1;
 const ANSWER_FRAME = 2;
 
 /** The production RPC methods that this simulation uses. */
-type Methods = Pick<NodeMethods, 'heartbeat' | 'settle' | 'release' | 'own' | 'handOver' | 'snapshot' | 'stats'>;
+type Methods = Pick<
+  NodeMethods,
+  'heartbeat' | 'settle' | 'release' | 'own' | 'handOver' | 'snapshot' | 'stats' | 'sealLogs'
+>;
 
 interface CallFrame {
   readonly id: number;
@@ -293,6 +296,7 @@ export class ControlProcess implements ControlBugTarget {
     own: (request) => this.toData('own', request),
     handOver: (request) => this.toData('handOver', request),
     snapshot: (request) => this.toData('snapshot', request),
+    sealLogs: (request) => this.toData('sealLogs', request),
     stats: (request) => this.toData('stats', request),
   };
 

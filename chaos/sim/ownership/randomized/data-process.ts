@@ -8,6 +8,7 @@ import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
+import { sealLogs } from '../../../../src/volume/seals.ts';
 import type { MergePolicy, MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';
@@ -40,6 +41,7 @@ type Methods = Pick<
   | 'owned'
   | 'release'
   | 'stats'
+  | 'sealLogs'
 >;
 
 export interface DataProcessOptions {
@@ -141,6 +143,7 @@ export class DataProcess {
       own: ({ id }) => volumes.own(id),
       owned: () => volumes.owned(),
       release: ({ id }) => volumes.release(id),
+      sealLogs: ({ seals }) => sealLogs(this.store, seals),
       stats: ({ ids }) => volumes.stats(ids),
     };
   }

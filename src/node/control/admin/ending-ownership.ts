@@ -4,13 +4,19 @@
  */
 import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { sealOfPreviousOwners } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
+import { seal } from './sealing.ts';
 
 /** A dead or paused owner is replaced well within this time. */
 const END_TIMEOUT_MS = 30_000;
 
-/** Ends the ownership in the given record. An unresponsive owner loses the volume when its lease expires. */
-export async function endOwnership(cluster: ClusterAccess, { id, name, epoch, owner }: VolumeRecord): Promise<void> {
+/**
+ * Ends the ownership in the given record. An unresponsive owner loses the volume when its lease expires, and is then
+ * stopped by a seal.
+ */
+export async function endOwnership(cluster: ClusterAccess, ended: VolumeRecord): Promise<void> {
+  const { id, name, epoch, owner } = ended;
   let reason = 'it does not respond';
   const currentOwnership = () => {
     const record = cluster.registry.byId(id);
@@ -26,8 +32,16 @@ export async function endOwnership(cluster: ClusterAccess, { id, name, epoch, ow
     }
     return record === null;
   });
-  if (currentOwnership() === null) return;
+  if (currentOwnership() === null) return stopPreviousOwners(cluster, cluster.registry.byId(id) ?? ended);
   throw committedButPending(`node ${owner?.node}, the owner of volume '${name}', has not released it: ${reason}`);
+}
+
+/** Completes a committed change: an isolated owner that has lost the volume would go on serving by the old state. */
+export async function stopPreviousOwners(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
+  await seal(cluster, sealOfPreviousOwners(record)).catch((error: unknown) => {
+    const { message } = ArchipelagoError.from(error, 'sealing');
+    throw committedButPending(`a previous owner may still serve volume '${record.name}': ${message}`);
+  });
 }
 
 /** Returns the error for a change that is committed, but not yet in effect. */

@@ -6,8 +6,10 @@ import type { LockView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type LivenessEpoch, retryUntil } from '../../../base/index.ts';
 import type { Command, VolumeRecord } from '../../../registry/index.ts';
+import { sealOfAllOwners, sealOfPreviousOwners } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from './cluster-access.ts';
-import { committedButPending, endOwnership } from './ending-ownership.ts';
+import { committedButPending, endOwnership, stopPreviousOwners } from './ending-ownership.ts';
+import { seal } from './sealing.ts';
 import { holdView } from './volume-views.ts';
 
 /** A dead or paused owner is replaced well within this time. */
@@ -31,7 +33,12 @@ export function lockHandlers(cluster: ClusterAccess) {
       const { id, hold } = record;
       const node = query.node ?? self;
       const holder = hold?.holders.find((each) => each.node === node);
-      if (query.ifOpen && holder === undefined) return lockView(record);
+      if (query.ifOpen && holder === undefined) {
+        // An earlier request may have fenced the node and then failed, or another node has replaced its expired hold.
+        if (record.fenced.includes(node) || cluster.registry.node(node)?.alive === false)
+          await seal(cluster, sealOfPreviousOwners(record));
+        return lockView(record);
+      }
       // A node that the request names may be down or still have clients. If it blocks other nodes, it must be fenced.
       const blocksOthers = holder !== undefined && (hold?.mode !== 'shared' || holder.sticky === true);
       const mustFence =
@@ -70,6 +77,9 @@ function livenessEpochOf(cluster: ClusterAccess, name: string): LivenessEpoch {
 
 /** Commits a command, and waits until the volume's owner and `node` have applied it. */
 async function apply(cluster: ClusterAccess, command: LockCommand, node = cluster.node): Promise<LockView> {
+  const before = cluster.registry.byId(command.id);
+  // If this node dies after the commit, the registry shows the hold as broken, so its holder must have been stopped.
+  if (before !== null && breaksHold(command, before)) await seal(cluster, sealOfAllOwners(before));
   const record = await cluster.propose(command);
   const fences =
     command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);
@@ -80,8 +90,15 @@ async function apply(cluster: ClusterAccess, command: LockCommand, node = cluste
   return lockView(cluster.registry.byId(record.id) ?? record);
 }
 
+function breaksHold(command: LockCommand, { hold }: VolumeRecord): boolean {
+  if (command.type !== 'openFirmly' || !command.force) return command.type === 'revoke';
+  if (hold === null || (command.shared && hold.mode === 'shared')) return false;
+  return hold.holders.some(({ node }) => node !== command.node);
+}
+
 /** Waits until the owner has applied the change or has lost the volume. Until then it may serve by the old state. */
-async function waitForOwner(cluster: ClusterAccess, { id, name }: VolumeRecord): Promise<void> {
+async function waitForOwner(cluster: ClusterAccess, changed: VolumeRecord): Promise<void> {
+  const { id, name } = changed;
   let owner = '';
   const retry = { clock: cluster.clock, timeoutMs: SETTLE_TIMEOUT_MS, intervalMs: RETRY_MS };
   const isApplied = await retryUntil(retry, () => {
@@ -92,6 +109,7 @@ async function waitForOwner(cluster: ClusterAccess, { id, name }: VolumeRecord):
     return !record.revoked && settle(cluster, owner);
   });
   if (!isApplied) throw committedButPending(`node ${owner}, the owner of volume '${name}', does not respond`);
+  await stopPreviousOwners(cluster, cluster.registry.byId(id) ?? changed);
 }
 
 /** Returns true if the node confirms that it has applied all commands that are committed now. */

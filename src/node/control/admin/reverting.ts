@@ -6,6 +6,7 @@ import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
 import { DOUBT_LABEL, doubtOf, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import { refuseClients } from '../../../volume/index.ts';
 import { type ClusterAccess, hadNoEffect } from './cluster-access.ts';
+import { sealToDiscard } from './sealing.ts';
 import { gatherStats } from './volume-views.ts';
 
 /** How long a client that has just disconnected may still be counted. */
@@ -51,5 +52,7 @@ async function attempt(cluster: ClusterAccess, record: VolumeRecord, snapshotId:
     await cluster.atNode(owner.node, 'release', { id }, TIMEOUT_MS);
     throw new ArchipelagoError('stale-epoch', `volume '${name}' was just released`);
   }
+  // An isolated owner would go on serving from the old log. The registry refuses another volume's snapshot.
+  if (registry.byId(snapshotId)?.originId === id) await sealToDiscard(cluster, record);
   return cluster.propose({ type: 'revert', id, epoch, snapshotId });
 }

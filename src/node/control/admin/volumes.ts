@@ -16,6 +16,7 @@ import { diffVolume } from './diff.ts';
 import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { revertVolume } from './reverting.ts';
+import { sealToDiscard } from './sealing.ts';
 import { countVolumes, listVolumes, viewVolume, viewVolumeInDetail } from './volume-lists.ts';
 import { holdView, volumeView } from './volume-views.ts';
 
@@ -125,6 +126,7 @@ async function removeVolume(cluster: ClusterAccess, name: string): Promise<Volum
 export async function removeUnowned(cluster: ClusterAccess, record: VolumeRecord): Promise<VolumeView | null> {
   const view = await viewVolume(cluster, record, { isInUseCheck: true });
   refuseClients(record, view.clients);
+  await sealToDiscard(cluster, record);
   try {
     await cluster.propose({ type: 'remove', id: record.id, epoch: record.epoch });
     return view;

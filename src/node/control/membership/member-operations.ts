@@ -13,6 +13,7 @@ import {
 import type { RaftNode } from '../../../raft/index.ts';
 import { LATEST_LEVEL, propose, type Registry } from '../../../registry/index.ts';
 import { lackingKey } from '../../shared-key.ts';
+import { removeSealed } from '../admin/sealing.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { Membership } from './membership.ts';
 import type { StoreHosts } from './store-hosts.ts';
@@ -192,10 +193,12 @@ export class MemberOperations {
   }
 
   private async proposeRemoval(name: string, force: boolean): Promise<void> {
-    const { raft, links } = this.options;
+    const { raft, links, registry, self } = this.options;
     const { peerId, controlAddresses } = links.member(name);
     const command = { type: 'removeNode', name, peerId, controlAddresses, force } as const;
-    await propose<'removeNode', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
+    await removeSealed({ node: self, registry, atNode: (...call) => links.call(...call) }, name, () =>
+      propose<'removeNode', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }),
+    );
   }
 
   /** Resolves once the node is the leader. */
