@@ -1,0 +1,94 @@
+/**
+ * The leader's CPU time with 300 members: three daemons, and 297 light members over real libp2p.
+ *
+ * A light member has the links, the Raft member and the lease of a control process. They join, and then all start at
+ * once. `peer` is the upper limit. Arguments: `--members N` (default 300) and `--seconds N` (default 20).
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import type { ClusterView } from '../src/api/admin.ts';
+import { nodePaths } from '../src/node/local/layout.ts';
+import type { BenchResult } from './main.ts';
+import type { Order } from './members/process.ts';
+import { cpuSeconds } from './support/cpu.ts';
+import { type BenchCluster, inDirectory, sleep, stopServer, withCluster } from './support/processes.ts';
+
+const DAEMONS = 3;
+const PROCESSES = 2;
+const MAX_LEADER_CORES = 0.5;
+const SETTLE_MS = 3000;
+
+export async function run(args: readonly string[]): Promise<BenchResult[]> {
+  const options = { members: { type: 'string', default: '300' }, seconds: { type: 'string', default: '20' } } as const;
+  const { values } = parseArgs({ args: [...args], options });
+  const names = Array.from({ length: Number(values.members) - DAEMONS }, (_, place) => `light${place + 1}`);
+  return inDirectory((directory) =>
+    withCluster(directory, async (cluster) => {
+      const children = Array.from({ length: PROCESSES }, () => fork(join(import.meta.dirname, 'members/process.ts')));
+      const orderAll = (order: (place: number) => Order) =>
+        Promise.all(children.map((child, place) => send(child, order(place))));
+      try {
+        const configFile = nodePaths(cluster.directory, cluster.nodes[0]!.name).config;
+        const share = (place: number) => names.filter((_, index) => index % PROCESSES === place);
+        await orderAll((place) => ({ type: 'join', configFile, names: share(place) }));
+        process.stdout.write(`${names.length} light members have joined\n`);
+        const began = performance.now();
+        await orderAll(() => ({ type: 'start' }));
+        const startSeconds = (performance.now() - began) / 1000;
+        await sleep(SETTLE_MS);
+        const lapses = async () => (await orderAll(() => ({ type: 'lapses' }))).reduce((sum, count) => sum + count);
+        const before = await lapses();
+        const measured = await measure(cluster, Number(values.seconds));
+        return [
+          result('all light members have a lease after', startSeconds, null, 's'),
+          ...measured,
+          result('leases that lapsed', (await lapses()) - before, null, 'leases'),
+        ];
+      } finally {
+        await Promise.all(children.map(stopServer));
+      }
+    }),
+  );
+}
+
+async function measure(cluster: BenchCluster, seconds: number): Promise<BenchResult[]> {
+  const status = async () => (await cluster.cli(0, 'cluster', 'status')) as ClusterView;
+  const { leader, term } = await status();
+  const controlSeconds = () => cluster.nodes.map(({ pid }) => cpuSeconds(pid));
+  const [before, began] = [controlSeconds(), performance.now()];
+  await sleep(seconds * 1000);
+  const elapsed = (performance.now() - began) / 1000;
+  const cores = controlSeconds().map((after, place) => (after - before[place]!) / elapsed);
+  const last = await status();
+  if (leader === null || last.term !== term) throw new Error('the leader changed: repeat this on an idle machine');
+  return [
+    result('members that are up with a lease', last.nodes.filter(({ up, lease }) => up && lease).length, null, 'nodes'),
+    ...cluster.nodes.map(({ name }, place) =>
+      result(
+        `CPU of the control process of ${name === leader ? 'the leader' : 'a follower'}`,
+        cores[place]!,
+        MAX_LEADER_CORES,
+        'cores',
+      ),
+    ),
+  ];
+}
+
+function result(name: string, ours: number, limit: number | null, unit: string): BenchResult {
+  const ratio = limit === null ? null : Number((ours / limit).toFixed(3));
+  process.stdout.write(`${name}: ${Number(ours.toFixed(3))} ${unit}\n`);
+  return { case: name, ours: Number(ours.toFixed(3)), peer: limit, ratio, unit };
+}
+
+/** Resolves to the child's response, once it has carried out the order. */
+async function send(child: ChildProcess, order: Order): Promise<number> {
+  const done = new AbortController();
+  const exited = once(child, 'exit', done).then(() => {
+    throw new Error(`a process of light members exited during '${order.type}'`);
+  });
+  child.send(order);
+  const [count] = await Promise.race([once(child, 'message'), exited]).finally(() => done.abort());
+  return count as number;
+}
