@@ -2,12 +2,23 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import type { ClusterView } from '../../src/api/admin.ts';
+import { systemClock } from '../../src/node/clock.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 
-const viewOf = async (cluster: Cluster, via: string) => (await cluster.status(via)) as unknown as ClusterView;
+/** Also reaches the nodes that `up` has not started. */
+const adminOf = (cluster: Cluster, name: string) =>
+  new RawAdminClient(join(cluster.directory, name, 'admin.sock'), systemClock);
+
+/** Resolves to no nodes while `via` is starting. */
+function viewOf(cluster: Cluster, via: string): Promise<Pick<ClusterView, 'nodes' | 'quorum'>> {
+  return adminOf(cluster, via)
+    .call<ClusterView>('GET', '/v1/cluster')
+    .catch(() => ({ nodes: [], quorum: false }));
+}
 
 function reach(cluster: Cluster, via: string, voters: string) {
   return eventually(
@@ -40,7 +51,8 @@ daemonTest('a learner replaces a dead voter, and a node that was away finds the 
   for (const name of ['n2', 'n3']) await joinNode(cluster, name, '--zone', 'rack1');
   await joinNode(cluster, 'n4', '--zone', 'rack1');
   for (const name of ['n2', 'n3']) await cluster.start(name);
-  await reach(cluster, 'n1', 'n1 n2 n3');
+  await reach(cluster, 'n2', 'n1 n2 n3');
+  await reach(cluster, 'n3', 'n1 n2 n3');
   await cluster.start('n4');
   await cluster.kill('n1');
   await eventually('n4 has a lease', async () => (await viewOf(cluster, 'n2')).nodes.at(-1)?.lease === true, 60_000);
@@ -53,7 +65,7 @@ daemonTest('a learner replaces a dead voter, and a node that was away finds the 
     { name: 'n1', role: 'learner', up: false },
     ...['n2', 'n3', 'n4'].map((name) => ({ name, role: 'voter', zone: 'rack1', up: true })),
   ]);
-  const { events } = await cluster.admin('n2').call<{ events: { message: string }[] }>('GET', '/v1/events/recent');
+  const { events } = await adminOf(cluster, 'n2').call<{ events: { message: string }[] }>('GET', '/v1/events/recent');
   expect(events.map(({ message }) => message)).toContain(
     'n4 gained a vote, and n1 lost a vote; the cluster has 3 voters',
   );

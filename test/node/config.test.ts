@@ -26,6 +26,8 @@ describe('node.toml', () => {
     expect(read(TOP + STORE)).toEqual({
       file: FILE,
       name: 'n1',
+      voter: true,
+      replaceVoterAfterMs: 60_000,
       clusterId: '00112233445566778899aabbccddeeff',
       dataDirectory: '/etc/archipelago/n1',
       identityFile: '/etc/archipelago/n1/identity.key',

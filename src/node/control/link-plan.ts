@@ -24,9 +24,14 @@ export interface LinkChoice {
   readonly keepAliveFactor: number;
 }
 
-export function topologyOf({ level }: Pick<Registry, 'level'>, raft: Pick<RaftNode, 'coreStatus'>): Topology {
+/** `hinted` are voters that the local Raft log may lack; see `membership/voter-search.ts`. */
+export function topologyOf(
+  { level }: Pick<Registry, 'level'>,
+  raft: Pick<RaftNode, 'coreStatus'>,
+  hinted: readonly string[] = [],
+): Topology {
   const { configuration, leader } = raft.coreStatus();
-  return { level, voters: [...configuration.voters, ...configuration.outgoing], leader };
+  return { level, voters: [...configuration.voters, ...configuration.outgoing, ...hinted], leader };
 }
 
 /** Returns a function that chooses the link from `self` to a peer. `members` includes `self`. */

@@ -261,7 +261,7 @@ class ControlProcess {
       handlers: node.createHandlers(),
       nonMembers: node.invitations,
       agreement: node.hosts,
-      topology: () => topologyOf(node.registry, node.raft),
+      topology: () => topologyOf(node.registry, node.raft, node.membership?.hintedVoters()),
       isExpired: (name) => node.registry.node(name)?.alive === false,
     });
     // Takes the lock of `raft/`: from here on this is the only control process of the node.

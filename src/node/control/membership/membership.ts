@@ -110,6 +110,10 @@ export class Membership {
     );
   }
 
+  hintedVoters(): string[] {
+    return this.search.hints().map(({ name }) => name);
+  }
+
   /** Responds to a node that has no leader. A removed node must keep running while Raft still needs its vote. */
   standingOf(name: string): Standing {
     if (this.hasLeft(name)) return { removed: true };
@@ -122,7 +126,7 @@ export class Membership {
   private searchOrder(): Member[] {
     const { self, raft } = this.options;
     const voting = votersIn(raft.coreStatus().configuration);
-    for (const { name } of this.search.hints()) voting.add(name);
+    for (const name of this.hintedVoters()) voting.add(name);
     const rank = ({ name }: Member) => (voting.has(name) ? 0 : 2) + Number(name < self);
     const others = this.members().filter(({ name }) => name !== self);
     return others.sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
