@@ -9,11 +9,12 @@ import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../checkers/leases-end-first.ts';
 import { BLOCK_BYTES } from '../ownership/cluster.ts';
-import type { ControlProcess } from '../ownership/randomized/control-process.ts';
+import { type ControlProcess, RAFT_FRAME } from '../ownership/randomized/control-process.ts';
 import type { SimNode } from '../ownership/randomized/node.ts';
 import { drawSetting } from '../ownership/randomized/setting.ts';
 import { SimCluster } from '../ownership/randomized/sim-cluster.ts';
 import { Stuck } from '../scenario.ts';
+import { ControlLinks } from './links.ts';
 import { startMembership } from './members.ts';
 import { Writer } from './writer.ts';
 
@@ -49,6 +50,7 @@ export class Cloud extends SimCluster {
   private readonly writers: readonly Writer[];
   private readonly leases = new LeasesEndFirst();
   private readonly memberships = new Map<string, Membership>();
+  private readonly links: ControlLinks = new ControlLinks(this);
   private highestIndex = 0;
   private sent = 0;
   private received = 0;
@@ -71,7 +73,7 @@ export class Cloud extends SimCluster {
     const send = this.network.send.bind(this.network);
     this.network.send = (from, to, frame, kind) => {
       this.count(from, to);
-      send(from, to, frame, kind);
+      if (this.links.carries(from, to, frame[0] === RAFT_FRAME)) send(from, to, frame, kind);
     };
   }
 
@@ -100,7 +102,7 @@ export class Cloud extends SimCluster {
   dataDied(): void {}
 
   plantControl(control: ControlProcess): void {
-    const isConnected = (peer: string) => this.node(peer).isUp && this.isStanding(control.name, peer);
+    const isConnected = (peer: string) => this.links.isStanding(control.name, peer);
     const findVoters = async (peer: string) => {
       this.count(control.name, peer);
       this.count(peer, control.name);
@@ -143,12 +145,6 @@ export class Cloud extends SimCluster {
     const { voters } = status.configuration;
     if (voters.length < VOTERS) throw new Violation('voter-count', `only ${voters.join(', ')} vote`);
     return voters.every((name) => this.node(name).isUp);
-  }
-
-  /** Returns true if, in the view of `from`, one end of the link votes or leads. */
-  private isStanding(from: string, to: string): boolean {
-    const status = this.node(from).control?.raft.status();
-    return status !== undefined && [from, to].some((name) => name === status.leader || status.voters.includes(name));
   }
 
   private count(from: string, to: string): void {

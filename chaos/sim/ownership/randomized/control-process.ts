@@ -38,7 +38,7 @@ const VOLUME = 'v';
 const BARRIER_MS = 2_000;
 const OPERATION_TIMEOUT_MS = 20_000;
 
-const RAFT_FRAME = 0;
+export const RAFT_FRAME = 0;
 const CALL_FRAME = 1;
 const ANSWER_FRAME = 2;
 
