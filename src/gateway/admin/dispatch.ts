@@ -8,7 +8,7 @@ import type { Principal } from '../../api/roles.ts';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { sendEvents, withLastEventId } from './event-stream.ts';
 import type { JobTable } from './job-table.ts';
-import { isLongList, sendLongList } from './long-list.ts';
+import { streamIfLong } from './long-list.ts';
 import { parseInput, type Route } from './routes.ts';
 
 export class Dispatcher {
@@ -81,7 +81,7 @@ export class Dispatcher {
 
 function respond(route: Route, result: unknown, reply: FastifyReply): unknown {
   reply.status(route.status);
-  return isLongList(result) ? sendLongList(result, reply) : result;
+  return streamIfLong(result, reply);
 }
 
 /** Returns true if a `Prefer` header, as RFC 7240 defines it, contains `respond-async`. */

@@ -7,6 +7,7 @@ import type { Job } from '../../api/job.ts';
 import type { JobView } from '../../api/jobs.ts';
 import type { Role } from '../../api/roles.ts';
 import { ArchipelagoError, abbreviate, type Clock, type Log } from '../../base/index.ts';
+import { estimateJsonLength } from './long-list.ts';
 import { redactTokens } from './token-format.ts';
 
 export const JOB_LIMITS = {
@@ -208,7 +209,7 @@ export class JobTable {
     };
     entry.job = null;
     entry.result = result;
-    entry.resultBytes = JSON.stringify(result).length;
+    entry.resultBytes = estimateJsonLength(result);
     entry.expiresMs = clock.nowMs() + JOB_LIMITS.retentionMs;
     this.resultBytes += entry.resultBytes;
     this.running.delete(id);

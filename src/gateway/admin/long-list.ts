@@ -5,19 +5,37 @@ import { nextTurn } from '../../base/index.ts';
 
 const ITEMS_PER_SLICE = 1000;
 
-export function isLongList(result: unknown): result is unknown[] {
-  return Array.isArray(result) && result.length > ITEMS_PER_SLICE;
+/** Streams a long list, or the view of a job whose result is one. Returns any other body for Fastify to encode. */
+export function streamIfLong(body: unknown, reply: FastifyReply): unknown {
+  if (isLongList(body)) return stream('', body, '', reply);
+  const result = (body as { result?: unknown } | null | undefined)?.result;
+  if (!isLongList(result)) return body;
+  const view = JSON.stringify({ ...(body as object), result: undefined });
+  return stream(`${view.slice(0, -1)},"result":`, result, '}', reply);
 }
 
-export function sendLongList(items: readonly unknown[], reply: FastifyReply): FastifyReply {
-  return reply.type('application/json; charset=utf-8').send(Readable.from(encode(items), { objectMode: false }));
+/** Returns the length of a value's JSON. For a long list, it is extrapolated from evenly spaced items. */
+export function estimateJsonLength(value: unknown): number {
+  if (!isLongList(value)) return JSON.stringify(value).length;
+  const step = value.length / ITEMS_PER_SLICE;
+  const sample = Array.from({ length: ITEMS_PER_SLICE }, (_, place) => value[Math.floor(place * step)]);
+  return Math.round(JSON.stringify(sample).length * step);
 }
 
-async function* encode(items: readonly unknown[]): AsyncGenerator<string> {
+function isLongList(value: unknown): value is unknown[] {
+  return Array.isArray(value) && value.length > ITEMS_PER_SLICE;
+}
+
+function stream(head: string, items: readonly unknown[], tail: string, reply: FastifyReply): FastifyReply {
+  const text = Readable.from(encode(head, items, tail), { objectMode: false });
+  return reply.type('application/json; charset=utf-8').send(text);
+}
+
+async function* encode(head: string, items: readonly unknown[], tail: string): AsyncGenerator<string> {
   for (let first = 0; first < items.length; first += ITEMS_PER_SLICE) {
-    yield (first === 0 ? '[' : ',') + JSON.stringify(items.slice(first, first + ITEMS_PER_SLICE)).slice(1, -1);
+    yield (first === 0 ? `${head}[` : ',') + JSON.stringify(items.slice(first, first + ITEMS_PER_SLICE)).slice(1, -1);
     // A fast client causes no backpressure.
     await nextTurn();
   }
-  yield ']';
+  yield `]${tail}`;
 }
