@@ -103,7 +103,7 @@ describe('load', () => {
   }
 
   const unreadable: [string, ErrorCode, string, (stored: Map<string, Uint8Array>) => void][] = [
-    ['an unknown key', 'corrupt', 'unknown kind of key', (stored) => stored.set('x/1', json({}))],
+    ['an unknown key', 'corrupt', 'unknown kind of key', (stored) => stored.set('z/1', json({}))],
     [
       'a newer format',
       'unsupported-version',

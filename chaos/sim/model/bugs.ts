@@ -51,15 +51,13 @@ const objects = ObjectService.prototype;
 
 const GC_BUGS: readonly ModelBug[] = [
   {
-    name: 'scope-lacks-descendants',
-    mistake: 'a scoped cycle marks only the volume and its own snapshots',
+    name: 'scope-lacks-snapshots',
+    mistake: 'a scoped cycle marks only the volumes of its scope',
     seed: 1,
     caughtBy: 'scoped-deletions',
     plant: () =>
       replace(ScopeMembers.prototype, ScopeMembers.prototype.of, (original, removals) =>
-        original(removals).filter(({ gcScope }) =>
-          removals.some(({ scope }) => scope.path.at(-1) === gcScope?.path.at(-1)),
-        ),
+        original(removals).filter(({ kind }) => kind !== 'snapshot'),
       ),
   },
   {

@@ -15,9 +15,29 @@ function alterMarks(collection: GcCycle, alter: (marks: Marks) => Partial<Marks>
 
 export const GC_BUGS: readonly Bug[] = [
   {
+    name: 'scope-lacks-descendants',
+    mistake: 'a scoped cycle marks only the volume and its own snapshots',
+    seed: 1,
+    caughtBy: 'scoped-deletions',
+    hooks: {
+      collection(collection) {
+        const runScoped = collection.runScoped.bind(collection);
+        collection.runScoped = (removals, ...rest) => {
+          const { options } = collection['context'];
+          const { records } = options;
+          const writers = new Set(removals.map(({ scope }) => scope.path.at(-1)));
+          Object.assign(options, {
+            records: async () => (await records()).filter(({ gcScope }) => writers.has(gcScope?.path.at(-1))),
+          });
+          return runScoped(removals, ...rest);
+        };
+      },
+    },
+  },
+  {
     name: 'scope-includes-inherited',
     mistake: 'a scoped cycle also deletes what the removed map has inherited',
-    seed: 1,
+    seed: 3,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
