@@ -83,18 +83,23 @@ export class BenchCluster {
     this.launcher = launcher;
   }
 
-  async up(nodes = 3, options: readonly string[] = []): Promise<void> {
+  /** With `nodes` null, it starts the nodes that the directory has. */
+  async up(nodes: number | null = 3, options: readonly string[] = []): Promise<void> {
     await run(process.execPath, [
       this.launcher,
       'up',
       '--data',
       this.directory,
-      '--nodes',
-      String(nodes),
+      ...(nodes === null ? [] : ['--nodes', String(nodes)]),
       '--detach',
       '--json',
       ...options,
     ]);
+  }
+
+  /** Adds a node, which the next `up` starts. */
+  async join(token: string, name: string): Promise<void> {
+    await run(process.execPath, [this.launcher, 'cluster', 'join', token, '--name', name, '--data', this.directory]);
   }
 
   async down(): Promise<void> {

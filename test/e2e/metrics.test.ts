@@ -88,9 +88,10 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     for (const node of ['n1', 'n2']) {
       await eventually(`${node} reports its links to n3 as down`, async () => {
         const text = await scrape(cluster(), node);
+        // A data link that is not in use has no series.
         return (
           sample(text, 'link_up{peer="n3",process="control"}') === 0 &&
-          sample(text, 'link_up{peer="n3",process="data"}') === 0
+          Number.isNaN(sample(text, 'link_up{peer="n3",process="data"}'))
         );
       });
       const text = await scrape(cluster(), node);

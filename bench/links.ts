@@ -1,0 +1,71 @@
+/**
+ * Connections and TCP packets of an idle learner among 8 and among 16 daemons.
+ *
+ * `ours` is the figure with 16 daemons, and `peer` with 8. Arguments: `--seconds N` (default 10), `--nodes N`.
+ */
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import type { ClusterView } from '../src/api/admin.ts';
+import { retryUntil } from '../src/base/index.ts';
+import { DEFAULT_TIMING } from '../src/net/index.ts';
+import { systemClock } from '../src/node/clock.ts';
+import type { BenchResult } from './main.ts';
+import { BenchCluster, run as execute, inDirectory, sleep } from './support/processes.ts';
+
+const VOTERS = 7;
+
+/** Returns the established connections of these processes, and the packets that they have sent and received. */
+async function countTraffic(pids: readonly number[]): Promise<{ connections: number; packets: number }> {
+  const lines = (await execute('ss', ['-tinpHO', 'state', 'established'])).split('\n');
+  const own = lines.filter((line) => pids.some((pid) => line.includes(`pid=${pid},`)));
+  const counts = own.flatMap((line) => [...line.matchAll(/ segs_(?:in|out):(\d+)/g)]);
+  return { connections: own.length, packets: counts.reduce((sum, [, count]) => sum + Number(count), 0) };
+}
+
+async function grow(cluster: BenchCluster, size: number): Promise<void> {
+  while (cluster.nodes.length < size) {
+    const { token } = (await cluster.cli(0, 'cluster', 'invite')) as { token: string };
+    await cluster.join(token, `n${cluster.nodes.length + 1}`);
+  }
+  await cluster.up(null);
+}
+
+async function measure(cluster: BenchCluster, seconds: number): Promise<{ connections: number; packets: number }> {
+  const pids = await retryUntil({ clock: systemClock, timeoutMs: 120_000, intervalMs: 1000 }, async () => {
+    const { nodes } = (await cluster.cli(0, 'cluster', 'status')) as ClusterView;
+    const isSettled =
+      nodes.every(({ lease }) => lease) && nodes.filter(({ role }) => role === 'voter').length === VOTERS;
+    return isSettled && nodes.find(({ role }) => role === 'learner')?.pids;
+  });
+  if (!pids) throw new Error('the cluster has not settled at seven voters');
+  const processes = [pids.control ?? [], pids.data].flat();
+  await sleep(DEFAULT_TIMING.idleMs * 1.5);
+  const before = await countTraffic(processes);
+  await sleep(seconds * 1000);
+  const after = await countTraffic(processes);
+  return { connections: after.connections, packets: (after.packets - before.packets) / seconds };
+}
+
+export async function run(args: readonly string[]): Promise<BenchResult[]> {
+  const options = { seconds: { type: 'string', default: '10' }, nodes: { type: 'string', default: '16' } } as const;
+  const { values } = parseArgs({ args: [...args], options });
+  return inDirectory(async (directory) => {
+    const cluster = new BenchCluster(join(directory, 'data'));
+    await cluster.up(VOTERS);
+    try {
+      await grow(cluster, VOTERS + 1);
+      const small = await measure(cluster, Number(values.seconds));
+      await grow(cluster, Number(values.nodes));
+      const large = await measure(cluster, Number(values.seconds));
+      return (['connections', 'packets'] as const).map((figure) => ({
+        case: `${figure} of an idle learner`,
+        ours: large[figure],
+        peer: small[figure],
+        ratio: Number((large[figure] / small[figure]).toFixed(3)),
+        unit: figure === 'packets' ? 'packets/s' : 'connections',
+      }));
+    } finally {
+      await cluster.down();
+    }
+  });
+}
