@@ -13,6 +13,7 @@ import { nodePaths } from '../src/node/local/layout.ts';
 import type { BenchResult } from './main.ts';
 import type { Order } from './members/process.ts';
 import { cpuSeconds } from './support/cpu.ts';
+import { interruptible } from './support/interruptible.ts';
 import { type BenchCluster, inDirectory, sleep, stopServer, withCluster } from './support/processes.ts';
 
 const DAEMONS = 3;
@@ -24,33 +25,30 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const options = { members: { type: 'string', default: '300' }, seconds: { type: 'string', default: '20' } } as const;
   const { values } = parseArgs({ args: [...args], options });
   const names = Array.from({ length: Number(values.members) - DAEMONS }, (_, place) => `light${place + 1}`);
-  return inDirectory((directory) =>
-    withCluster(directory, async (cluster) => {
-      const children = Array.from({ length: PROCESSES }, () => fork(join(import.meta.dirname, 'members/process.ts')));
-      const orderAll = (order: (place: number) => Order) =>
-        Promise.all(children.map((child, place) => send(child, order(place))));
-      try {
-        const configFile = nodePaths(cluster.directory, cluster.nodes[0]!.name).config;
-        const share = (place: number) => names.filter((_, index) => index % PROCESSES === place);
-        await orderAll((place) => ({ type: 'join', configFile, names: share(place) }));
-        process.stdout.write(`${names.length} light members have joined\n`);
-        const began = performance.now();
-        await orderAll(() => ({ type: 'start' }));
-        const startSeconds = (performance.now() - began) / 1000;
-        await sleep(SETTLE_MS);
-        const lapses = async () => (await orderAll(() => ({ type: 'lapses' }))).reduce((sum, count) => sum + count);
-        const before = await lapses();
-        const measured = await measure(cluster, Number(values.seconds));
-        return [
-          result('all light members have a lease after', startSeconds, null, 's'),
-          ...measured,
-          result('leases that lapsed', (await lapses()) - before, null, 'leases'),
-        ];
-      } finally {
-        await Promise.all(children.map(stopServer));
-      }
-    }),
-  );
+  const children = Array.from({ length: PROCESSES }, () => fork(join(import.meta.dirname, 'members/process.ts')));
+  return interruptible(({ atEnd, signal }) => {
+    for (const child of children) atEnd(() => stopServer(child));
+    const interrupted = once(signal, 'abort').then(() => Promise.reject(signal.reason));
+    const body = (cluster: BenchCluster) => joinAndMeasure(cluster, children, names, Number(values.seconds));
+    return inDirectory((directory) => withCluster(directory, (cluster) => Promise.race([body(cluster), interrupted])));
+  });
+}
+
+async function joinAndMeasure(cluster: BenchCluster, children: ChildProcess[], names: string[], seconds: number) {
+  const orderAll = (order: (place: number) => Order) =>
+    Promise.all(children.map((child, place) => send(child, order(place))));
+  const configFile = nodePaths(cluster.directory, cluster.nodes[0]!.name).config;
+  const share = (place: number) => names.filter((_, index) => index % PROCESSES === place);
+  await orderAll((place) => ({ type: 'join', configFile, names: share(place) }));
+  process.stdout.write(`${names.length} light members have joined\n`);
+  const began = performance.now();
+  await orderAll(() => ({ type: 'start' }));
+  const started = result('all light members have a lease after', (performance.now() - began) / 1000, null, 's');
+  await sleep(SETTLE_MS);
+  const lapses = async () => (await orderAll(() => ({ type: 'lapses' }))).reduce((sum, count) => sum + count);
+  const before = await lapses();
+  const measured = await measure(cluster, seconds);
+  return [started, ...measured, result('leases that lapsed', (await lapses()) - before, null, 'leases')];
 }
 
 async function measure(cluster: BenchCluster, seconds: number): Promise<BenchResult[]> {
