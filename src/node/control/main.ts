@@ -124,6 +124,7 @@ class ControlProcess {
   private readonly hosts: StoreHosts;
   private raft!: RaftNode;
   private membership!: Membership;
+  private leaderNotice!: LeaderNotice;
   private members!: MemberOperations;
   private readonly invitations: Invitations;
   private readonly admission: Admission;
@@ -325,11 +326,12 @@ class ControlProcess {
     const { config, raft, registry, links, log } = this;
     const first = (config.bootstrap ?? config.join)?.members ?? [];
     const shared = { self: config.name, raft, registry, links, clock: systemClock };
+    this.leaderNotice = new LeaderNotice({ ...shared, hasJoined: config.join !== null, log });
     this.membership = new Membership({
       ...shared,
       config,
       hasLease: () => this.leases?.valid === true,
-      leaderNotice: new LeaderNotice({ ...shared, hasJoined: config.join !== null, request: this.child.request, log }),
+      leaderNotice: this.leaderNotice,
       firstMembers: this.addresses.addTo(
         first.map(({ name, peerId, control }) => ({ name, peerId, controlAddresses: [control] })),
       ),
@@ -475,6 +477,7 @@ class ControlProcess {
       });
     if (this.wasDrained) channel.notify('avoidIndex', {});
     await this.admission.admit(channel);
+    this.leaderNotice.use(channel);
     this.space.opened(started.store);
     await this.mountCheck?.begin(channel);
     await this.membership.placement.publishBeforeStart();

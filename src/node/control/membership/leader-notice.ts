@@ -1,9 +1,8 @@
 /** Reads the store's leader record, and on the leader keeps it current. */
 import type { Clock, Log } from '../../../base/index.ts';
 import { PLACEMENT_LEVEL, type Registry } from '../../../registry/index.ts';
-import type { Caller } from '../../../rpc/index.ts';
-import type { DataMethods } from '../../protocol.ts';
 import type { Member } from '../cluster-links.ts';
+import type { DataChannel } from '../data-child.ts';
 
 /** A deposed leader's write may land late, so the record is checked this often. */
 const CHECK_INTERVAL_MS = 60_000;
@@ -14,8 +13,6 @@ export interface LeaderNoticeOptions {
   /** False for a founding member. Every node accepts those, so they write no record. */
   readonly hasJoined: boolean;
   readonly registry: Registry;
-  /** Calls the data process. */
-  readonly request: Caller<DataMethods>;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -24,14 +21,20 @@ export class LeaderNotice {
   private readonly options: LeaderNoticeOptions;
   private nextCheckMs = Number.NEGATIVE_INFINITY;
   private isChecking = false;
+  private data: DataChannel | null = null;
 
   constructor(options: LeaderNoticeOptions) {
     this.options = options;
   }
 
-  /** Resolves to null unless the record is of this incarnation or a later one: a recovery excludes the earlier nodes. */
+  /** Must be called for each new data process once it has opened the store. Its activation would need a leader. */
+  use(data: DataChannel): void {
+    this.data = data;
+  }
+
+  /** Resolves to null for a record of an earlier incarnation, whose nodes a recovery has excluded. */
   async read(): Promise<Member | null> {
-    const record = await this.options.request('readLeader', {});
+    const record = (await this.data?.request('readLeader', {})) ?? null;
     if (record === null || record.incarnation < this.options.registry.incarnation) return null;
     return { name: record.name, peerId: record.peerId, controlAddresses: record.controlAddresses };
   }
@@ -45,9 +48,10 @@ export class LeaderNotice {
   }
 
   private async check(): Promise<void> {
-    const { self, registry, request, clock, log } = this.options;
+    const { self, registry, clock, log } = this.options;
     const node = registry.node(self);
-    if (node === null) return;
+    const { data } = this;
+    if (node === null || data === null) return;
     const own = { name: self, peerId: node.peerId, controlAddresses: node.controlAddresses };
     this.isChecking = true;
     this.nextCheckMs = clock.nowMs() + CHECK_INTERVAL_MS;
@@ -55,7 +59,7 @@ export class LeaderNotice {
       // A damaged record is overwritten.
       const stored = await this.read().catch(() => null);
       if (JSON.stringify(stored) !== JSON.stringify(own))
-        await request('writeLeader', { ...own, incarnation: registry.incarnation });
+        await data.request('writeLeader', { ...own, incarnation: registry.incarnation });
     } catch (error) {
       log.debug({ error: String(error) }, 'cannot write the leader record yet');
       this.nextCheckMs = clock.nowMs() + RETRY_MS;

@@ -17,7 +17,7 @@ export interface MemberView {
   readonly up: boolean;
   /** True if it has started and has nearly the whole log, so that it would not delay commits as a voter. */
   readonly ready: boolean;
-  /** `stable` if it has been healthy for a while, and `failed` if it has been unhealthy for long enough to be replaced. */
+  /** `stable` after being healthy for a while, `failed` after being unhealthy for long enough to be replaced. */
   readonly health: 'stable' | 'failed' | 'undecided';
 }
 

@@ -133,9 +133,9 @@ export class Membership {
   }
 
   /**
-   * Merges the registry's members with the configured and the hinted ones. The addresses of both are used: if all nodes have moved,
-   * the registry's are stale, and cannot be updated before the nodes have connected. A removed node keeps its links
-   * until it has left Raft's configuration, because that change may need its vote.
+   * Merges the registry's members with the configured and the hinted ones. All their addresses are used: if all
+   * nodes have moved, the registry's are stale, and cannot be updated before the nodes have connected. A removed node
+   * keeps its links until it has left Raft's configuration, because that change may need its vote.
    */
   private members(): Member[] {
     const { registry, raft, firstMembers } = this.options;
