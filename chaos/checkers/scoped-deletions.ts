@@ -1,6 +1,6 @@
 /**
- * Verifies each deletion of a scoped GC cycle against a scan of all records: no map may name the object or page, and its
- * generation must be closed. Does not verify the maps that are damaged.
+ * Verifies each deletion of a scoped GC cycle against a scan of all records: no map may name the object or page, and
+ * its generation must be closed. Does not verify the maps that are damaged.
  */
 import { ArchipelagoError, type Generation } from '../../src/base/index.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
@@ -29,7 +29,9 @@ export function checkScopedDeletions(
         ({ generation, index }) => named.has(`${kind} ${generation}/${index}`) || open.includes(generation),
       );
       if (live === undefined) continue;
-      const message = `a scoped cycle deletes ${kind} ${live.generation}/${live.index}, which a full scan keeps for '${record.name}'`;
+      const message =
+        `a scoped cycle deletes ${kind} ${live.generation}/${live.index}, ` +
+        `which a full scan keeps for '${record.name}'`;
       report(new Violation('scoped-deletions', message));
     }
     report(null);

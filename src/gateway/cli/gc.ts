@@ -158,7 +158,8 @@ function gcReport({ running, last, pendingRemovals = 0, cycles, freedBytes, free
   const before =
     last === null
       ? 'none yet'
-      : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ${last.error?.message ?? `${freedText(last)} freed`}` +
+      : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ` +
+        `${last.error?.message ?? `${freedText(last)} freed`}` +
         (last.removals === undefined ? '' : ` after ${removalsText(last.removals)}`);
   return sheet([
     ['running', now],
