@@ -31,8 +31,8 @@ export const gcCommands = {
   requestCollection: command({}, counter, (state) => state.requestGc().wanted),
 
   /**
-   * Starts a cycle and supersedes any running one, or resumes it if it has recorded a position. A resumed cycle keeps its
-   * number, so later requests still get a whole cycle. It is harmless if the previous process keeps running.
+   * Starts a cycle and supersedes any running one, or resumes it if it has recorded a position. A resumed cycle keeps
+   * its number, so later requests still get a whole cycle. It is harmless if the previous process keeps running.
    */
   beginCollection: command(
     { node, livenessEpoch, startedAt: time },

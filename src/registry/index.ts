@@ -15,7 +15,17 @@ export { LARGE_CLUSTER_LEVEL, PLACEMENT_LEVEL, SMALL_CLUSTER_NODES } from './mem
 export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
-export type { FreedSpace, GcCycleStart, GcRecord, LogEnd, NodeRecord, Removal, User, VolumeRecord } from './records.ts';
+export type {
+  FreedSpace,
+  GcCycleStart,
+  GcRecord,
+  LogEnd,
+  NodeRecord,
+  Removal,
+  SweepPosition,
+  User,
+  VolumeRecord,
+} from './records.ts';
 export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';

@@ -120,8 +120,9 @@ export interface Device extends DeviceDescription {
   /** Rejects an I/O through `done(error)`: `invalid-argument` past the end, `read-only` for a change to a snapshot. */
   submit(io: VolumeIo): void;
   /**
-   * Returns at most `maxExtents` extents from `offsetBytes` on, which cover at least one byte and at most `lengthBytes`.
-   * Adjacent extents differ in their state. A hole reads as zeros; a block with a map entry is allocated as a whole.
+   * Returns at most `maxExtents` extents from `offsetBytes` on, which cover at least one byte and at most
+   * `lengthBytes`. Adjacent extents differ in their state. A hole reads as zeros; a block with a map entry is allocated
+   * as a whole.
    */
   extents(offsetBytes: number, lengthBytes: number, maxExtents?: number): Promise<Extent[]>;
   /** Detaches the client. All its I/O must have completed. */

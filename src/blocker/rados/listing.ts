@@ -11,7 +11,9 @@ import { removeObject } from './volume-log.ts';
 /** The number of concurrent removals. */
 const PARALLEL = 16;
 
-/** librados reports the position of its buffer's end. That buffer holds up to 1,024 names, and this is twice as many. */
+/**
+ * librados reports the position of its buffer's end. That buffer holds up to 1,024 names, and this is twice as many.
+ */
 const READ_AHEAD_BATCHES = 2048 / LIST_BATCH;
 
 let lastListing = 0;

@@ -1,8 +1,7 @@
 /** What the phases of one GC cycle share: its options, its progress and its rate limit. */
 import { ArchipelagoError, type Clock, pause, type VolumeId } from '../../base/index.ts';
 import type { BlockStore, CollectedKind, ObjectName } from '../../blocker/index.ts';
-import type { FreedSpace, GcCycleStart, VolumeRecord } from '../../registry/index.ts';
-import type { SweepPosition } from '../../registry/records.ts';
+import type { FreedSpace, GcCycleStart, SweepPosition, VolumeRecord } from '../../registry/index.ts';
 import type { ClosedLogs } from './closed-logs.ts';
 import { RateLimiter } from './rate-limiter.ts';
 
