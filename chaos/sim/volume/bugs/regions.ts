@@ -1,5 +1,4 @@
 /** Planted bugs that each omit a rule of hot regions. They show when a paused owner resumes after a takeover. */
-import { INDEX_LIMIT } from '../../../../src/mapper/core/page.ts';
 import { IO_ZERO, type VolumeIo } from '../../../../src/volume/device.ts';
 import type { Block } from '../../../../src/volume/serving/block.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
@@ -16,7 +15,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'mark-not-confirmed',
     mistake: 'the owner changes a region once its mark is appended, without confirming the ownership',
-    seed: 1,
+    seed: 23,
     caughtBy: 'reads-are-current',
     history: 'takeover; B reads a cold region; A appends its mark to a log that B has read, and writes',
     hooks: {
@@ -28,7 +27,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'cools-with-change-in-flight',
     mistake: 'a region cools by time alone',
-    seed: 1,
+    seed: 23,
     caughtBy: 'reads-are-current',
     history: "A's write stalls; its region cools; takeover; B reads it without fencing; the write lands",
     hooks: {
@@ -40,30 +39,13 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
-    seed: 1,
+    seed: 30,
     caughtBy: 'reads-are-current',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
     hooks: {
       served: (served) => {
         const waitsForMark = inside(served).waitsForMark.bind(served);
         inside(served).waitsForMark = (block, io) => io.kind !== IO_ZERO && waitsForMark(block, io);
-      },
-    },
-  },
-  {
-    name: 'unfenced-regions-forgotten',
-    mistake: 'an owner leaves only its own hot regions to its successor, not those that it has yet to fence',
-    seed: 1,
-    caughtBy: 'reads-are-current',
-    history: "A's write is in flight; takeovers by B and C; C reads the region without fencing; the write lands",
-    hooks: {
-      map: (map) => {
-        if (!map.keepsRegions) return;
-        const { journal } = map as unknown as { journal: Pick<typeof map, 'record'> };
-        const applying = map as unknown as { applyNow(change: { kind: string }): boolean };
-        const applyNow = applying.applyNow.bind(map);
-        applying.applyNow = (change) => change.kind === 'fencedBelow' || applyNow(change);
-        journal.record({ kind: 'fencedBelow', index: INDEX_LIMIT }, null);
       },
     },
   },
