@@ -35,7 +35,7 @@ requireTools(['qemu-io'])('the successor of a paused owner', () => {
       await qemuIo(cluster.uri('disk', 'n2'), 'read -P 1 64M 1M');
       const [metrics, { unfencedBytes }] = await Promise.all([
         cluster.admin('n2').metrics(),
-        cluster.info('disk', 'n2'),
+        cluster.info('disk', 'n2') as Promise<{ unfencedBytes?: number }>,
       ]);
       expect(metrics).toMatch(/^archipelago_unfenced_bytes [1-9]/m);
       expect(unfencedBytes).toBeLessThanOrEqual(64 << 20);
