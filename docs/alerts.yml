@@ -9,8 +9,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster {{ $labels.job }} has no leader
-          description: No majority of the voters can reach each other. Client I/O is stalled, and volumes cannot be
-            created, changed or moved.
+          description: No majority of the voters can reach each other. Volumes cannot be created, changed or moved,
+            and do not fail over.
           runbook: docs/guides/disaster-recovery.md#lost-majority
 
       - alert: ArchipelagoOneFailureLeft
@@ -76,7 +76,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no lease and serves no clients"
+          summary: "{{ $labels.instance }} has no lease and cannot open volumes"
           description: The node cannot reach the leader, or its data process or the store is unresponsive.
           runbook: docs/guides/troubleshooting.md#node-without-a-lease
 

@@ -7,6 +7,7 @@ import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
+import { pauseMajority } from './support/paused-majority.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
@@ -127,7 +128,11 @@ daemonTest(
   },
 );
 
-daemonTest('I/O waits without a quorum, and continues when the quorum is restored', async () => {
+daemonTest('guests of a healthy owner continue while the majority is paused, and no volume fails over', async () => {
+  await pauseMajority(0);
+});
+
+daemonTest('I/O of a dead owner waits without a quorum, and continues when the quorum is restored', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 6);
   await cluster.kill('n1', 'n3');

@@ -4,9 +4,11 @@
  */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
+import type { ClusterAccess } from '../../../src/node/control/admin/cluster-access.ts';
 import { revertVolume } from '../../../src/node/control/admin/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { sealLogs } from '../../../src/volume/seals.ts';
+import { Violation } from '../../checkers/checker.ts';
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { fakeClusterAccess } from '../local-admin.ts';
 import { Stuck } from '../scenario.ts';
@@ -38,6 +40,9 @@ export class HistoryScript {
   private readonly devices = new Map<string, Device>();
   private readonly pending = new Map<Promise<void>, string>();
   private readonly writesToHold = new Set<string>();
+  private readonly isolated = new Set<string>();
+  /** Delays the results of a node's seal checks. */
+  private readonly sealDelays = new Map<string, Promise<void>>();
   private readonly walks: (() => void)[] = [];
 
   constructor({ bug, fence, merges }: HistoryScriptOptions) {
@@ -48,7 +53,7 @@ export class HistoryScript {
       started: (node) => {
         node.store.atOnce = 0;
         this.ledger.watch(node);
-        watchServed(node, ({ map }) => this.watchWrites(node, map));
+        watchServed(node, ({ map }) => this.watchStore(node, map));
         bug?.plant(node);
       },
     });
@@ -189,6 +194,30 @@ export class HistoryScript {
 
   // ---- administrators ----
 
+  /** Returns the access of the admin handlers on node c. */
+  access(): ClusterAccess {
+    const { registry, host, nodes } = this.cluster;
+    return fakeClusterAccess({
+      node: 'c',
+      clock: host.clock,
+      registry,
+      propose: async (command) => this.cluster.take(command),
+      members: () => nodes.map((node) => node.name),
+      methods: (name) => {
+        if (this.isolated.has(name)) throw new ArchipelagoError('unavailable', `node ${name} is isolated`);
+        const { volumes, store } = this.node(name);
+        return {
+          stats: ({ ids }) => volumes.stats(ids),
+          storedBlocks: ({ ids }) => volumes.storedBlocks(ids),
+          clients: () => [],
+          release: ({ id }) => volumes.release(id),
+          sealLogs: ({ seals }) => sealLogs(store, seals),
+          settle: () => this.rest(),
+        };
+      },
+    });
+  }
+
   snapshot(at: string, name: string): Promise<unknown> {
     return this.node(at).volumes.snapshot(this.volume.id, name);
   }
@@ -198,23 +227,8 @@ export class HistoryScript {
    * all others zeros.
    */
   async revert(name: string, content: readonly (readonly [Place, number])[]): Promise<void> {
-    const { registry, host } = this.cluster;
     this.cluster.raiseLevel();
-    const { id } = this.volume;
-    const access = fakeClusterAccess({
-      node: 'c',
-      clock: host.clock,
-      registry,
-      propose: async (command) => this.cluster.take(command),
-      members: () => this.cluster.nodes.map((node) => node.name),
-      methods: (node) => ({
-        stats: () => this.node(node).volumes.stats([id]),
-        release: () => this.node(node).volumes.release(id),
-        sealLogs: ({ seals }) => sealLogs(this.node(node).store, seals),
-        settle: () => this.rest(),
-      }),
-    });
-    await this.settle(revertVolume(access, `id:${id}`, name));
+    await this.settle(revertVolume(this.access(), 'v', name));
     this.ledger.reset();
     for (const [place, write] of content) this.ledger.holds(placeOf(this.volume.id, sectorNumber(place)), write);
   }
@@ -236,11 +250,40 @@ export class HistoryScript {
     Object.assign(node.lease, { deadlineMs: 0 });
   }
 
+  /** Cuts a node off from the majority until its lease has run out. It keeps running, and reaches the store. */
+  async isolate(name: string): Promise<void> {
+    const node = this.node(name);
+    this.isolated.add(name);
+    node.behind ??= [];
+    Object.assign(node.lease, { deadlineMs: this.nowMs + 1 });
+    await this.pass(20);
+  }
+
+  /** Delays the results of the node's seal checks until the returned function is called. */
+  delaySealChecks(name: string): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.sealDelays.set(name, promise);
+    return resolve;
+  }
+
+  /** Checks that the node no longer acknowledges I/O, and detaches its guest. */
+  async expectStopped(name: string): Promise<void> {
+    let isServed = false;
+    void isDone(submit(this.device(name), IO_READ, 0, new Uint8Array(SECTOR_BYTES))).then((done) => {
+      isServed = done;
+    });
+    await this.rest();
+    await this.pass(2000);
+    if (isServed) throw new Violation('one-owner', `node ${name} served a read after its ownership was ended`);
+    await this.leave(name);
+  }
+
   /** Applies the registry changes that the node has missed. It has no lease until it is revived. */
   resume(name: string): void {
     const node = this.node(name);
     const behind = node.behind ?? [];
     node.behind = null;
+    this.isolated.delete(name);
     for (const see of behind) see();
   }
 
@@ -274,7 +317,11 @@ export class HistoryScript {
     this.writesToHold.add(name);
   }
 
-  private watchWrites(node: Node, map: OpenMap): void {
+  private watchStore(node: Node, map: OpenMap): void {
+    wrap(map.store, 'isUnsealed', (isUnsealed) => () => {
+      const delay = this.sealDelays.get(node.name);
+      return delay === undefined ? isUnsealed() : isUnsealed().finally(() => delay);
+    });
     wrap(map.store, 'object', (object) => (generation, index) => {
       const made = object(generation, index);
       wrap(made, 'write', (write) => (offset, data, waiter) => {

@@ -49,7 +49,7 @@ function quorumLines(view: ClusterView, isService: boolean): string[] {
   const { all, up, needed } = votersOf(view);
   if (up >= needed)
     return [
-      'NO LEADER: client I/O and all changes are blocked. An election normally takes seconds; ' +
+      'NO LEADER: failovers and all changes are blocked. An election normally takes seconds; ' +
         'if it takes longer, check the network between the nodes.',
     ];
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);
@@ -57,7 +57,7 @@ function quorumLines(view: ClusterView, isService: boolean): string[] {
   const command = isService ? `systemctl start ${unit}, on its host` : 'archipelago node start --config FILE';
   return [
     `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. ` +
-      'Client I/O is blocked, and no volume can be created, changed or moved.',
+      'No volume can be created, changed or moved, and none can fail over.',
     `  Start ${down.join(' or ')}: ${command}`,
     '  Only if they are permanently lost: archipelago node recover --help',
   ];
@@ -71,7 +71,7 @@ function nodeLines(view: ClusterView): string[] {
   const isLast = spare === 0 && all > 1;
   const lines = view.nodes
     .filter(({ up, lease }) => up && !lease)
-    .map(({ name }) => `${name} HAS NO LEASE and serves no clients. See its log for the cause.`);
+    .map(({ name }) => `${name} HAS NO LEASE and cannot open volumes. See its log for the cause.`);
   if (down.length === 0) return lines;
   const isMany = down.length > MAX_NAMED_NODES;
   const names = isMany ? `${down.length} NODES` : down.map(({ name }) => name).join(' and ');

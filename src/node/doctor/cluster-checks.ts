@@ -10,7 +10,7 @@ import type { Remedies } from './remedies.ts';
 export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
   if (view.quorum) return [];
   const { all, up, needed } = votersOf(view);
-  const reason = 'Client I/O waits, and no volume can be created, changed or moved.';
+  const reason = 'No volume can be created, changed or moved, and none can fail over.';
   if (all === 0)
     return [
       error(
@@ -72,7 +72,7 @@ export function checkMembers(view: ClusterView, reported: readonly string[], rem
     }
     if (lease || !view.quorum) return [];
     const reason =
-      'A node serves no clients while it cannot reach the leader, or its data process or store is unresponsive.';
+      'A node cannot open volumes while it cannot reach the leader, or its data process or store is unresponsive.';
     return error('node', `Node ${name} has no lease.`, reason, `Find the cause in its log: ${remedies.log(name)}.`);
   });
 }

@@ -5,7 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Epoch } from '../../base/index.ts';
-import type { NodeStore } from '../../blocker/index.ts';
+import type { BlockStore, NodeStore } from '../../blocker/index.ts';
 import type { Survivor } from '../../raft/index.ts';
 import {
   type Command,
@@ -101,7 +101,7 @@ export async function startIncarnation({
  * Seals every log, including those of volumes that this registry lacks. A paused owner would otherwise serve its guests
  * again when it resumes.
  */
-async function stopAllOwners(store: NodeStore, incarnation: number): Promise<void> {
+export async function stopAllOwners(store: BlockStore, incarnation: number): Promise<void> {
   const below = (incarnation * INCARNATION_RANGE) as Epoch;
   const seals = (await listLogs(store)).map((log) => ({ log, below }));
   await sealLogs(store, seals);

@@ -73,7 +73,7 @@ describe('the health sentence', () => {
     ['VVVVv', 'warning n5 is down: 1 more node may fail.'],
     ['VVVl', 'warning n4 is down: 1 voter may fail.'],
     ['VVVvvllll', 'warning n4, n5, n6 and 3 more are down: the cluster stops if another voter fails.'],
-    ['VNV', 'warning n2 has no lease: a node without a lease serves no clients.'],
+    ['VNV', 'warning n2 has no lease: a node without a lease cannot open volumes.'],
     ['CVC', 'warning n1 and n3 are at their client limits: further clients are refused.'],
     ['L', "warning This node is starting: it has joined, and is waiting for the leader's log."],
   ])('describes the nodes %s', (letters, expected) => {
@@ -83,7 +83,7 @@ describe('the health sentence', () => {
   it('tells a lost quorum from an election, and offers no remedy that needs a quorum', () => {
     const lost = { quorum: false, leader: null, level: 3 };
     expect(lines('VvvL', lost)).toEqual([
-      'danger No quorum: 1 of 3 voters is up and 2 are needed, so client I/O and all changes are blocked.',
+      'danger No quorum: 1 of 3 voters is up and 2 are needed, so failovers and all changes are blocked.',
     ]);
     expect(assess('VvvL', lost)[0].step).toMatch(/^Start n2 and n3/);
     expect(titles('VvV', lost)).toEqual(['No leader']);

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { silentLog } from '../../../src/base/index.ts';
+import { type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { startIncarnation } from '../../../src/node/recovery/new-incarnation.ts';
@@ -106,6 +106,18 @@ it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
   expect(registry.nodes().map(({ name }) => name)).toEqual(['n1']);
   expect(registry.level, 'recovery needs level 3 and does not finish an upgrade').toBe(3);
   await admit(raftDirectory, store);
+});
+
+it('seals a log that the registry lacks, but not for the owners of the new incarnation', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'recovery-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const store = openMemoryStore();
+  const takeOver = async (epoch: number) => (await store.takeOver(7 as VolumeId, epoch as Epoch, false)).store;
+  const paused = await takeOver(5);
+  await paused.writeHeader(new Uint8Array(8));
+  await recover(join(root, 'raft'), store);
+  expect(await paused.isUnsealed()).toBe(false);
+  expect(await (await takeOver(2 ** 32 + 1)).isUnsealed()).toBe(true);
 });
 
 it.each([3, 4])('marks the volumes whose log is missing, and no other, at level %i', async (level) => {

@@ -3,6 +3,7 @@ import { FORWARDING_HISTORIES } from './forwarding.ts';
 import { HANDOVER_HISTORIES } from './handovers.ts';
 import type { History } from './history.ts';
 import { LEASE_HISTORIES } from './leases.ts';
+import { SEAL_HISTORIES } from './seals.ts';
 import { TAKEOVER_HISTORIES } from './takeovers.ts';
 
 export const HISTORIES: readonly History[] = [
@@ -11,4 +12,5 @@ export const HISTORIES: readonly History[] = [
   ...HANDOVER_HISTORIES,
   ...FORWARDING_HISTORIES,
   ...FIRST_WRITE_HISTORIES,
+  ...SEAL_HISTORIES,
 ];

@@ -105,7 +105,7 @@ function quorumFinding(cluster: ClusterView, isLagging: boolean): Finding | null
     return {
       tone: 'danger',
       title: cluster.quorum ? 'The leader does not respond' : 'No leader',
-      detail: 'client I/O and all changes wait for an election.',
+      detail: 'failovers and all changes wait for an election.',
       step: 'An election normally takes seconds. If it takes longer, check the network between the nodes.',
       command: 'archipelago doctor',
     };
@@ -114,7 +114,7 @@ function quorumFinding(cluster: ClusterView, isLagging: boolean): Finding | null
   return {
     tone: 'danger',
     title: 'No quorum',
-    detail: `${up} up and ${needed} are needed, so client I/O and all changes are blocked.`,
+    detail: `${up} up and ${needed} are needed, so failovers and all changes are blocked.`,
     step: `Start ${names(down)}, or repair the network. Only if they are permanently lost, read:`,
     command: 'archipelago node recover --help',
   };
@@ -211,7 +211,7 @@ function nodeFindings(cluster: ClusterView): Finding[] {
       ({ up, lease }) => up && !lease,
       'has no lease',
       'have no lease',
-      'a node without a lease serves no clients.',
+      'a node without a lease cannot open volumes.',
       "A node that is starting gets one within seconds. Otherwise, see the node's log for the cause.",
     ),
     ...finding(

@@ -2,10 +2,8 @@
 import type { ClientView, Output } from '../../../api/admin.ts';
 import { isAddressOf } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
-import { sealOfAllOwners } from '../../../volume/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import { endOwnership } from './ending-ownership.ts';
-import { seal } from './sealing.ts';
+import { endOwnership, stopIsolatedOwners } from './ending-ownership.ts';
 
 /** Returns the clients on the nodes that respond. */
 export async function listClients(cluster: ClusterAccess, { id, name }: VolumeRecord): Promise<ClientView[]> {
@@ -27,8 +25,7 @@ export async function disconnectClients(
   client: string | null,
 ): Promise<Output<'disconnectClients'>> {
   const attached = await listClients(cluster, volume);
-  // Stops an isolated owner even if this node dies after the commit.
-  await seal(cluster, sealOfAllOwners(volume));
+  await stopIsolatedOwners(cluster, volume);
   await endOwnership(cluster, await cluster.propose({ type: 'disconnect', id: volume.id, client }));
   await cluster.settle();
   const clients = attached.filter(({ address }) => client === null || isAddressOf(address, client));

@@ -4,12 +4,29 @@
  */
 import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
-import { sealOfPreviousOwners } from '../../../volume/index.ts';
+import { SEAL_LEVEL, sealOfAllOwners, sealOfPreviousOwners } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 import { seal } from './sealing.ts';
 
 /** A dead or paused owner is replaced well within this time. */
 const END_TIMEOUT_MS = 30_000;
+const RESPONSE_TIMEOUT_MS = 2000;
+
+/**
+ * Must precede the commit of a change that `endOwnership` completes, so that an isolated owner stops even if this node
+ * dies in between. An owner that responds is spared: it releases the volume in order, which a seal could fail.
+ */
+export async function stopIsolatedOwners(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
+  if (cluster.registry.level < SEAL_LEVEL) return;
+  const { owner } = record;
+  const responds =
+    owner !== null &&
+    (await cluster.atNode(owner.node, 'settle', {}, RESPONSE_TIMEOUT_MS).then(
+      () => true,
+      () => false,
+    ));
+  await seal(cluster, responds ? sealOfPreviousOwners(record) : sealOfAllOwners(record));
+}
 
 /**
  * Ends the ownership in the given record. An unresponsive owner loses the volume when its lease expires, and is then

@@ -6,9 +6,9 @@ import type { LockView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type LivenessEpoch, retryUntil } from '../../../base/index.ts';
 import type { Command, VolumeRecord } from '../../../registry/index.ts';
-import { sealOfAllOwners, sealOfPreviousOwners } from '../../../volume/index.ts';
+import { sealOfPreviousOwners } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from './cluster-access.ts';
-import { committedButPending, endOwnership, stopPreviousOwners } from './ending-ownership.ts';
+import { committedButPending, endOwnership, stopIsolatedOwners, stopPreviousOwners } from './ending-ownership.ts';
 import { seal } from './sealing.ts';
 import { holdView } from './volume-views.ts';
 
@@ -78,8 +78,7 @@ function livenessEpochOf(cluster: ClusterAccess, name: string): LivenessEpoch {
 /** Commits a command, and waits until the volume's owner and `node` have applied it. */
 async function apply(cluster: ClusterAccess, command: LockCommand, node = cluster.node): Promise<LockView> {
   const before = cluster.registry.byId(command.id);
-  // If this node dies after the commit, the registry shows the hold as broken, so its holder must have been stopped.
-  if (before !== null && breaksHold(command, before)) await seal(cluster, sealOfAllOwners(before));
+  if (before !== null && breaksHold(command, before)) await stopIsolatedOwners(cluster, before);
   const record = await cluster.propose(command);
   const fences =
     command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);

@@ -1,0 +1,196 @@
+/** Histories of an owner, A, that is isolated from the majority but still reaches the store. Commands run on C. */
+import { disconnectClients } from '../../../../src/node/control/admin/clients.ts';
+import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
+import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
+import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
+import { removeSealed } from '../../../../src/node/control/admin/sealing.ts';
+import { removeUnowned } from '../../../../src/node/control/admin/volumes.ts';
+import { stopAllOwners } from '../../../../src/node/recovery/new-incarnation.ts';
+import { localAdmin } from '../../local-admin.ts';
+import { wrap } from '../bugs/bug.ts';
+import { doesNotSeal, SEAL_BUGS } from '../bugs/seals.ts';
+import { BLOCK_BYTES } from '../cluster.ts';
+import type { HistoryScript } from '../history-script.ts';
+import type { History } from './history.ts';
+
+const locks = (access: ClusterAccess) => localAdmin(lockHandlers(access));
+const open = (access: ClusterAccess) => locks(access).request('openVolume', { name: 'v', body: { shared: false } });
+const breakLock = (access: ClusterAccess) =>
+  locks(access).request('unlockVolume', { name: 'v', body: { force: true } });
+
+function holderA({ volume, cluster }: HistoryScript) {
+  return { id: volume.id, node: 'a', livenessEpoch: cluster.node('a').livenessEpoch };
+}
+
+function lockAtA(script: HistoryScript): void {
+  script.cluster.apply({ type: 'lock', ...holderA(script) });
+}
+
+function openAtA(script: HistoryScript): void {
+  script.cluster.apply({ type: 'openFirmly', ...holderA(script), shared: false, sticky: true, force: false });
+}
+
+/** A has expired, and serves its guest until `command` has run. No other node has a client that would take over. */
+function stoppedBy(
+  rule: string,
+  bug: History['bug'],
+  command: (access: ClusterAccess, script: HistoryScript) => Promise<unknown>,
+  prepare: (script: HistoryScript) => unknown = () => undefined,
+): History {
+  return {
+    rule,
+    bug,
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.leave('b');
+      await prepare(script);
+      await script.isolate('a');
+      script.expire('a');
+      await script.write('a', 1);
+      await script.settle(command(script.access(), script));
+      await script.expectStopped('a');
+    },
+  };
+}
+
+export const SEAL_HISTORIES: readonly History[] = [
+  {
+    rule: 'an owner without a lease serves while its log is unsealed',
+    bug: SEAL_BUGS.stallsWithoutLease,
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.isolate('a');
+      await script.write('a', 1);
+      await script.flush('a');
+      // This write is forwarded, and must not start a handover.
+      await script.pass(2000);
+      script.node('a').heldProposals = [];
+      await script.write('b', 2);
+      await script.rest();
+      await script.read('a');
+      for (const commit of script.node('a').heldProposals ?? []) commit();
+    },
+  },
+  {
+    rule: 'an owner without a lease stops when a takeover has sealed its log',
+    bug: SEAL_BUGS.ignoresSeal,
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.isolate('a');
+      await script.write('a', 1);
+      script.expire('a');
+      await script.read('b');
+      await script.write('b', 2, { block: 1 });
+      void script.submitRead('a', { block: 1 });
+      await script.rest();
+    },
+  },
+  {
+    rule: 'a seal check covers only I/O that completed before it started',
+    bug: SEAL_BUGS.checksSealEarly,
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.isolate('a');
+      const deliver = script.delaySealChecks('a');
+      void script.submitRead('a');
+      await script.rest();
+      script.expire('a');
+      await script.write('b', 1);
+      void script.submitRead('a');
+      await script.rest();
+      deliver();
+      await script.rest();
+    },
+  },
+  {
+    rule: 'a takeover that outlasts the lease gives no right to serve by the seal',
+    bug: SEAL_BUGS.trustsLateTakeover,
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.leave('b');
+      await script.write('a', 1);
+      await script.flush('a');
+      const { store, volumes } = script.node('a');
+      const stalled = Promise.withResolvers<void>();
+      wrap(store, 'takeOver', (takeOver) => async (log, epoch, clean) => {
+        await stalled.promise;
+        return takeOver(log, epoch, clean);
+      });
+      // A has a client, so it acquires the volume again.
+      await script.settle(volumes.release(script.volume.id));
+      await script.rest();
+      await script.isolate('a');
+      script.expire('a');
+      await script.settle(open(script.access()));
+      stalled.resolve();
+      await script.expectStopped('a');
+    },
+  },
+  {
+    rule: 'below level 4 only the lease counts',
+    bug: SEAL_BUGS.trustsSealAtLevel3,
+    async run(script) {
+      await script.leave('b');
+      await script.isolate('a');
+      script.expire('a');
+      await script.settle(open(script.access()));
+      await script.expectStopped('a');
+    },
+  },
+  stoppedBy('an open seals the log', doesNotSeal('open', 'an open'), open),
+  stoppedBy(
+    'a forced open seals the log',
+    doesNotSeal('forced-open', 'a forced open'),
+    (access) => locks(access).request('openVolume', { name: 'v', body: { shared: false, force: true } }),
+    openAtA,
+  ),
+  stoppedBy('a forced unlock seals the log', doesNotSeal('unlock', 'a forced unlock'), breakLock, lockAtA),
+  {
+    rule: 'the lock of an unresponsive owner is broken only after the seal',
+    bug: SEAL_BUGS.sealsAfterCommit,
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.leave('b');
+      lockAtA(script);
+      await script.isolate('a');
+      const access = script.access();
+      const died = Promise.withResolvers<void>();
+      wrap(access, 'propose', (propose) => async (command) => {
+        await propose(command);
+        died.resolve();
+        return new Promise<never>(() => undefined);
+      });
+      await script.settle(Promise.race([died.promise, breakLock(access)]));
+      script.expire('a');
+      await script.expectStopped('a');
+    },
+  },
+  stoppedBy(
+    'a remote close seals the log',
+    doesNotSeal('close', 'a remote close'),
+    (access) => locks(access).request('closeVolume', { name: 'v', query: { node: 'a' } }),
+    openAtA,
+  ),
+  stoppedBy('a disconnect seals the log', doesNotSeal('disconnect', 'a disconnect'), (access, { volume }) =>
+    disconnectClients(access, volume, null),
+  ),
+  stoppedBy(
+    'a revert seals the log',
+    doesNotSeal('revert', 'a revert'),
+    (access) => revertVolume(access, 'v', 's'),
+    (script) => script.settle(script.snapshot('a', 's')),
+  ),
+  stoppedBy('a shrink seals the log', SEAL_BUGS.shrinkDoesNotSeal, (_, script) =>
+    script.node('c').volumes.resize(script.volume.id, { sizeBytes: BLOCK_BYTES, shrink: true }),
+  ),
+  stoppedBy('a removal seals the log', doesNotSeal('remove', 'a removal'), (access, { volume }) =>
+    removeUnowned(access, volume),
+  ),
+  stoppedBy('the removal of a node seals its logs', doesNotSeal('node-removal', 'the removal of a node'), (access) =>
+    // The script revives every node at its end, so the registry keeps A.
+    removeSealed(access, 'a', async () => undefined),
+  ),
+  stoppedBy('a recovery seals all logs', doesNotSeal('recovery', 'a recovery'), (_, script) =>
+    stopAllOwners(script.node('c').store, 1),
+  ),
+];
