@@ -208,11 +208,6 @@ export class OpenLog<Change extends ContentChange> {
     return this.journal.failure;
   }
 
-  /** Stops the volume until a takeover. */
-  stop(error: ArchipelagoError): void {
-    this.journal.fail(error);
-  }
-
   /** Records a change whose data is in the store. The waiter is never notified before this call returns. */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
     this.hasRecordedRegions ||= changesRegions(change);

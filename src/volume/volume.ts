@@ -264,7 +264,7 @@ export class Volume {
       this.steps.want();
       return;
     }
-    if (mine && this.servedVolume?.owned?.map.failed) {
+    if (mine && (this.servedVolume?.owned?.map.failed || this.servedVolume?.isSealed)) {
       await this.giveUpFailed(this.servedVolume);
       return;
     }
@@ -282,10 +282,12 @@ export class Volume {
 
   /**
    * Releases a volume after a store failure that only a takeover can recover from. The affected I/O has received its
-   * error, and new I/O is held for the next owner.
+   * error, and new I/O is held for the next owner. After a seal, the I/O in flight is resent instead.
    */
   private async giveUpFailed(served: ServedVolume): Promise<void> {
     this.admission.close(served);
+    // The lease outlasts this ownership, so responses must stop before the next owner can start.
+    if (served.isSealed) void served.revoke((io) => this.admission.takeBackRevoked(io));
     await this.context.registry.propose<'releaseUnclean'>({
       type: 'releaseUnclean',
       id: this.record.id,

@@ -12,9 +12,11 @@ import type { FileSystem } from './file-system.ts';
 import { epochOf, UNSEALED, volumePath } from './layout.ts';
 import type { LogParts } from './parts.ts';
 
-const PROBE_FILE = 'probe';
-/** The maximum number of attempts to remove an `unsealed` directory in which its owner keeps creating its probe. */
+/** The maximum number of attempts to remove an `unsealed` directory in which its owner keeps creating probes. */
 const SEAL_ATTEMPTS = 64;
+
+/** Gives concurrent checks different files. Only one process checks a log. */
+let probes = 0;
 
 /** Returns the paths of the logs among `names` whose epoch is below `below`. */
 function logsBelow(directory: string, names: readonly string[], below: Epoch): string[] {
@@ -29,6 +31,8 @@ export function sealLogsSync(files: FileSystem, directory: string, names: readon
 function removeMarker(files: FileSystem, marker: string): void {
   for (let attempt = 0; attempt < SEAL_ATTEMPTS; attempt++) {
     try {
+      // Not only probes: an NFS client renames a file that is removed while it is open.
+      if (attempt > 0) for (const name of files.readdirSync(marker)) files.rmSync(`${marker}/${name}`, { force: true });
       files.rmdirSync(marker);
       return;
     } catch (error) {
@@ -36,7 +40,6 @@ function removeMarker(files: FileSystem, marker: string): void {
       if (code === 'ENOENT') return;
       if (code !== 'ENOTEMPTY') throw error;
     }
-    files.rmSync(`${marker}/${PROBE_FILE}`, { force: true });
   }
   throw new ArchipelagoError('unavailable', `cannot remove ${marker}: its owner keeps checking it`, {
     hint: 'try again',
@@ -66,7 +69,7 @@ export async function isUnsealed(parts: LogParts, volume: VolumeId, epoch: Epoch
   try {
     // On a local file system these listings are cached, and must not queue behind syncs in libuv's thread pool.
     if (!isShared) return files.readdirSync(log).includes(UNSEALED) && hasNoSuccessor(files.readdirSync(directory));
-    const probe = `${log}/${UNSEALED}/${PROBE_FILE}`;
+    const probe = `${log}/${UNSEALED}/probe.${++probes}`;
     await files.promises.writeFile(probe, '', { mode: 0o600 });
     await unlessGone(files.promises.unlink(probe));
     return hasNoSuccessor(await files.promises.readdir(directory));

@@ -162,7 +162,8 @@ export class HotSet {
     const sealed = new ArchipelagoError('io-error', `the log of volume ${map.store.volume} is sealed or unreadable`, {
       hint: 'the volume is taken over; if that fails, check the store',
     });
-    map.stop(sealed);
+    // The journal stays usable, so that other I/O in flight does not fail.
+    responses.isSealed = true;
     responses.onFailed?.();
     if (mayWait && clock !== null) await pause(clock, SEALED_WAIT_MS, this.ownership.signal);
     throw map.failed ?? sealed;

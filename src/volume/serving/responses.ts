@@ -17,6 +17,8 @@ export class Responses {
   /** I/O in flight, counting a split I/O once, plus the other operations that a drain waits for. */
   inFlight = 0;
   admitting = true;
+  /** A mark has found the log sealed, so the volume must be given up. */
+  isSealed = false;
   /** Called when an I/O fails because the map has stopped. Only a takeover can determine the state in the store. */
   onFailed: (() => void) | null = null;
   private readonly owned: Owned;

@@ -122,7 +122,12 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Also false once the map has stopped: I/O that arrives before the volume is released is held for the next owner. */
   get admits(): boolean {
-    return this.responses.admitting && !this.owned?.map.failed;
+    return this.responses.admitting && !this.owned?.map.failed && !this.responses.isSealed;
+  }
+
+  /** The log was found sealed, and only a takeover yields an unsealed one. */
+  get isSealed(): boolean {
+    return this.responses.isSealed;
   }
 
   /** The ownership epoch. Snapshots have none. */

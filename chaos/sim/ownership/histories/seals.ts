@@ -156,7 +156,7 @@ export const SEAL_HISTORIES: readonly History[] = [
       const access = script.access();
       const died = Promise.withResolvers<void>();
       wrap(access, 'propose', (propose) => async (command) => {
-        await propose(command);
+        await propose(command as never);
         died.resolve();
         return new Promise<never>(() => undefined);
       });

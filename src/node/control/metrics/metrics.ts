@@ -144,7 +144,7 @@ export class NodeMetrics {
         '1 if the data process responded to this scrape. Otherwise its metrics are missing.',
         data === null ? 0 : 1,
       ),
-      gauge('lease_valid', '1 while this node holds a valid lease and serves I/O.', isReady() ? 1 : 0),
+      gauge('lease_valid', '1 while this node holds a valid lease and can open volumes.', isReady() ? 1 : 0),
       counter('lease_lost_total', 'Leases of this node that expired while it was running.', life.expirations),
       counter(
         'takeovers_total',
