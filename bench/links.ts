@@ -23,9 +23,9 @@ async function countTraffic(pids: readonly number[]): Promise<{ connections: num
 }
 
 async function grow(cluster: BenchCluster, size: number): Promise<void> {
-  while (cluster.nodes.length < size) {
+  for (let count = cluster.nodes.length; count < size; count++) {
     const { token } = (await cluster.cli(0, 'cluster', 'invite')) as { token: string };
-    await cluster.join(token, `n${cluster.nodes.length + 1}`);
+    await cluster.join(token, `n${count + 1}`);
   }
   await cluster.up(null);
 }
