@@ -70,6 +70,7 @@ async function startResponse() {
     canRequest: () => true,
     waitUp: async () => {},
     call: async () => ({ status: DONE }),
+    hold: () => () => {},
     onWritable: () => () => {},
     onDown: () => () => {},
   };
