@@ -64,7 +64,13 @@ describe('a command', () => {
       { name: 's', kind: 'snapshot' },
       "Created snapshot 's', 10G.",
     ],
-    ['volume ls --label tier=fast', 'listVolumes', { query: { label: 'tier=fast' } }, [{ name: 'd' }], 'tier=fast'],
+    [
+      'volume ls --label tier=fast',
+      'listVolumes',
+      { query: { label: 'tier=fast', limit: 1000 } },
+      [{ name: 'd' }],
+      'tier=fast',
+    ],
     ['volume info d@1', 'volumeInfo', { name: 'd@1' }, { name: 'd@1', origin: 'd' }, 'origin:     d'],
     [
       'volume resize d --size 20G',
