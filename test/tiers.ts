@@ -40,6 +40,7 @@ const LONG_ONLY = [
     'e2e/learner-{links,requests}',
     'e2e/voters',
     'e2e/{events-history,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
+    'e2e/hot-regions',
     'raft/catch-up',
     'volume/random-operations',
   ),
