@@ -41,6 +41,7 @@ const LONG_ONLY = [
     'e2e/voters',
     'e2e/{events-history,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
     'e2e/hot-regions',
+    'e2e/lost-quorum',
     'raft/catch-up',
     'volume/random-operations',
   ),
