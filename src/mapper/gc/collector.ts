@@ -119,7 +119,9 @@ export class GcCycle {
    */
   async runScoped(removals: readonly Removal[], isScanMarking: () => boolean): Promise<boolean> {
     const sweep = new RemovalSweep(this.context, await this.mark({ object: null, page: null }));
-    for (const removal of removals) await sweep.sweepObjects(removal);
+    // The sweep visits each id once, and a clone's removal cannot delete what the clone has inherited.
+    const ancestorsFirst = removals.toSorted((a, b) => a.scope.firstGeneration - b.scope.firstGeneration);
+    for (const removal of ancestorsFirst) await sweep.sweepObjects(removal);
     if (isScanMarking()) return false;
     await sweep.sweepMaps(removals);
     return sweep.isComplete;

@@ -45,6 +45,14 @@ it('removes a clone without listing the store or reading the maps of its relativ
   expect([await fixture.stored(), scanState(fixture)]).toEqual([before, 'none']);
 });
 
+it('frees a whole family that is removed in one batch, the clone first', async () => {
+  const { fixture, base, snapshot } = await family();
+  const clone = await fixture.fill(fixture.clone(snapshot, 'clone'), [7]);
+  for (const id of [clone, snapshot, base]) fixture.remove(id);
+  expect(await fixture.collectRemovals()).toBe(true);
+  expect([await fixture.stored(), await fixture.stored('page')]).toEqual([[], []]);
+});
+
 it('keeps what a descendant names at any depth, and leaves the last one of a family to the full scan', async () => {
   const { fixture, base, snapshot } = await family();
   const ancestors = [base, snapshot];
