@@ -1,6 +1,6 @@
 /**
- * Limits the rate of dials that can wait. A handshake costs milliseconds of CPU time, so a voter that dialled a thousand
- * members at once would miss its heartbeats, and every attempt would time out.
+ * Limits the rate of dials that can wait. A handshake costs milliseconds of CPU time, so a voter that dialled a
+ * thousand members at once would miss its heartbeats, and every attempt would time out.
  */
 
 /** The dials for each tick of the host's timer: 64 a second by default. */

@@ -10,8 +10,8 @@
  *    16  u32  maximum payload bytes of the reply to this request
  *    20       metadata, then the raw payload
  *
- * Wire version 2 adds CLOSE, STAY and the keep-alive factor. The three handshake kinds keep this layout in all versions, so that any two versions can
- * report a mismatch.
+ * Wire version 2 adds CLOSE, STAY and the keep-alive factor. The three handshake kinds keep this layout in all
+ * versions, so that any two versions can report a mismatch.
  */
 import { ArchipelagoError, assert } from '../base/index.ts';
 

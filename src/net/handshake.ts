@@ -10,8 +10,8 @@
  * allow-list gets no response: its dial resolves and the connection then closes, which ends its handshake.
  *
  * If both ends dial at once, only one attempt gets as far as READY, so no request is sent on a connection that is about
- * to be replaced. A listener that accepts a HELLO abandons its own attempt. The lower PeerId ignores a HELLO once it has
- * sent its own, which the other end will accept.
+ * to be replaced. A listener that accepts a HELLO abandons its own attempt. The lower PeerId ignores a HELLO once it
+ * has sent its own, which the other end will accept.
  */
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';

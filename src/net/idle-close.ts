@@ -4,8 +4,9 @@
  *     one end → the other   CLOSE   the number of frames that it has received
  *     the other end         closes the connection, or responds with STAY
  *
- * The sender of CLOSE sends nothing more until it receives STAY or any counted frame. The receiver closes only if it has
- * sent exactly that number of frames, so none is in flight in either direction. Messages, requests and responses count.
+ * The sender of CLOSE sends nothing more until it receives STAY or any counted frame. The receiver closes only if it
+ * has sent exactly that number of frames, so none is in flight in either direction. Messages, requests and responses
+ * count.
  */
 
 /** The counts wrap, and stay small integers. */

@@ -14,7 +14,8 @@ export const TRAFFIC_CLASSES: readonly Traffic[] = ['control', 'bulk'];
  * - `mutual`: the lower PeerId dials, and the other end only after `dialGraceMs`.
  * - `dial`: this end dials.
  * - `accept`: the peer is expected to dial. This end dials after `dialGraceMs` or at first use, at a limited rate.
- * - `on-demand`: this end dials at first use. The link closes after `idleMs` without use, if both ends have this policy.
+ * - `on-demand`: this end dials at first use. The link closes after `idleMs` without use, if both ends have this
+ * policy.
  */
 export type LinkPolicy = 'mutual' | 'dial' | 'accept' | 'on-demand';
 

@@ -37,6 +37,7 @@ it('a new leader sweeps only the rest of the store, under the same cycle number'
   const { running } = await cluster.json<GcView>('gc', 'status');
   await cluster.kill(running!.node);
   plantGarbage(1, 0);
+  // There is no status until a new leader is elected.
   const status = () => cluster.json<GcView>('gc', 'status').catch(() => null);
   await eventually('the cycle has ended', async () => (await status())?.running === null, 60_000);
   const { last } = (await status())!;

@@ -150,7 +150,9 @@ export class ClusterLinks implements Handler, RaftTransport {
     return this.links.get(name)?.dormant ?? false;
   }
 
-  /** Returns the connected voters and the leader, without this node. Below level 4, it returns all connected members. */
+  /**
+   * Returns the connected voters and the leader, without this node. Below level 4, it returns all connected members.
+   */
   connectedHubs(): string[] {
     return this.hubNames.filter((name) => this.isConnected(name)).sort();
   }
@@ -181,8 +183,8 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   /**
-   * Calls a node, which may be this one, and dials it if needed. `unavailable` means that nothing was done, `timeout` an
-   * unknown outcome.
+   * Calls a node, which may be this one, and dials it if needed. `unavailable` means that nothing was done, `timeout`
+   * an unknown outcome.
    */
   async call<Name extends keyof NodeMethods>(
     node: string,

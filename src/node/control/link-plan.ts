@@ -1,6 +1,6 @@
 /**
- * Chooses the control links that stand: those with a voter or the leader at one end. Each node decides from its own view
- * of the cluster. Views may differ, because a link stays open while either end wants it.
+ * Chooses the control links that stand: those with a voter or the leader at one end. Each node decides from its own
+ * view of the cluster. Views may differ, because a link stays open while either end wants it.
  */
 import type { LinkPolicy } from '../../net/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
