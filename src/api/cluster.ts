@@ -31,6 +31,10 @@ const clusterView = (z: Zod) =>
     term: z.number(),
     quorum: z.boolean(),
     nodes: z.array(nodeView(z)),
+    majorityZone: z
+      .object({ zone: z.string(), votes: z.number(), all: z.number() })
+      .exactOptional()
+      .describe('present if the failure of one zone would end the quorum: it has `votes` of `all` votes'),
     level: z.number().describe('the feature level of the cluster'),
     latestLevel: z.number().describe('the highest feature level that the responding node supports'),
     volumes: z.number(),

@@ -100,6 +100,7 @@ export async function startIncarnation({
 /**
  * Seals every log, including those of volumes that this registry lacks. A paused owner would otherwise serve its guests
  * again when it resumes.
+ * @public The simulator's recovery calls it.
  */
 export async function stopAllOwners(store: BlockStore, incarnation: number): Promise<void> {
   const below = (incarnation * INCARNATION_RANGE) as Epoch;

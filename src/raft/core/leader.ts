@@ -311,7 +311,10 @@ function append(state: CoreState, leadership: Leadership, proposals: readonly Pr
   state.flushNeeded = true;
 }
 
-/** Keeps one `Progress` for each other member of the current configuration. */
+/**
+ * Keeps one `Progress` for each other member of the current configuration.
+ * @public A planted bug of the simulator calls it.
+ */
 export function followMembership(state: CoreState, leadership: Leadership): void {
   const { configuration, lastIndex } = state.log;
   const { eager, batched } = leadership;

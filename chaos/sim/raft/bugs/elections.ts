@@ -75,8 +75,8 @@ export const ELECTION_BUGS: readonly Bug[] = [
   {
     name: 'accepts-old-leader',
     mistake: 'a follower accepts entries from a leader of an older term',
-    seed: 14,
-    caughtBy: 'assertion: a and b both lead term N',
+    seed: 30,
+    caughtBy: 'assertion: e and c both lead term N',
     plant(bugTarget) {
       onStep(bugTarget, (message) => {
         const { state } = bugTarget.inside;

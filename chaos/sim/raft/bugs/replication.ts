@@ -86,7 +86,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   {
     name: 'late-append-truncates',
     mistake: 'an append truncates the log at its first index, even if the entries match',
-    seed: 10,
+    seed: 22,
     caughtBy: 'committed-survives',
     plant({ inside: { state } }) {
       wrap(state.log, 'merge', (merge) => (entries) => {
@@ -136,7 +136,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
   {
     name: 'skips-log-matching',
     mistake: 'a follower accepts entries without checking that the previous entry matches',
-    seed: 16,
+    seed: 22,
     caughtBy: 'log-matching',
     plant(bugTarget) {
       const { state } = bugTarget.inside;

@@ -22,7 +22,7 @@ export const STATE_BUGS: readonly Bug[] = [
   {
     name: 'sessions-lost-at-restart',
     mistake: 'client sessions are kept in memory only',
-    seed: 14,
+    seed: 31,
     caughtBy: 'applied-once',
     plant({ inside: { applier } }) {
       fieldsOf(applier).sessions.clear();

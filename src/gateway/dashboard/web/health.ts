@@ -1,7 +1,6 @@
 /** The health of the cluster in one sentence, with the next step for each problem. It needs no browser. */
 
 import type { ClusterView, NodeView, ScrubView, SummaryView } from '../../../api/admin.ts';
-import { majorityZone } from '../../../api/zones.ts';
 import { formatBytes, formatList, plural } from './format.ts';
 
 /** The fraction of free space below which the store is nearly full, as in `cluster status`. */
@@ -70,9 +69,8 @@ const STARTING: Finding = {
 
 const NODES_LINK = { text: 'Show the nodes', href: '#/nodes' };
 
-function zoneFinding({ nodes }: ClusterView): Finding | null {
-  const crowded = majorityZone(nodes);
-  if (crowded === null) return null;
+function zoneFinding({ majorityZone: crowded }: ClusterView): Finding | null {
+  if (crowded === undefined) return null;
   return {
     tone: 'warning',
     title: `Zone ${crowded.zone} holds the majority`,

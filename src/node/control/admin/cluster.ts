@@ -3,6 +3,7 @@
 import type { ClusterView, NodeView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/job.ts';
+import { majorityZone } from '../../../api/zones.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { LATEST_LEVEL } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
@@ -78,6 +79,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     };
   });
   const unknownStore = { kind: config.store.kind, location: '', usedBytes: 0, availableBytes: null };
+  const crowded = majorityZone(nodes);
   const copyBehindMs = statuses.get(leader ?? '')?.store?.copyBehindMs;
   return {
     leader,
@@ -85,6 +87,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     // A learner has no election timeout, so it keeps reporting a leader that has failed.
     quorum: leader !== null && (leader === cluster.node || links.isConnected(leader)),
     nodes,
+    ...(crowded && { majorityZone: crowded }),
     level: registry.level,
     latestLevel: LATEST_LEVEL,
     volumes: volumes + snapshots,
