@@ -73,13 +73,22 @@ export const FORWARDING_HISTORIES: readonly History[] = [
       script.hold('a', 1);
       void script.submit('b', 1);
       await script.rest();
-      // Both requests queue behind it, in this order. The resent write comes last.
+      // Both requests queue behind it, in this order.
       void script.submitRead('a');
       void script.submit('a', 2);
       script.cluster.cut('a', 'b');
       script.cluster.restore('a', 'b');
+      // The request for a new session arrives while the first attempt is in flight. The resent write is delayed.
+      const toA = script.cluster.link('b', 'a');
+      toA.slow = [];
+      await script.rest();
+      toA.deliver();
       await script.rest();
       await script.land('a');
+      await script.read('a');
+      toA.deliver();
+      toA.slow = null;
+      await script.rest();
       await script.read('a');
     },
   },
