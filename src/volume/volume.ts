@@ -281,13 +281,13 @@ export class Volume {
   }
 
   /**
-   * Releases a volume after a store failure that only a takeover can recover from. The affected I/O has received its
-   * error, and new I/O is held for the next owner. After a seal, the I/O in flight is resent instead.
+   * Releases a volume after a seal, or a store failure that only a takeover can recover from. The affected I/O has
+   * received its error. Other I/O in flight is resent to the next owner, and new I/O is held for it.
    */
   private async giveUpFailed(served: ServedVolume): Promise<void> {
     this.admission.close(served);
     // The lease outlasts this ownership, so responses must stop before the next owner can start.
-    if (served.isSealed) void served.revoke((io) => this.admission.takeBackRevoked(io));
+    void served.revoke((io) => this.admission.takeBackRevoked(io));
     await this.context.registry.propose<'releaseUnclean'>({
       type: 'releaseUnclean',
       id: this.record.id,

@@ -580,3 +580,32 @@ test('a volume is removed only without attached clients, and later I/O fails at 
   expect(cluster.disk.logs.size).toBe(0);
   await expect(cluster.until(write(a, 0, 1))).rejects.toMatchObject({ code: 'not-found' });
 });
+
+test('an owner that gives up a failed volume does not acknowledge the writes in flight', async () => {
+  await ownedByA();
+  const [a, b] = [await attach('a'), await attach('b')];
+  await cluster.until(write(a, 0, 1));
+  const { store } = cluster.node('a');
+  store.holding = 1;
+  let isAcknowledged = false;
+  const inFlight = write(a, 0, 2).then(() => {
+    isAcknowledged = true;
+  });
+  await cluster.turns(20);
+  // A has a lease, and applies its own release only after B has taken the volume over.
+  const behind: (() => void)[] = [];
+  cluster.node('a').behind = behind;
+  const { map } = volumeAt('a').served!;
+  map['journal']['fail'](new ArchipelagoError('io-error', 'the journal has failed'));
+  await expect(cluster.until(flush(a))).rejects.toMatchObject({ code: 'io-error' });
+  await cluster.turns(50);
+  expect(cluster.record('v').owner?.node).toBe('b');
+  expect(await cluster.until(read(b, 0))).toBe(1);
+  store.land();
+  await cluster.turns(50);
+  expect(isAcknowledged).toBe(false);
+  cluster.node('a').behind = null;
+  for (const apply of behind) apply();
+  await cluster.until(inFlight);
+  expect(await cluster.until(read(b, 0))).toBe(2);
+});
