@@ -39,7 +39,7 @@ const LONG_ONLY = [
     'e2e/dashboard-{jobs,nodes,pages,space,volume-states}',
     'e2e/learner-{links,requests}',
     'e2e/voters',
-    'e2e/{events-history,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
+    'e2e/{events-history,gc-resume,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
     'e2e/hot-regions',
     'e2e/lost-quorum',
     'raft/catch-up',

@@ -175,10 +175,11 @@ it('dials for a dropped message instead of waiting for a peer that should dial',
 it('tolerates the longer keep-alive interval that a peer announces, and still detects its silence', async () => {
   const { a, b } = await pair({ keepAliveMs: 100, deadPeerMs: 300 });
   const wire = await wireTo(b);
-  allow(b, a, 'accept', { keepAliveFactor: 4 });
+  const ba = allow(b, a, 'accept', { keepAliveFactor: 4 });
   const ab = allow(a, b, 'dial', { addresses: [wire.address], keepAliveFactor: 8 });
   await ab.waitUp(WAIT_MS);
-  await until('announced', () => (ab as unknown as { session: { peerFactor: number } }).session.peerFactor === 4);
+  const factorAt = (link: unknown) => (link as { session: { peerFactor: number } | null }).session?.peerFactor;
+  await until('announced', () => factorAt(ab) === 4 && factorAt(ba) === 8);
   wire.freeze();
   const { message } = await new Promise<Error>((resolve) => ab.onDown((_, error) => resolve(error)));
   expect(Number(/unresponsive for (\d+) ms/.exec(message)?.[1])).toBeGreaterThanOrEqual(1200);

@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 68,
+    seed: 60,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -55,7 +55,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 14,
+    seed: 53,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -70,7 +70,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 60,
+    seed: 47,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -87,14 +87,14 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claim-renamed-before-sync',
     mistake: 'a fencing copy is renamed into place before it is durable',
-    seed: 2,
+    seed: 3,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/claims\//),
   },
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 3,
+    seed: 5,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
@@ -108,7 +108,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 344,
+    seed: 5,
     caughtBy: 'corrupt',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -117,7 +117,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 23,
+    seed: 65,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {

@@ -13,7 +13,7 @@ export const COPY_BUGS: readonly Bug[] = [
   {
     name: 'record-names-copy-in-flight',
     mistake: 'a record includes the sub-blocks of copies whose data is not complete',
-    seed: 19,
+    seed: 16,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {

@@ -17,7 +17,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'write-answered-before-its-record',
     mistake: 'a change is recorded after its write was acknowledged',
-    seed: 5,
+    seed: 7,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -52,7 +52,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'presence-bit-too-many',
     mistake: 'a presence bitmap has a bit too many',
-    seed: 2,
+    seed: 5,
     caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
@@ -71,7 +71,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-syncs-journal-only',
     mistake: 'a flush syncs the journal and not the data',
-    seed: 12,
+    seed: 3,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -95,7 +95,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'marker-synced-with-other-sector',
     mistake: 'a sync marker is synced together with frames that it covers in another sector',
-    seed: 19,
+    seed: 107,
     caughtBy: 'corrupt',
     hooks: {
       map(map) {
@@ -116,7 +116,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
-    seed: 2,
+    seed: 47,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

@@ -34,7 +34,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'nothing-claimed',
     mistake: 'no object is fenced',
-    seed: 4,
+    seed: 1,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B writes v2, acknowledged; v1 lands',
     hooks: {
@@ -47,7 +47,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'read-does-not-claim',
     mistake: 'a read does not fence its object',
-    seed: 30,
+    seed: 3,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B reads 0 without fencing; v1 lands; B reads v1',
     hooks: {
@@ -74,7 +74,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'failover-goes-on-naming',
     mistake: 'a failover keeps the previous naming generation',
-    seed: 4,
+    seed: 12,
     caughtBy: 'snapshots-never-change',
     history: 'A submits v1 to a new name; takeover; B writes v2 to the same name, acknowledged; v1 lands',
     hooks: {
@@ -88,15 +88,15 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
-    seed: 23,
-    caughtBy: 'acknowledged-survives-death',
+    seed: 51,
+    caughtBy: 'flushed-survives-power-loss',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),
   },
   {
     name: 'io-does-not-wait-for-claim',
     mistake: 'I/O does not wait until its block is fenced',
-    seed: 68,
+    seed: 14,
     caughtBy: 'acknowledged-survives-death',
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {
@@ -113,7 +113,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'claimed-recorded-too-early',
     mistake: 'the unclean generations are cleared before all objects are fenced',
-    seed: 17,
+    seed: 18,
     caughtBy: 'reads-are-current',
     history:
       "A's v1 is in flight; takeover; B records that nothing is unclean; handover to C; " +

@@ -54,7 +54,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-open-generations',
     mistake: 'GC sweeps generations that are still being written',
-    seed: 2,
+    seed: 1,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -65,7 +65,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
-    seed: 19,
+    seed: 17,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -77,7 +77,7 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'collect-unfinished-folds',
     mistake:
       "GC treats all pages of a volume's current generation as superseded, including those of a running checkpoint",
-    seed: 2,
+    seed: 1,
     caughtBy: 'no-live-object-freed',
     history:
       'a checkpoint writes its pages; GC reads the log with the old header; the header is written; ' +

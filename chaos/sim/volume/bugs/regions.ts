@@ -15,7 +15,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'mark-not-confirmed',
     mistake: 'the owner changes a region once its mark is appended, without confirming the ownership',
-    seed: 23,
+    seed: 79,
     caughtBy: 'reads-are-current',
     history: 'takeover; B reads a cold region; A appends its mark to a log that B has read, and writes',
     hooks: {
@@ -39,7 +39,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
-    seed: 30,
+    seed: 16,
     caughtBy: 'reads-are-current',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
     hooks: {
