@@ -136,7 +136,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 377,
+    seed: 234,
     caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
@@ -147,7 +147,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 29,
+    seed: 14,
     caughtBy: 'corrupt',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -158,7 +158,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'remount-not-noticed',
     mistake: 'the page cache is assumed to be intact until a reboot, even after a remount',
-    seed: 29,
+    seed: 21,
     caughtBy: 'corrupt',
     calls(calls) {
       calls.mountOf = () => 'the same';
@@ -167,7 +167,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'mount-noted-too-early',
     mistake: 'a copied log is marked with the current mount before its owner has recorded the takeover',
-    seed: 26,
+    seed: 8,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -179,7 +179,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'failed-whole-sync-forgotten',
     losesWrites: true,
     mistake: 'a file system sync does not check whether another process has consumed a write-back error',
-    seed: 234,
+    seed: 84,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -190,7 +190,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'unsynced-object-closed',
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
-    seed: 1518,
+    seed: 411,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -203,7 +203,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'damaged-copy-used',
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
-    seed: 30,
+    seed: 93,
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -227,7 +227,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'other-host-taken-for-dead',
     isShared: true,
     mistake: 'an owner counts as dead because its log names another boot',
-    seed: 88,
+    seed: 34,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);

@@ -8,7 +8,7 @@ import { checkEverything, checkRegistry } from './checks.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { Settings } from './cluster/config.ts';
 import { OPERATIONS } from './operations/index.ts';
-import { backUp, collect, raiseLevel } from './operations/maintenance.ts';
+import { backUp, collect, raiseLevel, SCOPED_CYCLE } from './operations/maintenance.ts';
 import { endStoreFaults } from './operations/store-faults.ts';
 import { type Operation, Run } from './run.ts';
 import { watchScopedCycles } from './scoped-cycles.ts';
@@ -51,9 +51,15 @@ export function planOf(seed: number): Plan {
     level: OLDEST_LEVEL + random.below(LATEST_LEVEL - OLDEST_LEVEL + 1),
     nodes: 2 + random.below(2),
     collectsByItself: random.chance(0.3),
-    steps: operations.map((operation) => ({ operation, seed: random.next32() })),
+    steps: operations.flatMap((operation) => withScopedCycle({ operation, seed: random.next32() })),
     isStoreExact: random.chance(0.5),
   };
+}
+
+/** A quarter of the removals stay pending, for a later batch, a full scan or a disaster. */
+function withScopedCycle(step: Step): Step[] {
+  const isCollected = ['remove', 'revert'].includes(step.operation.name) && step.seed % 4 !== 0;
+  return isCollected ? [step, { operation: SCOPED_CYCLE, seed: step.seed }] : [step];
 }
 
 function operationNamed(name: string): Operation {

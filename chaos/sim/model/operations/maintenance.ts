@@ -93,9 +93,11 @@ export async function wait(run: Run, seconds = run.pick([1, 1, 1, 1, 1, 1, 5, 15
   await run.cluster.time.pass(seconds * 1000);
 }
 
+/** Follows most removals, instead of being drawn. */
+export const SCOPED_CYCLE: Operation = { name: 'scoped cycle', weight: 0, perform: collectRemovals };
+
 export const MAINTENANCE: readonly Operation[] = [
   { name: 'gc run', weight: 6, perform: collect },
-  { name: 'scoped cycle', weight: 6, prelude: ['snapshot', 'clone', 'remove', 'remove'], perform: collectRemovals },
   { name: 'drain', weight: 2, perform: drain },
   { name: 'kill and restart', weight: 2, perform: restart },
   { name: 'elect', weight: 2, perform: elect },
