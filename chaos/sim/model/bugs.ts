@@ -141,7 +141,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     name: 'adoption-removes-unattached-clones',
     mistake:
       'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
-    seed: 13,
+    seed: 38,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(planner, planner['planBackedUp'], async function (original, copied, mayBeOutdated) {
@@ -292,7 +292,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'purge-keeps-users-lost-label',
     mistake: 'a purge leaves the label by which `account create` takes an account without `--reuse`',
-    seed: 11,
+    seed: 52,
     caughtBy: 'closed-account-stays-closed',
     plant: () =>
       replace(AccountRemoval.prototype, AccountRemoval.prototype.purge, function (original, account, request) {

@@ -156,7 +156,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-clone-late',
     mistake: 'a volume is cloned from an object with a map whose generation is closed',
-    seed: 4,
+    seed: 11,
     caughtBy: 'corrupt',
     hooks: {
       clone(clone, registry) {
