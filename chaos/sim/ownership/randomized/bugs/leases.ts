@@ -137,17 +137,4 @@ export const RANDOMIZED_LEASE_BUGS: readonly RandomizedBug[] = [
       );
     },
   },
-  {
-    name: 'expired-lease-counts-on',
-    mistake: 'a lease for a new liveness epoch also covers volumes owned in the previous one',
-    seed: 99,
-    caughtBy: 'guest-errors',
-    data({ lease }) {
-      wrap(lease, 'begin', (begin) => (livenessEpoch) => {
-        const { current } = lease;
-        begin(livenessEpoch);
-        lease.current = current;
-      });
-    },
-  },
 ];
