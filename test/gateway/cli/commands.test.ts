@@ -287,7 +287,7 @@ describe('a command', () => {
     node.admin.cluster = { ...node.admin.cluster, quorum: false, leader: null };
     const { status, stdout } = await run('cluster status');
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^NO LEADER: client I\/O and all changes are blocked/);
+    expect(stdout).toMatch(/^NO LEADER: failovers and all changes are blocked/);
     expect((await run('cluster status --json')).json).toMatchObject({ quorum: false, leader: null });
   });
 
