@@ -244,17 +244,17 @@ suite('up', () => {
         writeFileSync(path, bytes);
       }
     };
-    edit(2);
+    edit(3);
     await cluster().up();
     expect(failureOf(await cluster().cli(['volume', 'check', 'newer']))).toEqual([
       1,
       'unsupported-version',
-      expect.stringMatching(/header.*version 2/),
+      expect.stringMatching(/header.*version 3/),
     ]);
     expect((await tryQemuIo(cluster().uri('newer', 'n1'), 'write -P 3 0 4k')).status).not.toBe(0);
     await isThere();
     await cluster().down();
-    edit(1);
+    edit(2);
     await cluster().up();
     await qemuIo(cluster().uri('newer', 'n1'), 'read -P 2 0 1M');
   });
