@@ -63,7 +63,7 @@ const EVENTS = [
 
 it('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
   // Few runs restore without a file, accept a doubtful volume, or lose users.
-  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 88]);
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 82, 88]);
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 
