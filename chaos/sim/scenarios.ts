@@ -2,6 +2,7 @@
 
 import { FILE } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
+import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MULTIPART } from './multipart/scenario.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
@@ -11,7 +12,18 @@ import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
 import { VOLUME } from './volume/scenario.ts';
 
-export const SCENARIOS: readonly Scenario[] = [RAFT, OWNERSHIP, VOLUME, FILE, TABLE, PIECES, MULTIPART, MODEL, FLEET];
+export const SCENARIOS: readonly Scenario[] = [
+  RAFT,
+  OWNERSHIP,
+  VOLUME,
+  FILE,
+  TABLE,
+  PIECES,
+  MULTIPART,
+  MODEL,
+  MODEL_PROTECTION,
+  FLEET,
+];
 
 export function scenarioOf(name: string): Scenario {
   const found = SCENARIOS.find((scenario) => scenario.name === name);

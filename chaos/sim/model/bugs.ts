@@ -20,29 +20,9 @@ import { Survivor } from '../../../src/raft/index.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { COMMANDS } from '../../../src/registry/commands.ts';
 import { logEpochOf, logOf } from '../../../src/registry/generations.ts';
-import type { PlantedBug } from '../scenario.ts';
 import { Node } from './cluster/node.ts';
+import { type ModelBug, replace } from './planting.ts';
 import { VERSIONED } from './versions.ts';
-
-interface ModelBug extends PlantedBug {
-  /** Returns the function that restores the product. */
-  plant(): () => void;
-}
-
-/** `original` is the method as a value, so that private methods keep their types. */
-function replace<Target extends object, Method extends (...parameters: never[]) => unknown>(
-  target: Target,
-  original: Method,
-  wrong: (this: Target, original: Method, ...parameters: Parameters<Method>) => ReturnType<Method>,
-): () => void {
-  const name = Object.getOwnPropertyNames(target).find(
-    (key) => Object.getOwnPropertyDescriptor(target, key)!.value === original,
-  )!;
-  Reflect.set(target, name, function (this: Target, ...parameters: Parameters<Method>) {
-    return wrong.call(this, original.bind(this) as Method, ...parameters);
-  });
-  return () => Reflect.set(target, name, original);
-}
 
 const collector = Marking.prototype;
 const planner = AdoptionPlanner.prototype;

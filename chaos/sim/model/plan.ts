@@ -37,13 +37,16 @@ export interface Execution {
   readonly error: Error | null;
 }
 
-export function planOf(seed: number): Plan {
+export function planOf(seed: number, mix = OPERATIONS): Plan {
+  // A prelude may name an operation that the mix lacks.
+  const operationNamed = (name: string) =>
+    [...mix, ...OPERATIONS].find((operation) => operation.name === name) ?? broken(`there is no operation '${name}'`);
   const random = new Prng(seed).fork();
   // Each run favours other operations, which reaches states that an even mix rarely does.
-  const weights = OPERATIONS.map(({ weight }) => weight * [0.3, 1, 1, 3][random.below(4)]!);
+  const weights = mix.map(({ weight }) => weight * [0.3, 1, 1, 3][random.below(4)]!);
   const operations = OPENING.map(operationNamed);
   while (operations.length < STEPS) {
-    const operation = OPERATIONS[drawWeighted(random, weights)]!;
+    const operation = mix[drawWeighted(random, weights)]!;
     const prelude = (operation.prelude ?? []).filter(() => random.chance(0.5));
     operations.push(...prelude.map(operationNamed), operation);
   }
@@ -60,10 +63,6 @@ export function planOf(seed: number): Plan {
 function withScopedCycle(step: Step): Step[] {
   const isCollected = ['remove', 'revert'].includes(step.operation.name) && step.seed % 4 !== 0;
   return isCollected ? [step, { operation: SCOPED_CYCLE, seed: step.seed }] : [step];
-}
-
-function operationNamed(name: string): Operation {
-  return OPERATIONS.find((operation) => operation.name === name) ?? broken(`there is no operation '${name}'`);
 }
 
 function drawWeighted(random: Prng, weights: readonly number[]): number {

@@ -2,15 +2,15 @@
 import { Violation } from '../../checkers/checker.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';
-import { execute, planOf, reduce } from './plan.ts';
+import { execute, type Plan, planOf, reduce } from './plan.ts';
+import type { ModelBug } from './planting.ts';
 
-export const MODEL: Scenario = {
-  name: 'model',
-  bugs: BUGS,
+export const MODEL = modelScenario('model', planOf, BUGS);
 
-  async run(seed, bugName) {
-    const plan = planOf(seed);
-    const restore = BUGS.find(({ name }) => name === bugName)?.plant();
+export function modelScenario(name: string, planOfSeed: (seed: number) => Plan, bugs: readonly ModelBug[]): Scenario {
+  const runSeed: Scenario['run'] = async (seed, bugName) => {
+    const plan = planOfSeed(seed);
+    const restore = bugs.find(({ name }) => name === bugName)?.plant();
     const execution = await execute(plan).finally(restore);
     if (execution.error === null) {
       const { history, counts } = execution.run;
@@ -29,5 +29,6 @@ export const MODEL: Scenario = {
     if (error instanceof Violation) throw new Violation(error.checker, error.message + history);
     error!.stack += history;
     throw error;
-  },
-};
+  };
+  return { name, bugs, run: runSeed };
+}
