@@ -75,7 +75,7 @@ export class Client {
   }
 
   async removeDisk(name: string): Promise<void> {
-    await this.cluster.until(this.admin.request('removeVolume', { name, query: { ifExists: false } }));
+    await this.cluster.until(this.admin.request('removeVolume', { name, query: { ifExists: false, permanent: true } }));
     this.contents.disks.delete(name);
   }
 

@@ -37,6 +37,7 @@ const volumeView = (z: Zod) =>
       .describe('mapped blocks, shared ones included; counts whole blocks, so it can exceed `size`; null on a timeout'),
     createdAt: timestamp(z),
     labels: z.record(z.string(), z.string()),
+    protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),
   });
 
 /** A row of a list that has all fields. A list without `fields` has those of `VolumeView`. */
@@ -157,7 +158,11 @@ export const volumeOperations = {
     summary: 'Remove a volume or snapshot that has no clients',
     role: 'operator',
     params: nameOnly,
-    query: (z) => z.strictObject({ ifExists: queryFlag(z, 'return null if it does not exist') }),
+    query: (z) =>
+      z.strictObject({
+        ifExists: queryFlag(z, 'return null if it does not exist'),
+        permanent: queryFlag(z, 'bypass the trash; since 0.4.0'),
+      }),
     response: (z) => volumeView(z).nullable(),
   },
   snapshotVolume: {

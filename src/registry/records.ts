@@ -144,6 +144,10 @@ export const volumeRecord = z.strictObject({
   ancestorIds: z.array(volumeId).optional(),
   /** Absent in a family from before level 4, which only a full scan collects. */
   gcScope: gcScope.optional(),
+  /** Set while removal, revert and shrinking are refused. */
+  protected: z.literal(true).optional(),
+  /** Set while the record is in the trash, with its previous name. `dueMs` is on the trash clock; see `trash.ts`. */
+  trashed: z.strictObject({ name: z.string(), removedAt: time, retentionMs: counter, dueMs: counter }).optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

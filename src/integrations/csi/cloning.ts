@@ -5,6 +5,7 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { removePermanently } from '../../api/permanent-removal.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
@@ -26,7 +27,7 @@ export async function cloneVolume(
 ): Promise<VolumeView> {
   const { name, size, account } = wanted;
   const snapshotName = `clone-${source.id}-${name}`;
-  const removeSnapshot = () => api('removeVolume', { name: snapshotName, query: { ifExists: true } });
+  const removeSnapshot = () => removePermanently(api, snapshotName);
   const before = await findVolume(api, name);
   if (before?.labels[SOURCE_LABEL] === source.id) {
     await removeSnapshot();

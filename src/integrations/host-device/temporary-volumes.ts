@@ -5,6 +5,7 @@
 
 import type { VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { removePermanently } from '../../api/permanent-removal.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
 /** Returns null if the volume does not exist. */
@@ -19,7 +20,7 @@ export async function findVolume(api: AdminRequest, name: string): Promise<Volum
 
 /** Removes a temporary volume. Succeeds if it does not exist. */
 export async function removeTemporary(api: AdminRequest, name: string): Promise<void> {
-  const remove = () => api('removeVolume', { name, query: { ifExists: true } });
+  const remove = () => removePermanently(api, name);
   await remove().catch(async (error: unknown) => {
     if (ArchipelagoError.from(error, 'removing a temporary volume').code !== 'in-use') throw error;
     // The node may not have noticed yet that the last connection was closed.

@@ -185,7 +185,7 @@ export async function remove(run: Run, disk = run.pick(run.model.disks.values())
   if (disk === undefined) return;
   run.note('remove', disk.name);
   const result = await run.attempt(
-    run.anyNode().admin.request('removeVolume', { name: disk.name, query: { ifExists: false } }),
+    run.anyNode().admin.request('removeVolume', { name: disk.name, query: { ifExists: false, permanent: true } }),
     run.mayFail('read'),
   );
   if (result !== FAILED || run.registry.byId(disk.id) === null) run.model.disks.delete(disk.id);

@@ -55,6 +55,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
           ),
     createdAt: record.createdAt,
     labels: { ...record.labels },
+    ...(record.protected && { protected: true }),
   };
 }
 
