@@ -8,6 +8,8 @@ import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
 import { gcOperations } from './gc.ts';
+import { groupSnapshotOperations } from './group-snapshots.ts';
+import { ioLimitOperations } from './io-limits.ts';
 import { jobOperations } from './jobs.ts';
 import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
@@ -33,6 +35,8 @@ export type * from './volumes.ts';
 export const OPERATIONS = {
   ...volumeOperations,
   ...lockOperations,
+  ...groupSnapshotOperations,
+  ...ioLimitOperations,
   ...transferOperations,
   ...usageOperations,
   ...gcOperations,

@@ -10,6 +10,7 @@ export const EVENT_TYPES = [
   'volume.renamed',
   'volume.resized',
   'volume.labelled',
+  'volume.limited',
   'volume.reverted',
   'volume.acquired',
   'volume.migrated',

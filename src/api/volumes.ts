@@ -35,6 +35,10 @@ const volumeView = (z: Zod) =>
       .number()
       .nullable()
       .describe('mapped blocks, shared ones included; counts whole blocks, so it can exceed `size`; null on a timeout'),
+    limits: z
+      .object({ iops: z.number(), bandwidth: z.number().describe('bytes per second'), burstSeconds: z.number() })
+      .exactOptional()
+      .describe('only if the volume has I/O limits; a value of 0 is not set'),
     createdAt: timestamp(z),
     labels: z.record(z.string(), z.string()),
     protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),

@@ -14,6 +14,7 @@ import type {
   CommandValues,
   FreedSpace,
   GcCycleStart,
+  GroupPoint,
   HeartbeatResponse,
   NodeRecord,
   Removal,
@@ -24,6 +25,7 @@ import type {
   CheckResult,
   DiffPage,
   DiffRequest,
+  GroupRequest,
   HandOverResult,
   IoStatistics,
   LoadPending,
@@ -168,6 +170,8 @@ const VOLUME_METHODS = {
   /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. */
   snapshot: method<ById & { name: string; volumeName: string }, VolumeRecord>(OPERATION),
   handOver: method<ById & { to: string }, HandOverResult>(OPERATION),
+  /** The credit is small, because all volumes of a group may have one owner. */
+  groupStep: method<GroupRequest, GroupPoint | null>({ ...OPERATION, replyBytes: 1 << 10, level: 4 }),
   /** Acquires the volume if it has no owner. */
   own: method<ById, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
   resize: method<ById & Resize, VolumeRecord>(OPERATION),

@@ -6,7 +6,9 @@ import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
 import { adoptionCommands } from './adoption.ts';
 import { gcCommands } from './gc.ts';
+import { groupSnapshotCommands } from './group-snapshots.ts';
 import { holdCommands } from './holds.ts';
+import { ioLimitCommands } from './io-limits.ts';
 import { logCommands } from './logs.ts';
 import { membershipCommands } from './membership.ts';
 import { imageCommands, objectIndexCommands } from './object-index.ts';
@@ -26,6 +28,8 @@ export const COMMANDS = {
   ...removalCommands,
   ...ownershipCommands,
   ...holdCommands,
+  ...groupSnapshotCommands,
+  ...ioLimitCommands,
   ...recoveryCommands,
   ...adoptionCommands,
   ...userCommands,

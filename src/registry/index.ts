@@ -6,6 +6,8 @@ export { withMember } from './entries.ts';
 export { gcSuspendedError } from './gc.ts';
 export { GC_SCOPE_LEVEL, scopeIdOf } from './gc-scopes.ts';
 export { logOf } from './generations.ts';
+export { GROUP_LABEL, GROUP_LEVEL, type GroupPoint } from './group-snapshots.ts';
+export { IO_LIMITS_LEVEL, type IoLimits } from './io-limits.ts';
 export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';

@@ -144,6 +144,8 @@ export const volumeRecord = z.strictObject({
   ancestorIds: z.array(volumeId).optional(),
   /** Absent in a family from before level 4, which only a full scan collects. */
   gcScope: gcScope.optional(),
+  /** I/O limits, in requests and bytes per second. 0 is no limit, and at least one of the two is set. */
+  limits: z.strictObject({ iops: counter, bandwidth: counter, burstSeconds: counter }).optional(),
   /** Set while removal, revert and shrinking are refused. */
   protected: z.literal(true).optional(),
   /** Set while the record is in the trash, with its previous name. `dueMs` is on the trash clock; see `trash.ts`. */

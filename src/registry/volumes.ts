@@ -3,7 +3,7 @@
  * reuses its name.
  */
 import { z } from 'zod';
-import { type ArchipelagoError, type Epoch, volumeIdIn } from '../base/index.ts';
+import { type ArchipelagoError, type Epoch, type Generation, volumeIdIn } from '../base/index.ts';
 import { command } from './command.ts';
 import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from './gc-scopes.ts';
 import { pendingReservation, withOpen } from './generations.ts';
@@ -147,26 +147,8 @@ export const volumeCommands = {
     volumeRecord,
     (state, command) => {
       const { name, root, createdAt, generation } = command;
-      const volume = ownedVolume(state, command.id, command.epoch);
+      const volume = checkSnapshot(state, command);
       const { record } = volume;
-      refuseObjectIndex(record);
-      if (record.importer !== null)
-        throw refusal(
-          'in-use',
-          `volume ${quote(record.name)} is still being imported`,
-          'wait until the import has ended',
-        );
-      if (record.zeroFromBytes !== null) throw shrinkPendingError(record);
-      if (pendingReservation(record) !== generation) {
-        const hint = 'take the snapshot again';
-        throw refusal(
-          'conflict',
-          `generation ${generation} is not reserved for a snapshot of volume ${quote(record.name)}`,
-          hint,
-        );
-      }
-      checkTime(createdAt);
-      checkNew(state, name);
       const { id, sizeBytes, blockSizeBytes } = record;
       update(state, volume, { openGenerations: [generation], reservation: null });
       return addVolume(state, {
@@ -335,6 +317,31 @@ export function addVolume(state: State, volume: NewVolume): VolumeRecord {
     ...volume,
   };
   return state.putVolume({ record, acquired: null });
+}
+
+/** Checks all preconditions of the `snapshot` command, and returns the volume. */
+export function checkSnapshot(
+  state: State,
+  command: Pick<VolumeRecord, 'id' | 'epoch' | 'name' | 'createdAt'> & { readonly generation: Generation },
+) {
+  const { name, createdAt, generation } = command;
+  const volume = ownedVolume(state, command.id, command.epoch);
+  const { record } = volume;
+  refuseObjectIndex(record);
+  if (record.importer !== null)
+    throw refusal('in-use', `volume ${quote(record.name)} is still being imported`, 'wait until the import has ended');
+  if (record.zeroFromBytes !== null) throw shrinkPendingError(record);
+  if (pendingReservation(record) !== generation) {
+    const hint = 'take the snapshot again';
+    throw refusal(
+      'conflict',
+      `generation ${generation} is not reserved for a snapshot of volume ${quote(record.name)}`,
+      hint,
+    );
+  }
+  checkTime(createdAt);
+  checkNew(state, name);
+  return volume;
 }
 
 /** Throws for the object index, which is not a disk and must keep its name. */

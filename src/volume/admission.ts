@@ -3,12 +3,14 @@
  * that a previous owner did not acknowledge returns here and is sent to the next owner.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import type { VolumeRecord } from '../registry/index.ts';
+import type { IoLimits, VolumeRecord } from '../registry/index.ts';
 import type { Ownership } from './context.ts';
-import { abandonedError, changes, type VolumeIo } from './device.ts';
+import { abandonedError, changes, IO_FLUSH, type VolumeIo } from './device.ts';
 import type { RemoteVolume } from './forwarding/remote-volume.ts';
 import type { SentSequences } from './forwarding/sequences.ts';
 import { HeldIo } from './held-io.ts';
+import { Throttle } from './limits/throttle.ts';
+import type { Grant, Tokens } from './limits/token-bucket.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 
 /** The current state of the volume, as far as admission needs it. */
@@ -21,6 +23,7 @@ export interface AdmittedVolume {
   /** The error for I/O that timed out in the queue. */
   readonly whyNotServed: ArchipelagoError;
   changeRefusal(node: string): ArchipelagoError | null;
+  grantTokens(wanted: Tokens): Grant;
 }
 
 export interface AdmissionOptions {
@@ -37,8 +40,13 @@ export class Admission {
   private readonly volume: AdmittedVolume;
   private readonly node: string;
   private readonly held: HeldIo;
+  private readonly options: AdmissionOptions;
+  /** Null unless the volume has I/O limits. */
+  private throttle: Throttle | null = null;
 
-  constructor(volume: AdmittedVolume, { node, clock, ioTimeoutMs }: AdmissionOptions) {
+  constructor(volume: AdmittedVolume, options: AdmissionOptions) {
+    const { node, clock, ioTimeoutMs } = options;
+    this.options = options;
     this.volume = volume;
     this.node = node;
     this.held = new HeldIo(clock, ioTimeoutMs, () => this.failHeld(volume.whyNotServed));
@@ -52,7 +60,32 @@ export class Admission {
   /** Accepts a new I/O from a local client. It must be within the volume's bounds. */
   submit(io: VolumeIo): void {
     io.sequence = 0;
-    this.pass(io);
+    // A flush covers only acknowledged writes, so it need not wait behind throttled ones.
+    if (this.throttle === null || io.kind === IO_FLUSH) this.pass(io);
+    else this.throttle.submit(io);
+  }
+
+  get isThrottled(): boolean {
+    return this.throttle !== null && !this.throttle.isEmpty;
+  }
+
+  setLimits(limits: IoLimits | undefined): void {
+    const { throttle, volume } = this;
+    if (limits === undefined) {
+      this.throttle = null;
+      throttle?.admitAll();
+    } else if (throttle !== null) throttle.limits = limits;
+    else
+      this.throttle = new Throttle(limits, {
+        clock: this.options.clock,
+        timeoutMs: this.options.ioTimeoutMs,
+        timeoutError: () => volume.whyNotServed,
+        requestTokens: (wanted) =>
+          this.target instanceof ServedVolume
+            ? volume.grantTokens(wanted)
+            : (this.target?.requestTokens(wanted) ?? null),
+        admit: (io) => this.passHeld(io),
+      });
   }
 
   /** Routes a new I/O, or an earlier one that is still unacknowledged. */
@@ -78,6 +111,7 @@ export class Admission {
       else this.passHeld(io);
       if (this.target === null) break;
     }
+    this.throttle?.resume();
   }
 
   /** Stops routing I/O to `target`, unless another target has already replaced it. */

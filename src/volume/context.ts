@@ -6,6 +6,7 @@ import type { Link } from '../net/index.ts';
 import type { Command, CommandValues } from '../registry/index.ts';
 import type { CompletedChanges, DedupWindows } from './forwarding/sequences.ts';
 import type { Lease } from './lease.ts';
+import type { IoBudget } from './limits/token-bucket.ts';
 import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
 import type { BlockBudget } from './serving/block-budget.ts';
@@ -45,6 +46,8 @@ export interface Ownership {
   readonly placed: boolean;
   /** Forwarded changes that completed under this ownership, or are known to have completed before it. */
   readonly completed: DedupWindows;
+  /** Used only while the volume has I/O limits. */
+  readonly budget: IoBudget;
 }
 
 export interface VolumeContext {

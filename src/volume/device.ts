@@ -117,6 +117,8 @@ export interface Device extends DeviceDescription {
   /** The argument for `reattach` in the next process. */
   readonly attachment: Attachment;
   readonly blockSizeBytes: number;
+  /** True while requests are waiting because of the volume's I/O limits. */
+  readonly isThrottled?: boolean;
   /** Rejects an I/O through `done(error)`: `invalid-argument` past the end, `read-only` for a change to a snapshot. */
   submit(io: VolumeIo): void;
   /**

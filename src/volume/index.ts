@@ -15,6 +15,8 @@ export {
   VolumeIo,
 } from './device.ts';
 export { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
+export { coordinateGroup } from './group-coordinator.ts';
+export type { GroupRequest } from './group-members.ts';
 export type { HandOverResult } from './handover.ts';
 export { NodeLease, OwnershipLease } from './lease.ts';
 export { BYTES, ELAPSED_MS, FAILED, REQUESTS } from './load/counters.ts';

@@ -3,7 +3,7 @@
  * volume. Each proposes a command that includes its epoch. If I/O depends on the outcome, the volume stays stopped
  * until the command has been applied on this node.
  */
-import { ArchipelagoError, type Epoch, pause } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, type Generation, pause, type VolumeId } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
@@ -13,7 +13,7 @@ import { dropShrunkSpace } from './shrink.ts';
 import type { Volume } from './volume.ts';
 
 /** How long an operation waits for the volume to be opened here. */
-const OPEN_TIMEOUT_MS = 10_000;
+export const OPEN_TIMEOUT_MS = 10_000;
 /** How long a client that has just detached may still be counted. */
 const LEAVING_MS = 1_000;
 const POLL_MS = 20;
@@ -73,11 +73,7 @@ function snapshotFenced(
       if (called !== (volumeName ?? called))
         throw new ArchipelagoError('stale-epoch', `volume '${volumeName}' was renamed to '${called}'`);
       await prepared;
-      const point = await volume.whileStopped(served, async () => {
-        const taken = await map.createSnapshotPoint(generation);
-        served.forgetBlocks();
-        return taken;
-      });
+      const point = await volume.whileStopped(served, () => takeSnapshotPoint(served, generation));
       await point.durable;
       const createdAt = new Date(context.clock.wallMs()).toISOString();
       return await context.registry.propose<'snapshot'>({
@@ -92,13 +88,22 @@ function snapshotFenced(
     } catch (error) {
       // GC waits for snapshots in progress. Without the cancellation it would wait forever on a full disk, which may be
       // the cause of this failure.
-      await context.registry
-        .propose<'cancelReservation'>({ type: 'cancelReservation', id, epoch, generation })
-        .catch(() => {
-          // The ownership has ended, and the reservation with it.
-        });
+      await cancelReservation(context, id, epoch, generation);
       throw error;
     }
+  });
+}
+
+/** The volume must be drained. */
+export async function takeSnapshotPoint(served: ServedVolume, generation: Generation) {
+  const point = await served.map.createSnapshotPoint(generation);
+  served.forgetBlocks();
+  return point;
+}
+
+export function cancelReservation({ registry }: VolumeContext, id: VolumeId, epoch: Epoch, generation: Generation) {
+  return registry.propose<'cancelReservation'>({ type: 'cancelReservation', id, epoch, generation }).catch(() => {
+    // The ownership has ended, and the reservation with it.
   });
 }
 

@@ -16,6 +16,7 @@ import { RemoteVolume } from './forwarding/remote-volume.ts';
 import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
 import { handOverVolume } from './handover.ts';
 import { OwnershipLease, type SealCheck } from './lease.ts';
+import { type Grant, IoBudget, type Tokens } from './limits/token-bucket.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
@@ -77,6 +78,7 @@ export class Volume {
     this.preparations = new Preparations(context);
     this.signal = new ChangeSignal(context.clock);
     this.admission = new Admission(this, context);
+    this.admission.setLimits(record.limits);
     this.log = context.log.child({ volume: record.id, name: record.name });
     this.closing = new Closing(this.log);
     this.followWriter = new FollowWriter(this, context.clock, this.log);
@@ -139,6 +141,12 @@ export class Volume {
     return changeRefusal(this.record, node);
   }
 
+  /** Charges a node's clients against the I/O limits. Call only while this process serves the volume. */
+  grantTokens(wanted: Tokens): Grant {
+    assert(this.ownership !== null, 'only the owner grants tokens');
+    return this.ownership.budget.grant(wanted, this.record.limits, this.context.clock.nowMs());
+  }
+
   // ---- events ----
 
   update(record: VolumeRecord, missed = false): void {
@@ -155,6 +163,7 @@ export class Volume {
     if (this.servedVolume && !this.suspended) this.servedVolume.sizeBytes = record.sizeBytes;
     this.revokeSuspended();
     this.steps.want();
+    this.admission.setLimits(record.limits);
   }
 
   remove(): void {
@@ -162,6 +171,7 @@ export class Volume {
     this.forgetHandOver(Number.POSITIVE_INFINITY as Epoch);
     this.revokeSuspended();
     this.steps.want();
+    this.admission.setLimits(undefined);
   }
 
   /**
@@ -384,7 +394,10 @@ export class Volume {
     // The last other user of a base may have been removed while the volume was closed, or served by another node.
     if (map.pages.blocks > 0) served.merger?.examineWholeMap();
     const completed = new DedupWindows(handedOver?.completed);
-    this.ownership = { epoch, sinceMs: context.clock.nowMs(), placed: handedOver?.placed ?? false, completed };
+    const sinceMs = context.clock.nowMs();
+    // A volume that was closed starts with a full burst. After a handover or takeover, that may just have been spent.
+    const budget = new IoBudget(clean && handedOver === null ? Number.NEGATIVE_INFINITY : sinceMs);
+    this.ownership = { epoch, sinceMs, placed: handedOver?.placed ?? false, completed, budget };
     this.forgetHandOver(epoch);
     return served;
   }

@@ -22,6 +22,7 @@ import {
 import { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 import { SessionServer } from './forwarding/session-server.ts';
 import { GcCheckpoints } from './gc-checkpoints.ts';
+import { GroupMembers } from './group-members.ts';
 import { type HandOverResult, handOverVolume } from './handover.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
@@ -63,6 +64,7 @@ interface OpenSnapshot {
 export class Volumes implements DeviceDirectory {
   readonly sessions: SessionServer;
   readonly loads: VolumeLoads;
+  readonly groups: GroupMembers;
   private readonly context: VolumeContext;
   private readonly gcCheckpoints: GcCheckpoints;
   private readonly records = new Map<VolumeId, VolumeRecord>();
@@ -74,6 +76,7 @@ export class Volumes implements DeviceDirectory {
     this.context = context;
     this.gcCheckpoints = new GcCheckpoints(context);
     this.loads = new VolumeLoads(context.clock);
+    this.groups = new GroupMembers(context, (id, work) => this.withOpenVolume(id, work));
     this.sessions = new SessionServer({ volumeById: (id) => this.volumeById(id) }, context.log);
   }
 
@@ -177,6 +180,11 @@ export class Volumes implements DeviceDirectory {
     if (!volume) throw new ArchipelagoError('not-found', `volume ${volumeId} was removed`);
     volume.clientsChanged(1);
     return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, toldOf);
+  }
+
+  /** Admits all throttled requests, so that the stop of this process need not wait for their tokens. */
+  stopThrottling(): void {
+    for (const { admission } of this.open.values()) admission.setLimits(undefined);
   }
 
   /** Throws `not-found` unless this node has had the volume open since `opening`. Null skips the check. */
@@ -491,6 +499,10 @@ class VolumeDevice implements Device {
 
   get blockSizeBytes(): number {
     return this.volume.record.blockSizeBytes;
+  }
+
+  get isThrottled(): boolean {
+    return this.volume.admission.isThrottled;
   }
 
   get readOnly(): boolean {

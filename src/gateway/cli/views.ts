@@ -8,6 +8,7 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
+import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
@@ -54,6 +55,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
       ? [['open', openModeText(volume.hold)] as const]
       : []),
+    ...(volume.limits ? [['limits', formatLimits(volume.limits)] as const] : []),
     ...(volume.unfencedBytes
       ? [['fencing', `at most ${formatSize(volume.unfencedBytes)} left; a snapshot waits for it`] as const]
       : []),

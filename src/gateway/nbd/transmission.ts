@@ -15,6 +15,8 @@ import { NbdRequest } from './request.ts';
 /** The number of refused or failed requests that one connection may log per `LOG_WINDOW_MS`. */
 const MAX_LOGGED_FAILURES = 10;
 const LOG_WINDOW_MS = 60_000;
+/** Replaces `maxBytes` while the device is throttled. Further requests wait in the client. */
+const MAX_THROTTLED_BYTES = 4 << 20;
 const BASE_ALLOCATION_ID = 1;
 
 /** The allowed flags, indexed by command. Every supported command accepts FUA, so 0 marks an unsupported one. */
@@ -134,6 +136,7 @@ export class Transmission {
   private get isFull(): boolean {
     const { requestsInFlight: requestsUnderWay, heldBytes, limits, shared } = this;
     if (requestsUnderWay >= limits.maxRequests || heldBytes >= limits.maxBytes) return true;
+    if (heldBytes >= MAX_THROTTLED_BYTES && this.device.isThrottled) return true;
     return heldBytes > 0 && shared.heldBytes - this.sharedBytes + heldBytes >= limits.maxSharedBytes;
   }
 
@@ -144,7 +147,8 @@ export class Transmission {
 
   /** Updates this connection's contribution to the shared total, which is zero once the connection is over. */
   share(isOver = false): void {
-    const heldBytes = isOver ? 0 : this.heldBytes;
+    // Throttled requests may wait for long, and must not slow down the clients of other volumes.
+    const heldBytes = isOver ? 0 : this.heldBytes - (this.device.isThrottled ? this.bytesInFlight : 0);
     this.shared.heldBytes += heldBytes - this.sharedBytes;
     this.sharedBytes = heldBytes;
   }

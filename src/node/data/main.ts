@@ -89,6 +89,7 @@ const channel = new Channel<DataMethods, ControlMethods>(control, handlers, CONT
 // may continue at the next data process.
 control.on('disconnect', () => {
   systemClock.setTimer(LEAVE_WITHIN_MS, () => process.exit(0));
+  running?.volumes.stopThrottling();
   void (running === null ? Promise.resolve() : running.kept.leave()).finally(() => process.exit(0));
 });
 // It also exits with its parent, the front.
@@ -204,7 +205,8 @@ function statistics(): DataStatistics {
  * this process would reacquire every volume that it releases.
  */
 async function stopClients({ keep }: { keep: boolean }): Promise<void> {
-  const { servers, kept } = data();
+  const { servers, kept, volumes } = data();
+  volumes.stopThrottling();
   if (keep) await kept.leave();
   else await Promise.all(servers.map((server) => server.close()));
 }

@@ -130,6 +130,7 @@ export function serviceMethods(
     repairIndex: (request) => data().index.call('repairIndex', request),
     indexProgress: () => data().index.progress('indexProgress'),
     checkpointForGc: ({ timeoutMs, ids }) => data().volumes.checkpointForGc(timeoutMs, ids),
+    groupStep: (request) => data().volumes.groups.serve(request),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),

@@ -9,6 +9,7 @@ import { ArchipelagoError, assert, type Epoch, type LivenessEpoch, type VolumeId
 import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
+import type { Grant, Tokens } from '../limits/token-bucket.ts';
 import type { SentSequences } from './sequences.ts';
 import {
   ATTACH,
@@ -23,15 +24,20 @@ import {
   extentsCodec,
   FIRST_WRITE,
   firstWriteCodec,
+  grantCodec,
   IO,
   ioCodec,
   MOVED,
+  TOKENS,
+  tokensCodec,
 } from './wire.ts';
 
 /** How long an owner may take to accept a session before the volume's state is reevaluated. */
 const ATTACH_TIMEOUT_MS = 1000;
 /** Timeout of an extents request. The owner waits for its store, and may have to wait for its lease. */
 const EXTENTS_TIMEOUT_MS = 30_000;
+/** Long, because each request that a stalled owner leaves without a response keeps its link credit. */
+const TOKENS_TIMEOUT_MS = 30_000;
 
 class RemoteIo implements Completion, PayloadSink {
   io: VolumeIo | null = null;
@@ -170,6 +176,20 @@ export class RemoteVolume {
       // The link was lost or the owner is slow. The next owner is notified instead.
       return false;
     }
+  }
+
+  /** Resolves to null if the owner does not serve the volume now, or cannot be reached. */
+  async requestTokens(wanted: Tokens): Promise<Grant | null> {
+    const message = tokensCodec.encode({ session: this.options.session, ...wanted });
+    try {
+      while (this.link.connected && !this.link.canRequest(0, 0)) await this.linkChange();
+      const reply = await this.link.call(TOKENS, message, null, { timeoutMs: TOKENS_TIMEOUT_MS, replyBytes: 0 });
+      if (reply.status === DONE) return grantCodec.decode(reply.metadata);
+      this.end();
+    } catch {
+      // The throttle retries, in this session or the next.
+    }
+    return null;
   }
 
   private linkChange(): Promise<void> {

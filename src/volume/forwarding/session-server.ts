@@ -37,6 +37,7 @@ import {
   FIRST_WRITE,
   type FirstWriteMessage,
   firstWriteCodec,
+  grantCodec,
   HAND_OVER,
   handOverCodec,
   IO,
@@ -46,6 +47,8 @@ import {
   PREPARE,
   prepareCodec,
   SYNC_FIRST,
+  TOKENS,
+  tokensCodec,
 } from './wire.ts';
 
 /** How long an attach waits for the volume to be served here before the sender gets `MOVED`. */
@@ -193,6 +196,12 @@ export class SessionServer implements Handler {
       case EXTENTS:
         this.extents(link, extentsCodec.decode(metadata), responder);
         return;
+      case TOKENS: {
+        const wanted = tokensCodec.decode(metadata);
+        const grant = this.servedSession(link, wanted.session)?.session.volume.grantTokens(wanted);
+        responder.reply(grant ? DONE : MOVED, grant ? grantCodec.encode(grant) : EMPTY);
+        return;
+      }
       case PREPARE:
         this.prepare(prepareCodec.decode(metadata) as AttemptMessage, payload).then(
           (status) => responder.reply(status, EMPTY),

@@ -10,6 +10,7 @@ import protobuf from 'protobufjs/light.js';
 import { assert, assertCounter, type Generation, readCounter, viewOf, writeCounter } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
+import type { Grant, Tokens } from '../limits/token-bucket.ts';
 import { type CompletedChanges, SEQUENCE_WINDOW } from './sequences.ts';
 
 // Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup
@@ -33,6 +34,9 @@ export const PREPARE = 8;
 
 /** A client at the sender has written for the first time; a `FirstWriteMessage`. */
 export const FIRST_WRITE = 7;
+
+/** Requests tokens for a volume with I/O limits; a `TokensMessage`. The response, sent at once, is a `Grant`. */
+export const TOKENS = 10;
 
 /** Response statuses. */
 export const DONE = 0;
@@ -81,6 +85,10 @@ export interface FirstWriteMessage {
   livenessEpoch: number;
   /** The volume's epoch when the client attached. */
   attachedEpoch: number;
+}
+
+export interface TokensMessage extends Tokens {
+  session: number;
 }
 
 export interface PrepareMessage {
@@ -165,6 +173,8 @@ export const firstWriteCodec = codec<FirstWriteMessage>('FirstWrite', {
   livenessEpoch: 'uint64',
   attachedEpoch: 'uint64',
 });
+export const tokensCodec = codec<TokensMessage>('Tokens', { session: 'uint64', requests: 'uint32', bytes: 'uint64' });
+export const grantCodec = codec<Grant>('Grant', { requests: 'uint32', bytes: 'uint64', waitMs: 'uint32' });
 const ATTEMPT = { volume: 'uint64', epoch: 'uint64', attempt: 'uint64', told: 'uint32' } as const;
 export const prepareCodec = codec<PrepareMessage>('Prepare', ATTEMPT);
 export const handOverCodec = codec<HandOverMessage>('HandOver', {

@@ -34,6 +34,7 @@ export class RamVolume {
   submitted = 0;
   flushes = 0;
   fuas = 0;
+  isThrottled = false;
   /** Set to make all I/O fail. */
   failure: ArchipelagoError | null = null;
   private readonly allocated: Uint8Array;
@@ -109,6 +110,10 @@ class RamDevice implements Device {
 
   get sizeBytes(): number {
     return this.volume.bytes.length;
+  }
+
+  get isThrottled(): boolean {
+    return this.volume.isThrottled;
   }
 
   get readOnly(): boolean {

@@ -330,6 +330,23 @@ describe('limits', () => {
     }
   });
 
+  it('a throttled client holds 4 MiB, which does not count against the shared limit', async () => {
+    const waiting: (() => void)[] = [];
+    const stalled = () => new RamVolume(MIB, { schedule: (run) => void waiting.push(run) });
+    const volumes = { slow: Object.assign(stalled(), { isThrottled: true }), other: stalled() };
+    const { path } = await serve(volumes, { limits: { maxSharedBytes: 6 * MIB } });
+    for (const [name, volume] of Object.entries(volumes)) {
+      const client = new RawClient(path);
+      await client.attach(name);
+      client.send(...Array.from({ length: 6 }, () => requestHeader({ command: nbd.CMD_READ, length: MIB })));
+      await until(() => volume.submitted > 0);
+      await turns(20);
+    }
+    const submitted = [volumes.slow.submitted, volumes.other.submitted];
+    for (; waiting.length > 0; await turns(20)) waiting.shift()!();
+    expect(submitted).toEqual([4, 6]);
+  });
+
   it('connections above the limit are refused', async () => {
     const { path, lines } = await serve({ v: new RamVolume(MIB) }, { maxConnections: 2 });
     const clients = [new RawClient(path), new RawClient(path)];

@@ -12,7 +12,9 @@ import { type ClusterOptions, clusterHandlers } from './cluster.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { ExportSnapshots } from './export-snapshots.ts';
 import { type GcOptions, gcHandlers } from './gc.ts';
+import { groupSnapshotHandlers } from './group-snapshots.ts';
 import { Imports } from './imports.ts';
+import { ioLimitHandlers } from './io-limits.ts';
 import { jobHandlers } from './jobs.ts';
 import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
@@ -33,6 +35,8 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...guardAccounts(cluster, { ...volumeHandlers(cluster, options.config), ...cloneHandlers(cluster, options) }),
     ...lockHandlers(cluster),
     ...loadHandlers(cluster),
+    ...groupSnapshotHandlers(cluster),
+    ...ioLimitHandlers(cluster),
     beginImport: ({ body }) => imports.begin(body),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),

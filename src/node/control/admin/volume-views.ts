@@ -53,6 +53,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
             blocks * record.blockSizeBytes,
             Math.ceil(record.sizeBytes / record.blockSizeBytes) * record.blockSizeBytes,
           ),
+    ...(record.limits && { limits: record.limits }),
     createdAt: record.createdAt,
     labels: { ...record.labels },
     ...(record.protected && { protected: true }),

@@ -1,5 +1,7 @@
 /** The events of volumes and snapshots. The object index, its snapshots and unfinished imports have none. */
+import { isDeepStrictEqual } from 'node:util';
 import { type AppliedCommand, type Command, isHidden, type VolumeRecord } from '../../../registry/index.ts';
+import { formatLimits } from '../../../terminal/io-limits.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { counted, type Describers, type Description, type DescriptionContext } from './description.ts';
 import type { LostOwner } from './lost-owners.ts';
@@ -136,6 +138,21 @@ export const VOLUME_EVENTS = {
     return { type: 'volume.resized', message, details: { size, previousSize } };
   }),
   label: labelled,
+  limit: onVolume(({ volume: { name, limits }, previous }) => {
+    if (isDeepStrictEqual(limits, previous.limits)) return null;
+    const message = `The I/O limits of ${name} were ${limits ? `set to ${formatLimits(limits)}` : 'removed'}`;
+    return { type: 'volume.limited', message, details: { limits: limits ?? null } };
+  }),
+  snapshotGroup: ({ value: snapshots }, { registry }) => {
+    const { id, name } = snapshots[0]!;
+    const others = snapshots.length > 1 ? `, together with ${counted(snapshots.length - 1, 'other')}` : '';
+    return {
+      type: 'volume.snapshotted',
+      message: `Group snapshot ${name} was taken${others}`,
+      volumes: snapshots.flatMap((snapshot) => [snapshot, registry.byId(snapshot.originId!)!]),
+      details: { group: String(id) },
+    };
+  },
   revert: onVolume<'revert'>(({ volume, command, registry }) => {
     const snapshot = registry.byId(command.snapshotId)!;
     const message = `Volume ${volume.name} was reverted to ${snapshot.name}`;
