@@ -111,6 +111,19 @@ suite("Ganeti's disks", () => {
   const fails = async (device: Device, command: string) =>
     /failed|error/i.test(await qemu(device, command).catch((error) => `error ${error}`));
 
+  it('get their I/O limits when they are created and opened', async () => {
+    const disk = newDisk('limited', 8, { iops: '500', bandwidth: '20M', burst: '30s' });
+    await host('n1').do('Create', disk);
+    expect(await info('limited')).toMatchObject({ limits: { iops: 500, bandwidth: 20 * MIB, burstSeconds: 30 } });
+    await host('n1').do('Open', { ...disk, params: { iops: '0' } }, false, true);
+    expect(await info('limited')).toMatchObject({ limits: { iops: 0, bandwidth: 20 * MIB } });
+    await host('n1').do('Remove', disk);
+
+    const invalid = newDisk(null, 8, { iops: 'many' });
+    expect((await host('n1').try('Create', invalid)).error).toContain("--iops 'many' must be");
+    await expect(cluster().info(invalid.volume)).rejects.toMatchObject({ code: 'not-found' });
+  });
+
   it('are created, used, grown and removed over the lifecycle of an instance', async () => {
     const disk = newDisk('web-root', 32);
     const made = await host('n1').do('Create', disk);

@@ -8,6 +8,7 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { LIMIT_OPTIONS, parseLimits } from '../../api/io-limit-text.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { capabilityProblem, checkCapability, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
@@ -32,6 +33,7 @@ const MIN_XFS_BYTES = 300 * 2 ** 20;
 const MAX_LABEL_LENGTH = 255;
 /** Claim parameters that the provisioner passes with `--extra-create-metadata`. */
 const CLAIM = { namespace: 'csi.storage.k8s.io/pvc/namespace', name: 'csi.storage.k8s.io/pvc/name' };
+const PARAMETERS = new Set(['account', ...LIMIT_OPTIONS]);
 const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
 const CLAIM_LABEL = 'kubernetes/claim';
 /** CreateVolume created this volume, and has not returned it yet. */
@@ -51,8 +53,11 @@ function volumeMethods(
     async CreateVolume({ name, capacityRange, volumeCapabilities, parameters, volumeContentSource: contentSource }) {
       requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
-      const unknown = Object.keys(parameters).filter((key) => key !== 'account' && !key.startsWith(KUBERNETES_PREFIX));
+      const unknown = Object.keys(parameters).filter(
+        (key) => !PARAMETERS.has(key) && !key.startsWith(KUBERNETES_PREFIX),
+      );
       if (unknown.length > 0) throw new StatusError(status.INVALID_ARGUMENT, `unknown parameter ${unknown.join(', ')}`);
+      const limits = limitsIn(parameters);
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
       const minBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
       const created = await provision(
@@ -70,6 +75,7 @@ function volumeMethods(
         const prepare = () => prepareForReaders(api, devices, volume.volumeId, forReaders);
         await (isUnfinished ? removingIfRefused(api, created, prepare) : prepare());
       }
+      if (limits !== null) await api('limitVolume', { name: `id:${created.id}`, body: limits });
       return { volume };
     },
 
@@ -104,6 +110,14 @@ function volumeMethods(
         : { message: problem };
     },
   };
+}
+
+/** Validates the limits fully, because a refusal after the creation would leave a volume behind. */
+function limitsIn(parameters: Record<string, string>) {
+  const limits = parseLimits(parameters, 'parameter ');
+  if (limits?.burstSeconds && !limits.iops && !limits.bandwidth)
+    throw new StatusError(status.INVALID_ARGUMENT, 'parameter burst needs iops or bandwidth');
+  return limits;
 }
 
 /** A volume that existed before the claim has data of its own, and must survive a refusal. */

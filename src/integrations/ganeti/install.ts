@@ -16,6 +16,9 @@ const GANETI_CONFIG = '/var/lib/ganeti/config.data';
 
 /** The provider's parameters.list: one parameter name and description per line. */
 const PARAMETERS = `account The account that may download the disk's snapshots; by default that of the origin
+bandwidth The limit on bytes read and written per second, such as 100M; 0 removes it
+burst How much unused allowance of its limits the disk may save, such as 30s
+iops The limit on requests per second; 0 removes it
 origin The snapshot to clone a new disk from; no data is copied
 origin_size Not needed: the size is taken from the snapshot
 reuse_data true: take the volume that has the disk's name, with its data; removing the disk keeps the volume

@@ -220,6 +220,12 @@ def create():
         raise Failure("exists", "the volume of disk %s has %d MiB, not %d" % (disk(), made["size"] // MIB, size // MIB), "remove the disk first")
     if made["labels"].get(LABEL) != own:
         ask("POST", path + "/labels", {LABEL: own})
+    try:
+        set_limits(made["id"])
+    except Failure:
+        if text is None:
+            ask("DELETE", path + "?ifExists=true")
+        raise
     if made["name"] != name:
         try:
             ask("POST", path + "/rename", {"name": name})
@@ -228,6 +234,14 @@ def create():
             if text is None:
                 ask("DELETE", path + "?ifExists=true")
             raise Failure(failure.code, str(failure), "give the disk another name, or take that volume with reuse_data=true") from failure
+
+
+def set_limits(volume_id):
+    """The CLI parses and validates the values. A limit without a parameter stays as it is."""
+    values = {name: given.get("EXTP_" + name.upper()) for name in ("iops", "bandwidth", "burst")}
+    options = ["--%s=%s" % (name, value) for name, value in values.items() if value]
+    if options:
+        run("volume", "limit", "id:" + volume_id, *options)
 
 
 def refuse_wiping():
@@ -291,6 +305,7 @@ def reuse(name, size):
     if labels.get(LABEL, own) != own and INFO_LABEL in labels:
         hint = "if that instance no longer exists, run `archipelago volume label id:%s %s-`" % (there["id"], LABEL)
         raise Failure("in-use", "volume '%s' is the disk %s of another instance (%s)" % (name, labels[LABEL], labels[INFO_LABEL]), hint)
+    set_limits(there["id"])
     account = {ACCOUNT_LABEL: given["EXTP_ACCOUNT"]} if given.get("EXTP_ACCOUNT") else {}
     changes = {LABEL: own, **account}
     if labels.get(LABEL) != own:
@@ -426,8 +441,11 @@ def snapshot():
 def open_volume():
     # Ganeti has decided where the instance runs; whoever had it before, as a host that is lost, changes nothing any more.
     exclusive = given.get("VOL_OPEN_EXCLUSIVE") != "False"
+    path = found()
     try:
-        ask("POST", found() + "/open", {"shared": not exclusive, "sticky": True, "force": exclusive})
+        ask("POST", path + "/open", {"shared": not exclusive, "sticky": True, "force": exclusive})
+        # `gnt-instance modify` changes the parameters without calling the provider.
+        set_limits(decoded(path).rpartition(":")[2])
     except Failure as failure:
         # `gnt-backup export` opens a snapshot, which everybody may read.
         if failure.code != "read-only":

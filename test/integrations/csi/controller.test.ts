@@ -110,6 +110,8 @@ describe('CreateVolume', () => {
       'two nodes',
     ],
     ['an unknown parameter', { parameters: { colour: 'red' } }, status.INVALID_ARGUMENT, 'unknown parameter colour'],
+    ['an invalid limit', { parameters: { bandwidth: 'fast' } }, status.INVALID_ARGUMENT, "parameter bandwidth 'fast'"],
+    ['a burst without a limit', { parameters: { burst: '5s' } }, status.INVALID_ARGUMENT, 'needs iops or bandwidth'],
     ['a range without a multiple of 512', { capacityRange: range(1025, 1535) }, status.OUT_OF_RANGE, 'at most 1535'],
     ['more than 4 PiB', { capacityRange: range(2 ** 52 + 512) }, status.OUT_OF_RANGE, '4 PiB'],
     ['a missing snapshot', ofSnapshot('unknown'), status.NOT_FOUND, 'no snapshot'],
@@ -117,6 +119,13 @@ describe('CreateVolume', () => {
   ])('refuses %s and creates nothing', async (_, request, code, details) => {
     await fails(create('refused', request), code, details);
     expect(await names('refused')).toEqual([]);
+  });
+
+  it('applies the I/O limits of the StorageClass, also to a clone', async () => {
+    const source = await create('gold', { parameters: { iops: '500', bandwidth: '20Mi', burst: '30s' } });
+    const clone = await create('bronze', { ...ofVolume(source.volumeId), parameters: { iops: '50' } });
+    expect((await csi.info(source.volumeId)).limits).toEqual({ iops: 500, bandwidth: 20 * MIB, burstSeconds: 30 });
+    expect((await csi.info(clone.volumeId)).limits).toEqual({ iops: 50, bandwidth: 0, burstSeconds: 0 });
   });
 
   it('rounds a new XFS volume up to 300 MiB, unless the limit forbids that', async () => {
