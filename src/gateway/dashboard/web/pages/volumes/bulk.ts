@@ -5,6 +5,7 @@ import { api } from '../../api.ts';
 import { formatCount, formatList, plainText, plural, sentence } from '../../format.ts';
 import {
   Button,
+  Checkbox,
   type Column,
   closeDialog,
   confirmAction,
@@ -155,7 +156,7 @@ function targetList(targets: readonly Target[]): View {
 /** `prepare` turns the values of the form into the action, or throws. */
 function askThenRun(
   targets: readonly Target[],
-  verb: 'Snapshot' | 'Label' | 'Migrate',
+  verb: 'Label' | 'Migrate',
   fields: View,
   prepare: (values: FormValues) => Omit<BulkAction, 'title'>,
 ): void {
@@ -168,15 +169,29 @@ function askThenRun(
 }
 
 export function snapshotAll(targets: readonly Target[]): void {
-  const hint = 'Each snapshot is named VOLUME@SUFFIX. They are not taken at the same instant.';
-  const field = html`<${Field} name="suffix" label="Suffix" initial=${timeSuffix()} hint=${hint} required />`;
-  askThenRun(targets, 'Snapshot', field, ({ suffix }) => ({
-    notForSnapshots: 'It is a snapshot.',
-    async apply(target) {
+  const volumes = targets.filter(({ kind }) => kind === 'volume');
+  const title = `Snapshot ${describeTargets(volumes)}`;
+  const submit = async ({ suffix = '', group }: FormValues) => {
+    if (group) return snapshotGroup(volumes, suffix);
+    const apply = async (target: Target) => {
       const body = { name: `${target.name}@${suffix}` };
       return `created ${(await api('snapshotVolume', { name: await addressOf(target), body })).name}`;
-    },
-  }));
+    };
+    void runBulk(targets, { title, notForSnapshots: 'It is a snapshot.', apply });
+  };
+  showDialog(html`<${FormDialog} title=${title} action="Snapshot" onSubmit=${submit}>
+    <${Field} name="suffix" label="Suffix" initial=${timeSuffix()} required
+      hint="Each snapshot is named VOLUME@SUFFIX." />
+    <${Checkbox} name="group" label="At one instant"
+      hint="A group snapshot of up to 32 volumes, such as the disks of one VM: crash-consistent, all or none." />
+    ${targetList(volumes)}
+  <//>`);
+}
+
+async function snapshotGroup(targets: readonly Target[], suffix: string): Promise<void> {
+  const volumes = await Promise.all(targets.map(addressOf));
+  const snapshots = await api('snapshotGroup', { body: { suffix, volumes } });
+  toast(`Created ${formatList(snapshots.map(({ name }) => name))}.`);
 }
 
 export function labelAll(targets: readonly Target[]): void {

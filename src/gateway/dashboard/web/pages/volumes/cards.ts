@@ -38,6 +38,7 @@ import {
   removeVolume,
   revertVolume,
 } from './destroying.ts';
+import { describeLimits } from './limits.ts';
 import { ACCOUNT_LABEL, familyLink, listLink, ofVolume, type Target, volumeLink } from './target.ts';
 import { labelLines } from './texts.ts';
 
@@ -75,6 +76,7 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
   const items = [
     kind === 'volume' && ['Owner', owner ? `${owner.node}, epoch ${owner.epoch}` : 'None until a client attaches'],
     hold.mode !== null && ['Open mode', holdFact],
+    kind === 'volume' && ['I/O limits', describeLimits(volume)],
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
     image !== null && ['Image', filterLink('image', image)],
     Boolean(account) && ['Account', filterLink('account', account!)],

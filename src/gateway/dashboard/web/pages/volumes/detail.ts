@@ -17,6 +17,7 @@ import { checkVolume, editLabels, migrateVolume, renameVolume, resizeVolume } fr
 import { ConnectCard } from './connecting.ts';
 import { cloneSnapshot, takeSnapshot } from './creating.ts';
 import { disconnectClients, removeVolume, revertVolume } from './destroying.ts';
+import { editLimits } from './limits.ts';
 import { MissingNodes } from './list.ts';
 import { DOUBT_LABEL, fetchFamily, fetchInfo, isNotFound } from './target.ts';
 
@@ -100,6 +101,7 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
   const items = [
     can('renameVolume') && item('Rename', renameVolume),
     can('labelVolume') && item('Edit labels', editLabels),
+    isVolume && can('limitVolume') && item('Limit I/O', editLimits),
     can('checkVolume') && item('Check', checkVolume),
     can('revertVolume') && snapshots.length > 0 && item('Revert', () => revertVolume(volume, snapshots), true),
     can('revertVolume') && origin !== null && item('Revert its volume', () => revertVolume(origin, [volume]), true),
