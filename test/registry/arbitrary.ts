@@ -167,6 +167,7 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('expireNode'), node: text, livenessEpoch: counter.map(life), term: counter }),
   shape({ type: fc.constant('reviveNode'), node: text, livenessEpoch: counter.map(life) }),
   shape({ type: fc.constant('releaseUnclean'), ...held }),
+  shape({ type: fc.constant('limit'), id: volume, iops: counter, bandwidth: counter, burstSeconds: counter }),
   shape({ type: fc.constant('noteLog'), ...held, end: shape({ segment: counter, length: counter }) }),
   shape({ type: fc.constant('forgetLog'), ...held }),
   shape({ type: fc.constant('open'), id: volume, node: text, livenessEpoch: counter.map(life), shared: fc.boolean() }),
@@ -432,6 +433,12 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       };
     case 'cancelReservation':
       return { type, ...held, generation: generation(target?.reservation?.generation ?? 1) };
+    case 'snapshotGroup': {
+      const point = { ...held, generation: generation(target?.reservation?.generation ?? 1), root: null };
+      return { type, members: [{ ...point, name }], createdAt: NOON };
+    }
+    case 'limit':
+      return { type, id: volume, iops: intent.size - 1, bandwidth: flag ? sizeBytes : null, burstSeconds: null };
     case 'finishRemovals':
       return {
         type,
