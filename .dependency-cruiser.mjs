@@ -24,6 +24,7 @@ const COMPONENTS = {
   'gateway/s3': ['base', 'objects', 'gateway/object-http'],
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
   images: ['base', 'terminal', 'volume', 'gateway/nbd'],
+  backup: ['base', 'api', 'gateway/nbd'],
   integrations: ['base', 'terminal', 'api', 'gateway/sockets', 'gateway/nbd'],
   'object-client': ['base'],
   'gateway/cli': [
@@ -33,6 +34,7 @@ const COMPONENTS = {
     'gateway/nbd',
     'gateway/dashboard',
     'images',
+    'backup',
     'integrations',
     'object-client',
   ],

@@ -4,6 +4,7 @@
  */
 
 import { accountOperations } from './accounts.ts';
+import { backupSessionOperations } from './backup-sessions.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
@@ -38,6 +39,7 @@ export const OPERATIONS = {
   ...groupSnapshotOperations,
   ...ioLimitOperations,
   ...transferOperations,
+  ...backupSessionOperations,
   ...usageOperations,
   ...gcOperations,
   ...objectIndexOperations,

@@ -12,6 +12,7 @@ export const EVENT_TYPES = [
   'volume.labelled',
   'volume.limited',
   'volume.reverted',
+  'volume.backedUp',
   'volume.acquired',
   'volume.migrated',
   'volume.takenOver',

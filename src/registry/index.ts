@@ -1,4 +1,11 @@
 export type { AppliedCommand } from './applied.ts';
+export {
+  BACKUP_BASE_LABEL,
+  BACKUP_LEVEL,
+  BACKUP_SESSION_LABEL,
+  backupSnapshotName,
+  isBackupSnapshot,
+} from './backup-snapshots.ts';
 export { propose } from './client.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';

@@ -3,6 +3,7 @@
  * from the records and are not stored.
  */
 import type { PageRef, VolumeId } from '../base/index.ts';
+import { isBackupSnapshot } from './backup-snapshots.ts';
 import { doubtOf } from './doubt.ts';
 import { IdGroups } from './id-groups.ts';
 import { isHidden } from './names.ts';
@@ -10,7 +11,7 @@ import { RecordOrder } from './record-order.ts';
 import type { VolumeRecord } from './records.ts';
 
 /** The properties by which records are looked up. Only `hidden` and `revoked` include hidden records. */
-type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites';
+type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup';
 
 /** Totals over the records that users see: hidden records and unfinished imports are left out. */
 export interface VolumeTotals {
@@ -93,6 +94,7 @@ export class VolumeIndexes {
     }
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
+    if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);
   }

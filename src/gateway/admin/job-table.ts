@@ -157,14 +157,14 @@ export class JobTable {
   report(id: string, caller: string, { done, total, complete }: Input<'reportProgress'>['body']): JobView {
     const entry = this.find(id);
     const { job, view } = entry;
-    if (view.caller !== caller || (view.kind !== 'import' && view.kind !== 'export'))
+    if (view.caller !== caller || !['import', 'export', 'backup', 'restore'].includes(view.kind))
       throw new ArchipelagoError('conflict', `job ${id} is not an import or an export that '${caller}' has started`);
     if (view.state === 'cancelled') throw ArchipelagoError.fromBody(view.error!);
     if (job === null) return view;
     job.signal.throwIfAborted();
     job.progress = { done: Math.min(done, total ?? done), total, unit: 'bytes' };
     // An import must stay cancellable, because that removes its volume when the client disconnects.
-    if (complete && view.kind === 'export') job.commit();
+    if (complete && (view.kind === 'export' || view.kind === 'backup')) job.commit();
     return viewOf(entry);
   }
 

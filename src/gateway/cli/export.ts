@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../api/client.ts';
 import { onAbort } from '../../api/job.ts';
+import { TransferJob } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
 import { type Destination, type DestinationOptions, openDestination } from '../../images/destination.ts';
@@ -11,7 +12,6 @@ import { nbdSource } from '../../images/endpoints.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { TransferContext } from './import.ts';
 import { interruptible, progressOf } from './progress.ts';
-import { TransferJob } from './transfer-job.ts';
 
 /** The node detects a disconnect slightly after the client; until then the snapshot is still in use. */
 const REMOVE_TIMEOUT_MS = 10_000;

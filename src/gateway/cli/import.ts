@@ -5,6 +5,7 @@
 
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminClient } from '../../api/client.ts';
+import { TransferJob } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, SECTOR_BYTES } from '../../base/index.ts';
 import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from '../../images/copy.ts';
 import type { Disk } from '../../images/disk.ts';
@@ -13,7 +14,6 @@ import { type ImageRequest, openImage } from '../../images/open.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
-import { TransferJob } from './transfer-job.ts';
 
 /**
  * The size of a pipe is unknown until EOF. Volumes are thin-provisioned, so a pipe is read into a volume of this size,

@@ -5,6 +5,7 @@ import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
 import { addAccountCommands } from './account.ts';
 import { addBackupCommand } from './backup.ts';
+import { addBackupCommands } from './backup-commands.ts';
 import { addClusterCommands, type CliHandlers } from './cluster.ts';
 import { addCompletion } from './completion.ts';
 import { addCsiCommand } from './csi.ts';
@@ -97,6 +98,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addBackupCommand(cluster, session);
   addRestoreCommand(cluster, session, handlers.restore);
   addRotateSecretCommand(cluster, session);
+  addBackupCommands(program, session);
   addDashboardCommand(program, session);
   addDoctorCommand(program, session, handlers.doctor);
   addEventsCommand(program, session);

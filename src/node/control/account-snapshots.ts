@@ -1,10 +1,11 @@
 /** The snapshots that the object gateway shows to an account, or with a null account to an operator. */
-import { ACCOUNT_LABEL, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, isBackupSnapshot, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { SNAPSHOTS_PER_PAGE, type SnapshotRow, type SnapshotTotals } from '../objects/methods.ts';
 import { visitInSlices } from './admin/slices.ts';
 import { candidatesOf } from './admin/volume-filters.ts';
 
 export function isSnapshotOf({ name, kind, labels }: VolumeRecord, account: string | null): boolean {
+  if (isBackupSnapshot({ name, kind })) return false;
   return kind === 'snapshot' && !isHidden(name) && (account === null || labels[ACCOUNT_LABEL] === account);
 }
 

@@ -49,6 +49,7 @@ import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { NodeEvents } from './events/events.ts';
 import { Fanout } from './fanout/fanout.ts';
+import { BackupSweeper } from './jobs/backup-sweeper.ts';
 import { drainCandidates } from './jobs/drain-candidates.ts';
 import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
@@ -129,6 +130,7 @@ class ControlProcess {
   private readonly invitations: Invitations;
   private readonly admission: Admission;
   private http!: HttpServer;
+  private backupSweeper: BackupSweeper | null = null;
   private front!: FrontLink;
   private leases: NodeLeases | null = null;
   private readonly liveness: NodeLiveness;
@@ -369,6 +371,8 @@ class ControlProcess {
     const { config, raft, links, log } = this;
     const livenessEpoch = () => this.liveness.livenessEpoch;
     const cluster = new ClusterAccess({ ...this.shared, raft, links, livenessEpoch, fanout: this.fanout });
+    this.backupSweeper = new BackupSweeper(cluster, () => raft.status().role === 'leader', log);
+    this.backupSweeper.start();
     const exports = new ExportSnapshots(cluster);
     const handlers = adminHandlers(cluster, {
       config,
@@ -591,6 +595,7 @@ class ControlProcess {
   async stop(): Promise<void> {
     this.objectGateway.stop();
     this.events.recorder.stop();
+    this.backupSweeper?.stop();
     this.gcSchedule.stop();
     this.scrubSchedule.stop();
     if (this.child.channel !== null) {

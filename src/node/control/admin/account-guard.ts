@@ -5,7 +5,7 @@
  */
 import type { AdminHandlers, RequestContext } from '../../../api/handlers.ts';
 import { requireRole } from '../../../api/roles.ts';
-import { ACCOUNT_LABEL, DOUBT_LABEL, type VolumeRecord } from '../../../registry/index.ts';
+import { ACCOUNT_LABEL, BACKUP_BASE_LABEL, DOUBT_LABEL, type VolumeRecord } from '../../../registry/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 type Guarded = Pick<AdminHandlers, 'createVolume' | 'cloneSnapshot' | 'labelVolume' | 'revertVolume'>;
@@ -46,6 +46,9 @@ function checkLabels(labels: object, { principal }: RequestContext): void {
   if (Object.hasOwn(labels, ACCOUNT_LABEL)) requireRole(principal, 'admin', SETS_ACCOUNT);
   // Removing this label accepts the result of a recovery.
   if (Object.hasOwn(labels, DOUBT_LABEL)) requireRole(principal, 'admin', `changing the label '${DOUBT_LABEL}'`);
+  // Setting such a label causes the event of a finished backup.
+  const base = Object.keys(labels).find((key) => key.startsWith(BACKUP_BASE_LABEL));
+  if (base !== undefined) requireRole(principal, 'admin', `changing the label '${base}'`);
 }
 
 const accountOf = ({ labels }: VolumeRecord) => labels[ACCOUNT_LABEL] || null;

@@ -7,6 +7,7 @@ import { indexHandlers } from '../jobs/index-maintenance.ts';
 import { guardAccounts } from './account-guard.ts';
 import { type AccountOptions, accountHandlers } from './accounts.ts';
 import { auditHandlers } from './audit.ts';
+import { backupSessionHandlers } from './backup-sessions.ts';
 import { type CloneOptions, cloneHandlers } from './clones.ts';
 import { type ClusterOptions, clusterHandlers } from './cluster.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -40,6 +41,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginImport: ({ body }) => imports.begin(body),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
+    ...backupSessionHandlers(cluster, options.config, imports),
     ...usageHandlers(cluster, options.config),
     ...gcHandlers(cluster, options),
     ...jobHandlers(cluster, options.jobs),

@@ -34,13 +34,13 @@ export class Imports {
     this.config = config;
   }
 
-  async begin(body: Input<'beginImport'>['body']): Promise<Stream<Output<'beginImport'>>> {
+  async begin(body: Input<'createVolume'>['body'], kind = 'import'): Promise<Stream<Output<'beginImport'>>> {
     const { cluster } = this;
     const { name } = body;
     if (this.open.has(name)) throw new ArchipelagoError('exists', `an import of '${name}' is already in progress`);
     const record = await createVolume(cluster, body, { node: cluster.node, livenessEpoch: cluster.livenessEpoch() });
     const ended = Promise.withResolvers<void>();
-    const job = startJob('import', name, async ({ signal }) => {
+    const job = startJob(kind, name, async ({ signal }) => {
       onAbort(signal, ended.resolve);
       await ended.promise;
       await Promise.allSettled([entry.finishing]);

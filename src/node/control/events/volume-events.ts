@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type AppliedCommand, type Command, isHidden, type VolumeRecord } from '../../../registry/index.ts';
 import { formatLimits } from '../../../terminal/io-limits.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
+import { describeBackup, isBackupLabel } from './backup-events.ts';
 import { counted, type Describers, type Description, type DescriptionContext } from './description.ts';
 import type { LostOwner } from './lost-owners.ts';
 
@@ -60,10 +61,11 @@ const clonedFromObject = onVolume(({ volume: { name, image, sizeBytes: size } })
   details: { size },
 }));
 
-const labelled = onVolume(({ volume, previous }) => {
+const labelled = onVolume(({ volume, previous, registry }) => {
   const [before, after] = [new Map(Object.entries(previous.labels)), new Map(Object.entries(volume.labels))];
   const keys = [...new Set([...after.keys(), ...before.keys()])].filter((key) => before.get(key) !== after.get(key));
   if (keys.length === 0) return null;
+  if (keys.every((key) => isBackupLabel(volume, key))) return describeBackup(registry, volume, keys);
   const labels = keys.slice(0, MAX_LABELS).map((key) => [key, after.get(key) ?? null] as const);
   const parts = labels.map(([key, value]) => (value === null ? `${key} removed` : `${key}=${value}`));
   if (keys.length > MAX_LABELS) parts.push(`and ${counted(keys.length - MAX_LABELS, 'other')}`);

@@ -15,6 +15,8 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['drain', ['Drain', 'Volumes that have moved stay on their new nodes, and the others stay here.']],
   ['import', ['Import', 'The incomplete volume is removed, and the import command fails.']],
   ['export', ['Export', 'The volume is not changed, and the export command fails.']],
+  ['backup', ['Backup', 'No backup is created. The next one reuses the data that was sent.']],
+  ['restore', ['Restore', 'The incomplete volume is removed. The backup is not changed.']],
   ['gc', ['Garbage collection', 'The next cycle reclaims the remaining space.']],
   ['scrub', ['Scrub', 'The next scrub starts from the beginning.']],
   ['usage', ['Space measurement', 'A measurement changes nothing.']],

@@ -1,16 +1,21 @@
-/** Reports the progress of an import or an export to the node, which cannot measure it. */
-import type { AdminClient, AdminStream } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
-import type { CopyProgress } from '../../images/copy.ts';
+/** Reports the progress of an import, export, backup or restore to the node, which cannot measure it. */
+
+import { ArchipelagoError, type Clock, type Timer } from '../base/index.ts';
+import type { AdminClient, AdminStream } from './client.ts';
 
 const REPORT_MS = 500;
 const REQUEST = { timeoutMs: 5000 };
+
+export interface TransferProgress {
+  readonly doneBytes: number;
+  readonly totalBytes: number | null;
+}
 
 export class TransferJob {
   private readonly client: AdminClient;
   private readonly clock: Clock;
   private readonly session: Pick<AdminStream<unknown>, 'jobId' | 'lost'>;
-  private latest: CopyProgress = { doneBytes: 0, totalBytes: null };
+  private latest: TransferProgress = { doneBytes: 0, totalBytes: null };
   /** Set from an update until its report has ended. */
   private timer: Timer | null = null;
 
@@ -20,7 +25,7 @@ export class TransferJob {
     this.session = session;
   }
 
-  update(progress: CopyProgress): void {
+  update(progress: TransferProgress): void {
     this.latest = progress;
     this.timer ??= this.clock.setTimer(REPORT_MS, () => {
       // A cancellation also arrives on the session.

@@ -1,0 +1,150 @@
+/**
+ * Backups of a 10 GiB volume with 2 GiB of random data, compared with restic on the same image as a sparse file. The
+ * second backup follows a rewrite of 1 % of the allocated 4 MiB blocks. Both backups are then restored on a new cluster
+ * and compared byte for byte, and a restore with a damaged chunk must fail. Times include the start of each program.
+ *
+ * Arguments: `--target directory|minio` (default: both), `--data M` and `--size M` in MiB (default 2048 and 10240).
+ * Needs restic and qemu-img, and `minio` (conda-forge's minio-server) on the PATH.
+ */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { S3 } from '@aws-sdk/client-s3';
+import type { CreatedBackup } from '../src/api/backup-views.ts';
+import { ChunkIndex, chunkKey } from '../src/backup/chunks.ts';
+import { readManifest } from '../src/backup/manifest.ts';
+import { withTarget } from '../src/backup/target.ts';
+import { systemClock } from '../src/node/clock.ts';
+import type { BenchResult } from './main.ts';
+import { figure, note } from './support/figures.ts';
+import { BLOCK_BYTES, withNbd } from './support/nbd.ts';
+import { REGION } from './support/objects/s3-client.ts';
+import { startMinio, whenUp } from './support/objects/s3-peers.ts';
+import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
+
+const MIB = 1024 ** 2;
+const AT_MOST_TWO_PERCENT = { of: 'ours', limit: 2 } as const;
+
+interface Setup {
+  readonly kind: string;
+  readonly directory: string;
+  readonly target: string;
+  /** restic's repository. */
+  readonly repository: string;
+  readonly sizeBytes: number;
+  readonly dataBytes: number;
+}
+
+export async function run(args: readonly string[]): Promise<BenchResult[]> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      target: { type: 'string', multiple: true, default: ['directory', 'minio'] },
+      data: { type: 'string', default: '2048' },
+      size: { type: 'string', default: '10240' },
+    },
+  });
+  const sizes = { sizeBytes: Number(values.size) * MIB, dataBytes: Number(values.data) * MIB };
+  process.env['RESTIC_PASSWORD'] = 'benchmark';
+  const results: BenchResult[] = [];
+  for (const kind of values.target) {
+    assert(kind === 'directory' || kind === 'minio', '--target must be directory or minio');
+    await inDirectory(async (directory) => {
+      const endings: (() => unknown)[] = [];
+      try {
+        const places =
+          kind === 'minio'
+            ? await createBucket(await startMinio(join(directory, 'minio'), (end) => void endings.push(end)))
+            : { target: join(directory, 'ours'), repository: join(directory, 'restic') };
+        const setup = { kind, directory, ...places, ...sizes };
+        const ids = await withCluster(directory, (cluster) => backUp(cluster, setup, results));
+        mkdirSync(join(directory, 'new'));
+        await withCluster(join(directory, 'new'), (cluster) => restore(cluster, setup, ids, results));
+      } finally {
+        for (const end of endings) await end();
+      }
+    });
+  }
+  return results;
+}
+
+/** Also sets the AWS environment, which the CLI and restic inherit. */
+async function createBucket({ endpoint, accessKey, secretKey }: Awaited<ReturnType<typeof startMinio>>) {
+  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
+  Object.assign(process.env, {
+    AWS_ENDPOINT_URL: endpoint,
+    AWS_ACCESS_KEY_ID: accessKey,
+    AWS_SECRET_ACCESS_KEY: secretKey,
+    AWS_EC2_METADATA_DISABLED: 'true',
+  });
+  const s3 = new S3({ endpoint, region: REGION });
+  await whenUp(() => s3.createBucket({ Bucket: 'backups' })).finally(() => s3.destroy());
+  return { target: 's3://backups/ours', repository: `s3:${endpoint}/backups/restic` };
+}
+
+/** Returns the ids of the two backups, whose images are `0.raw` and `1.raw`. */
+async function backUp(cluster: BenchCluster, setup: Setup, results: BenchResult[]): Promise<string[]> {
+  const { kind, directory, sizeBytes, dataBytes } = setup;
+  const image = join(directory, '1.raw');
+  const restic = (...args: string[]) =>
+    execute('restic', ['--repo', setup.repository, '--cache-dir', join(directory, 'cache'), '--quiet', ...args]);
+  const round = async (offsets: readonly number[]) => {
+    const file = await open(image, 'r+');
+    await withNbd(cluster.uri(0, 'disk'), async (disk) => {
+      for (const offset of offsets) {
+        const data = randomBytes(BLOCK_BYTES);
+        await Promise.all([disk.write(offset, data), file.write(data, 0, data.length, offset)]);
+      }
+      await Promise.all([disk.flush(), file.sync()]);
+    }).finally(() => file.close());
+    const [ours, backup] = await timed(() => cluster.cli(0, 'backup', 'create', 'disk', '--to', setup.target));
+    const [peer] = await timed(() => restic('backup', image));
+    return { ours, peer, ...(backup as CreatedBackup) };
+  };
+  await restic('init');
+  await execute('truncate', ['--size', String(sizeBytes), image]);
+  await cluster.cli(0, 'volume', 'create', 'disk', '--size', String(sizeBytes));
+  const offsets = Array.from(
+    { length: dataBytes / BLOCK_BYTES },
+    (_, place) => Math.floor((place * sizeBytes) / dataBytes) * BLOCK_BYTES,
+  );
+  const first = await round(offsets);
+  results.push(figure(`${kind}: first backup`, first.ours, first.peer, 's', null));
+  await execute('cp', ['--sparse=always', image, join(directory, '0.raw')]);
+  await execute('sync', [join(directory, '0.raw')]);
+  const second = await round(offsets.filter((_, place) => place % 100 === 0));
+  results.push(
+    figure(`${kind}: second backup`, second.ours, second.peer, 's', { of: 'ratio', limit: 0.1 }),
+    figure(`${kind}: data read`, (100 * second.readBytes) / dataBytes, null, '%', AT_MOST_TWO_PERCENT),
+    figure(`${kind}: data sent`, (100 * second.transferredBytes) / dataBytes, null, '%', AT_MOST_TWO_PERCENT),
+  );
+  return [first.id, second.id];
+}
+
+async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string[], results: BenchResult[]) {
+  const restoreAs = (id: string, name: string) => cluster.cli(0, 'backup', 'restore', id, name, '--from', setup.target);
+  for (const [place, id] of ids.entries()) {
+    const [seconds] = await timed(() => restoreAs(id, id));
+    const image = join(setup.directory, `${place}.raw`);
+    await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(0, id)]);
+    results.push(figure(`${setup.kind}: restore of backup ${place + 1}, identical`, seconds, null, 's', null));
+  }
+  const damaged = await withTarget(setup.target, { clock: systemClock }, async (target) => {
+    const { table } = (await readManifest(target, ids[0]!))!;
+    const [key] = (await new ChunkIndex(target).copiesOf(table.get(0)!)).map(chunkKey);
+    await target.write(key!, (await target.read(key!, 2 * MIB))!.fill(0, 1000, 1016));
+    return key!;
+  });
+  await assert.rejects(restoreAs(ids[0]!, 'damaged'), new RegExp(damaged));
+  note(`${setup.kind}: a restore with a damaged chunk failed, and named it`);
+}
+
+/** Returns the seconds and the result. */
+async function timed<Result>(work: () => Promise<Result>): Promise<[number, Result]> {
+  const startedMs = performance.now();
+  const result = await work();
+  return [(performance.now() - startedMs) / 1000, result];
+}

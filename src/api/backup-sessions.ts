@@ -1,0 +1,84 @@
+/** The cluster's side of a backup or a restore. The client moves the data, and only the client accesses the target. */
+import { backupId } from './backup-views.ts';
+import { accountName, blockSize, timestamp, volumeName, volumeSize } from './fields.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
+
+/** Identifies the content of a snapshot. No request can change any of these fields. */
+export type SnapshotIdentity = Infer<typeof snapshotIdentity>;
+const snapshotIdentity = (z: Zod) =>
+  z.object({
+    id: z.string(),
+    root: z.string().nullable().describe('the root page of its map, with its checksum; null for an empty map'),
+    createdAt: timestamp(z),
+  });
+
+const idOnly = (z: Zod) => z.strictObject({ id: backupId(z) });
+
+export const backupSessionOperations = {
+  beginBackup: {
+    route: 'POST /v1/backup-sessions',
+    summary: 'Take the snapshot for a backup; it is removed if the connection closes before the backup finishes',
+    kind: 'stream',
+    status: 201,
+    body: (z) =>
+      z.strictObject({
+        volume: volumeName(z).describe('a volume, or an existing snapshot'),
+        targetKey: z
+          .string()
+          .regex(/^[0-9a-f]{16}$/)
+          .describe("a hash of the target's location; a volume has one base for each"),
+      }),
+    response: (z) =>
+      z.object({
+        id: backupId(z),
+        clusterId: z.string(),
+        createdAt: timestamp(z),
+        volume: z.string(),
+        volumeId: z.string(),
+        labels: z.record(z.string(), z.string()),
+        size: z.number(),
+        blockSize: z.number(),
+        blocks: z.number().describe('the number of mapped blocks'),
+        uri: z.string().describe("the snapshot's NBD URI on the responding node"),
+        snapshot: snapshotIdentity(z),
+        bases: z
+          .array(z.object({ backup: backupId(z), snapshot: snapshotIdentity(z) }))
+          .describe('candidates, the best first; the client must match each snapshot to the manifest of its backup'),
+      }),
+  },
+  backupExtents: {
+    route: 'GET /v1/backup-sessions/:id/extents',
+    summary: "List the extents in which a backup's snapshot differs from a base, or from an empty volume",
+    params: idOnly,
+    query: (z) =>
+      z.strictObject({
+        base: z.string().max(20).optional().describe('the snapshot id of one of the bases'),
+        start: z.coerce.number().int().min(0).default(0).describe('`next` of the previous page'),
+      }),
+    response: (z) =>
+      z.object({
+        extents: z.array(z.object({ offset: z.number(), length: z.number(), zero: z.boolean() })),
+        next: z.number().nullable(),
+      }),
+  },
+  finishBackup: {
+    route: 'POST /v1/backup-sessions/:id/finish',
+    summary: 'Make the snapshot of a finished backup the base of the next one, and remove the previous base',
+    params: idOnly,
+    response: idOnly,
+  },
+  beginRestore: {
+    route: 'POST /v1/restore-sessions',
+    summary: 'Begin an import that restores a backup; it is finished like any other import',
+    kind: 'stream',
+    status: 201,
+    body: (z) =>
+      z.strictObject({
+        name: volumeName(z),
+        size: volumeSize(z),
+        blockSize: blockSize(z),
+        account: accountName(z).optional(),
+      }),
+    response: (z) => z.object({ uri: z.string().describe("the hidden volume's NBD URI on the responding node") }),
+  },
+} as const satisfies Operations;

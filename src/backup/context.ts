@@ -1,0 +1,23 @@
+/** What the backup operations work with. */
+import type { AdminClient } from '../api/client.ts';
+import type { TransferProgress } from '../api/transfer-job.ts';
+import type { Clock } from '../base/index.ts';
+import type { Target } from './target.ts';
+
+/** The number of concurrent requests to a target. */
+export const PARALLEL_REQUESTS = 16;
+const MAX_BYTES_IN_FLIGHT = 128 * 1024 ** 2;
+
+export const parallelChunks = (chunkBytes: number) => Math.min(PARALLEL_REQUESTS, MAX_BYTES_IN_FLIGHT / chunkBytes);
+
+export interface TargetContext {
+  readonly target: Target;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  onProgress?(progress: TransferProgress): void;
+}
+
+export interface ClusterContext extends TargetContext {
+  /** A node of this host. */
+  readonly client: AdminClient;
+}

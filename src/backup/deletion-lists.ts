@@ -1,0 +1,36 @@
+/**
+ * Deletion lists. A prune announces chunk files before it decides whether to delete them, and backups do not rely on
+ * announced files. The first entry is part of the key, so a list of one needs no data block on a full target.
+ */
+import { ArchipelagoError } from '../base/index.ts';
+import { CHUNK_NAME } from './chunks.ts';
+import { DELETING, listNames, randomId } from './format.ts';
+import type { Target } from './target.ts';
+
+export const MAX_LIST_ENTRIES = 1024;
+const MAX_LIST_BYTES = MAX_LIST_ENTRIES * 100;
+
+/** Returns the key of the new list. */
+export async function writeDeletionList(target: Target, [first, ...others]: readonly string[]): Promise<string> {
+  const key = `${DELETING}/${first}-${randomId()}`;
+  await target.write(key, Buffer.from(others.map((name) => `${name}\n`).join('')));
+  return key;
+}
+
+/** Returns the names of the announced files by the key of their list. */
+export async function readDeletionLists(target: Target): Promise<Map<string, string[]>> {
+  const lists = new Map<string, string[]>();
+  for (const name of await listNames(target, DELETING)) {
+    const key = `${DELETING}/${name}`;
+    const content = await target.read(key, MAX_LIST_BYTES);
+    // The prune has finished with this list.
+    if (content === null) continue;
+    const entries = [name.split('-')[0]!, ...content.toString('latin1').split('\n')];
+    if (entries.pop() !== '' || !entries.every((entry) => CHUNK_NAME.test(entry)))
+      throw new ArchipelagoError('corrupt', `the deletion list ${target.name}/${key} is damaged`, {
+        hint: 'delete that file while no removal of backups is running or suspended',
+      });
+    lists.set(key, entries);
+  }
+  return lists;
+}

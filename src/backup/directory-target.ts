@@ -1,0 +1,158 @@
+/** A backup target in a local or network file system. Its files have the content of disks, so they are private. */
+import { constants, type Stats } from 'node:fs';
+import { lchown, mkdir, open, readdir, realpath, rename, stat, unlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { ArchipelagoError } from '../base/index.ts';
+import { fullTarget } from './errors.ts';
+import { INCOMPLETE, randomId } from './format.ts';
+import type { FileEntry, Target } from './target.ts';
+
+export class DirectoryTarget implements Target {
+  readonly name: string;
+  private readonly directories = new Map<string, Promise<void>>();
+  private root: Promise<Stats> | null = null;
+
+  constructor(path: string) {
+    this.name = path;
+  }
+
+  canonicalName(): Promise<string> {
+    return this.guard('resolving', '', (path) => realpath(path));
+  }
+
+  prepare(directories: readonly string[]): Promise<void> {
+    return this.guard('creating', '', async (root) => {
+      const first = await mkdir(root, { recursive: true, mode: 0o700 });
+      for (let path = root; first !== undefined && path.length >= first.length; path = dirname(path))
+        await syncDirectory(dirname(path));
+      for (const directory of directories) await this.makeDirectory(join(root, directory));
+      await syncDirectory(root);
+    });
+  }
+
+  read(key: string, maxBytes: number): Promise<Buffer | null> {
+    return this.guard('reading', key, async (path) => {
+      // Opening a named pipe would block.
+      const file = await this.unlessMissing(open(path, constants.O_RDONLY | constants.O_NONBLOCK));
+      if (file === null) return null;
+      try {
+        const content = Buffer.allocUnsafe(Math.min((await file.stat()).size, maxBytes));
+        let filled = 0;
+        while (filled < content.length) {
+          const { bytesRead } = await file.read(content, filled, content.length - filled, filled);
+          if (bytesRead === 0) break;
+          filled += bytesRead;
+        }
+        return content.subarray(0, filled);
+      } finally {
+        await file.close();
+      }
+    });
+  }
+
+  write(key: string, content: Uint8Array): Promise<void> {
+    return this.guard('writing', key, async (path) => {
+      const temporary = join(this.name, INCOMPLETE, randomId());
+      for (const each of [temporary, path]) await this.makeDirectory(dirname(each));
+      const file = await open(temporary, 'wx', 0o600);
+      try {
+        await this.inheritOwner((uid, gid) => file.chown(uid, gid))
+          .then(() => file.writeFile(content))
+          .then(() => file.sync())
+          .finally(() => file.close());
+        await rename(temporary, path);
+      } catch (error) {
+        await unlink(temporary).catch(() => undefined); // A later prune removes it.
+        throw error;
+      }
+    });
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.guard('removing', key, (path) => this.unlessMissing(unlink(path)));
+  }
+
+  async *list(directory: string): AsyncIterable<FileEntry> {
+    const entries = await this.guard('listing', directory, (path) =>
+      this.unlessMissing(readdir(path, { withFileTypes: true })),
+    );
+    for (const entry of entries ?? []) {
+      const key = `${directory}/${entry.name}`;
+      if (entry.isDirectory()) yield* this.list(key);
+      else yield { key, stat: () => this.stat(key) };
+    }
+  }
+
+  async sync(directory: string): Promise<void> {
+    await this.guard('syncing', directory, (path) => this.unlessMissing(syncDirectory(path)));
+  }
+
+  private async stat(key: string): ReturnType<FileEntry['stat']> {
+    const stats = await this.guard('examining', key, (path) => this.unlessMissing(stat(path)));
+    return stats && { sizeBytes: stats.size, modifiedAtMs: stats.mtimeMs };
+  }
+
+  /** Not recursive, so that a backup fails if the target disappears. */
+  private makeDirectory(path: string): Promise<void> {
+    const made =
+      this.directories.get(path) ??
+      mkdir(path, 0o700).then(
+        () => this.inheritOwner((uid, gid) => lchown(path, uid, gid)),
+        (error: NodeJS.ErrnoException) => {
+          if (error.code === 'EEXIST') return;
+          this.directories.delete(path);
+          throw error;
+        },
+      );
+    this.directories.set(path, made);
+    return made;
+  }
+
+  /** Otherwise one backup by root would lock the service user out of the target of its schedules. */
+  private async inheritOwner(change: (uid: number, gid: number) => Promise<void>): Promise<void> {
+    if (process.geteuid?.() !== 0) return;
+    this.root ??= stat(this.name);
+    const { uid, gid } = await this.root;
+    // Some file systems have fixed owners, and NFS may map root to another user.
+    if (uid !== 0) await change(uid, gid).catch(() => undefined);
+  }
+
+  /** Resolves to null for a missing file in an existing target. */
+  private unlessMissing<Result>(call: Promise<Result>): Promise<Result | null> {
+    return call.catch(async (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+      await stat(this.name);
+      return null;
+    });
+  }
+
+  private async guard<Result>(verb: string, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
+    const path = join(this.name, key);
+    try {
+      return await call(path);
+    } catch (cause) {
+      const { code, path: failedPath } = cause as NodeJS.ErrnoException;
+      if (code === 'ENOENT' && failedPath === this.name)
+        throw new ArchipelagoError('not-found', `the target directory ${this.name} does not exist`, { cause });
+      if (code === 'EACCES' || code === 'EPERM')
+        throw new ArchipelagoError('forbidden', `${verb} ${path}: permission denied`, {
+          cause,
+          hint: 'the target directory must belong to the user who runs the backup',
+        });
+      const error = ArchipelagoError.from(cause, `${verb} ${path}`);
+      throw error.code === 'no-space' ? fullTarget(this, cause) : error;
+    }
+  }
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
+  try {
+    await directory.sync();
+  } catch (error) {
+    // Some network file systems change directories synchronously, and refuse this call.
+    if ((error as NodeJS.ErrnoException).code !== 'EINVAL') throw error;
+  } finally {
+    await directory.close();
+  }
+}

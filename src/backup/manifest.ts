@@ -1,0 +1,108 @@
+/** Manifests: a JSON header, its checksum, and one line for each chunk. A manifest is untrusted input. */
+import { z } from 'zod';
+import { BACKUP_ID, type BackupView, backupView } from '../api/backup-views.ts';
+import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
+import { ArchipelagoError, assert } from '../base/index.ts';
+import { FORMAT_VERSION, MANIFESTS, parseVersioned, sha256 } from './format.ts';
+import type { Target } from './target.ts';
+
+export const MAX_CHUNKS = 2 ** 21;
+/** The first two lines. */
+const MAX_HEADER_BYTES = 64 * 1024;
+const MAX_MANIFEST_BYTES = MAX_HEADER_BYTES + MAX_CHUNKS * 80;
+
+const viewSchema = backupView(z);
+const headerSchema = viewSchema.extend({
+  volume: volumeName(z),
+  createdAt: z.iso.datetime(),
+  snapshotAt: z.iso.datetime(),
+  size: volumeSize(z),
+  blockSize: blockSize(z),
+  dataBytes: z.int().min(0),
+  chunkSize: blockSize(z),
+  snapshotId: z.string(),
+  snapshotRoot: z.string().nullable(),
+});
+const storedSchema = headerSchema.extend({ tableSha256: z.string() });
+
+export type Header = z.output<typeof headerSchema>;
+export type Geometry = Pick<Header, 'size' | 'chunkSize'>;
+/** The hash of each chunk by its index. All other chunks are zeros. */
+export type ChunkTable = Map<number, string>;
+
+export interface Manifest {
+  readonly header: Header;
+  readonly table: ChunkTable;
+}
+
+export const viewOf = (header: Header): BackupView => viewSchema.parse(header);
+
+/** The last chunk of a volume may be short. */
+export function chunkLength({ size, chunkSize }: Geometry, index: number): number {
+  return Math.min(chunkSize, size - index * chunkSize);
+}
+
+export function totalLength(geometry: Geometry, indexes: Iterable<number>): number {
+  let bytes = 0;
+  for (const index of indexes) bytes += chunkLength(geometry, index);
+  return bytes;
+}
+
+export function encodeManifest({ header, table }: Manifest): Buffer {
+  const lines = Array.from(Float64Array.from(table.keys()).sort(), (index) => `${index} ${table.get(index)}\n`).join(
+    '',
+  );
+  const json = JSON.stringify({ version: FORMAT_VERSION, ...headerSchema.parse(header), tableSha256: sha256(lines) });
+  const start = `${json}\n${sha256(json)}\n`;
+  assert(Buffer.byteLength(start) <= MAX_HEADER_BYTES && table.size <= MAX_CHUNKS, 'a reader accepts the manifest');
+  return Buffer.from(start + lines);
+}
+
+/** Reads only the start of a manifest. Returns null if there is no such backup. */
+export async function readHeader(target: Target, id: string): Promise<Header | null> {
+  const key = `${MANIFESTS}/${id}`;
+  const content = BACKUP_ID.test(id) ? await target.read(key, MAX_HEADER_BYTES) : null;
+  return content && decodeHeader(content, id, `${target.name}/${key}`).header;
+}
+
+/** Returns null if there is no such backup. */
+export async function readManifest(target: Target, id: string, directory = MANIFESTS): Promise<Manifest | null> {
+  const key = `${directory}/${id}`;
+  const content = BACKUP_ID.test(id) ? await target.read(key, MAX_MANIFEST_BYTES) : null;
+  if (content === null) return null;
+  const what = `${target.name}/${key}`;
+  const { header, rest } = decodeHeader(content, id, what);
+  if (sha256(rest) !== header.tableSha256) throw damaged(what, 'its chunk table fails its checksum');
+  return { header, table: decodeTable(rest, header, what) };
+}
+
+function decodeHeader(content: Buffer, id: string, what: string) {
+  const [json = '', checksum] = content.toString('utf8', 0, MAX_HEADER_BYTES).split('\n', 2);
+  const value = parseVersioned(json, what);
+  if (checksum !== sha256(json)) throw damaged(what, 'its header fails its checksum');
+  const { data: header, error } = storedSchema.safeParse(value);
+  if (header === undefined) throw damaged(what, `its ${String(error.issues[0]!.path[0] ?? 'header')} is invalid`);
+  if (header.id !== id) throw damaged(what, `it belongs to backup ${header.id}`);
+  return { header, rest: content.subarray(Buffer.byteLength(`${json}\n${checksum}\n`)) };
+}
+
+function decodeTable(content: Buffer, geometry: Geometry, what: string): ChunkTable {
+  const table: ChunkTable = new Map();
+  const text = content.toString('latin1');
+  const line = /(\d{1,11}) [0-9a-f]{64}\n/y;
+  for (let previous = -1; line.lastIndex < text.length; ) {
+    const index = Number(line.exec(text)?.[1] ?? -1);
+    if (index <= previous || chunkLength(geometry, index) <= 0 || table.size === MAX_CHUNKS)
+      throw damaged(what, `entry ${table.size + 1} of its chunk table is invalid`);
+    // A substring would keep the whole text in memory.
+    table.set(index, content.toString('latin1', line.lastIndex - 65, line.lastIndex - 1));
+    previous = index;
+  }
+  return table;
+}
+
+function damaged(what: string, problem: string): ArchipelagoError {
+  return new ArchipelagoError('corrupt', `the manifest ${what} is damaged: ${problem}`, {
+    hint: 'replace it with an intact copy, or remove the backup with `archipelago backup rm`',
+  });
+}

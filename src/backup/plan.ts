@@ -1,0 +1,83 @@
+/** Decides which chunks a backup must read. */
+import type { Output } from '../api/admin.ts';
+import { ArchipelagoError, MAX_BLOCK_BYTES } from '../base/index.ts';
+import type { ClusterContext } from './context.ts';
+import { type ChunkTable, chunkLength, MAX_CHUNKS, type Manifest, readManifest } from './manifest.ts';
+
+const DEFAULT_CHUNK_BYTES = 1024 ** 2;
+
+type Session = Output<'beginBackup'>;
+
+export interface Plan {
+  /** The id of the backup that provides `unchanged`. */
+  readonly base: string | null;
+  readonly chunkSize: number;
+  readonly unchanged: ChunkTable;
+  readonly changed: readonly number[];
+}
+
+/** Plans against the first usable base, or else against an empty volume. */
+export async function planBackup(session: Session, context: ClusterContext, warnings: string[]): Promise<Plan> {
+  for (const { backup, snapshot } of session.bases) {
+    try {
+      const base = await readManifest(context.target, backup);
+      if (base === null) continue;
+      const { clusterId, snapshotId, snapshotRoot, snapshotAt, chunkSize } = base.header;
+      // A cluster whose disks were rolled back uses the same ids and page numbers again, but at another time.
+      const isMatch =
+        clusterId === session.clusterId &&
+        snapshotId === snapshot.id &&
+        snapshotRoot === snapshot.root &&
+        snapshotAt === snapshot.createdAt;
+      if (isMatch && fits(session, chunkSize)) return await planChanges(session, base, chunkSize, context);
+    } catch (error) {
+      context.signal.throwIfAborted();
+      if (!(error instanceof ArchipelagoError)) throw error;
+      warnings.push(`backup ${backup} was not used as the base: ${error.message}`);
+    }
+  }
+  return planChanges(session, null, chooseChunkSize(session), context);
+}
+
+/** Returns true if a manifest can list all mapped blocks in chunks of this size. */
+function fits({ size, blockSize, blocks }: Session, chunkSize: number): boolean {
+  return Math.min(size / chunkSize, blocks * Math.ceil(blockSize / chunkSize)) <= MAX_CHUNKS;
+}
+
+function chooseChunkSize(session: Session): number {
+  for (let size = Math.min(session.blockSize, DEFAULT_CHUNK_BYTES); size <= MAX_BLOCK_BYTES; size *= 2)
+    if (fits(session, size)) return size;
+  const message = `'${session.volume}' has more data than the ${MAX_CHUNKS} chunks of 64 MiB that a backup can hold`;
+  throw new ArchipelagoError('invalid-argument', message, { hint: 'use `archipelago volume export`' });
+}
+
+async function planChanges(
+  { id, size, blockSize }: Session,
+  base: Manifest | null,
+  chunkSize: number,
+  { client, signal }: ClusterContext,
+): Promise<Plan> {
+  const unchanged: ChunkTable = base?.table ?? new Map();
+  const changed = new Set<number>();
+  const addExtent = (offset: number, end: number, isZero: boolean) => {
+    for (let index = Math.floor(offset / chunkSize); index * chunkSize < end; index++) {
+      const hadData = unchanged.delete(index);
+      const isCovered = index * chunkSize >= offset && Math.min((index + 1) * chunkSize, size) <= end;
+      if (!isZero || (hadData && !isCovered)) changed.add(index);
+    }
+  };
+  if (base !== null && base.header.size !== size) {
+    for (const index of unchanged.keys()) if (chunkLength({ size, chunkSize }, index) <= 0) unchanged.delete(index);
+    // The chunk and the block that the smaller size cuts have another length now, even if the map is the same.
+    const cut = Math.min(base.header.size, size);
+    const unit = Math.max(blockSize, chunkSize);
+    addExtent(cut, Math.min(Math.ceil(cut / unit) * unit, size), false);
+  }
+  for (let start: number | null = 0; start !== null; ) {
+    const query = { base: base?.header.snapshotId, start };
+    const page: Output<'backupExtents'> = await client.request('backupExtents', { id, query }, { signal });
+    for (const { offset, length, zero } of page.extents) addExtent(offset, offset + length, zero);
+    start = page.next;
+  }
+  return { base: base?.header.id ?? null, chunkSize, unchanged, changed: [...changed] };
+}

@@ -1,0 +1,23 @@
+/** What backups require of a target. */
+import { expect } from 'vitest';
+import { initializeTarget, listNames, readTargetId } from '../../src/backup/format.ts';
+import type { Target } from '../../src/backup/target.ts';
+import { EMPTY } from '../../src/base/index.ts';
+
+export async function expectTargetContract(target: Target): Promise<void> {
+  expect(await readTargetId(target)).toBeNull();
+  expect(await initializeTarget(target)).toBe(await initializeTarget(target));
+  await target.write('chunks/ab/one', Buffer.from('first'));
+  await target.write('chunks/ab/one', Buffer.from('second'));
+  await target.write('chunks/abc/empty', EMPTY);
+  await target.sync('chunks/ab');
+  expect(String(await target.read('chunks/ab/one', 100))).toBe('second');
+  expect(String(await target.read('chunks/ab/one', 3))).toBe('sec');
+  expect(await target.read('chunks/abc/empty', 3)).toHaveLength(0);
+  expect(await listNames(target, 'chunks')).toEqual(['ab/one', 'abc/empty']);
+  expect(await listNames(target, 'chunks/ab')).toEqual(['one']);
+  expect(await listNames(target, 'chunks/cd')).toEqual([]);
+  for (const key of ['ab/one', 'ab/one', 'abc/empty']) await target.remove(`chunks/${key}`);
+  expect(await target.read('chunks/ab/one', 100)).toBeNull();
+  expect(await listNames(target, 'chunks')).toEqual([]);
+}
