@@ -3,6 +3,7 @@
  * validation, the OpenAPI document and the types of the client and the handlers derive from these declarations.
  */
 
+import { accessOperations } from './access.ts';
 import { accountOperations } from './accounts.ts';
 import { backupSessionOperations } from './backup-sessions.ts';
 import { clusterOperations } from './cluster.ts';
@@ -48,6 +49,7 @@ export const OPERATIONS = {
   ...diagnosticsOperations,
   ...eventOperations,
   ...loadOperations,
+  ...accessOperations,
   ...accountOperations,
   ...tokenOperations,
   ...jobOperations,

@@ -23,6 +23,8 @@ export const EVENT_TYPES = [
   'volume.unlocked',
   'volume.lockBroken',
   'volume.disconnected',
+  'volume.accessGranted',
+  'volume.accessRevoked',
   'volume.writesLost',
   'volume.lossAccepted',
   'volume.adopted',

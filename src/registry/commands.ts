@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
+import { accessCommands } from './access.ts';
 import { adoptionCommands } from './adoption.ts';
 import { gcCommands } from './gc.ts';
 import { groupSnapshotCommands } from './group-snapshots.ts';
@@ -30,6 +31,7 @@ export const COMMANDS = {
   ...holdCommands,
   ...groupSnapshotCommands,
   ...ioLimitCommands,
+  ...accessCommands,
   ...recoveryCommands,
   ...adoptionCommands,
   ...userCommands,

@@ -1,3 +1,4 @@
+export { ACCESS_LEVEL } from './access.ts';
 export type { AppliedCommand } from './applied.ts';
 export {
   BACKUP_BASE_LABEL,

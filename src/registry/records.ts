@@ -79,6 +79,14 @@ const gcScope = z.strictObject({
 
 export type GcScope = Frozen<z.output<typeof gcScope>>;
 
+/** The access of the NBD clients whose TLS certificate has the common name `client`. */
+export const accessGrant = z.strictObject({
+  client: z.string(),
+  readOnly: z.boolean(),
+  /** The clients may also read all snapshots of the volume. */
+  snapshots: z.boolean(),
+});
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -146,6 +154,8 @@ export const volumeRecord = z.strictObject({
   gcScope: gcScope.optional(),
   /** I/O limits, in requests and bytes per second. 0 is no limit, and at least one of the two is set. */
   limits: z.strictObject({ iops: counter, bandwidth: counter, burstSeconds: counter }).optional(),
+  /** Sorted by client; see `access.ts`. */
+  access: z.array(accessGrant).min(1).optional(),
   /** Set while removal, revert and shrinking are refused. */
   protected: z.literal(true).optional(),
   /** Set while the record is in the trash, with its previous name. `dueMs` is on the trash clock; see `trash.ts`. */

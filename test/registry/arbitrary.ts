@@ -203,6 +203,12 @@ export const anyCommand = fc.oneof(
     tokenSecret: text,
   }),
   shape({ type: fc.constant('changeKey'), account: text, name: text, keyHash: text, changedAtMs: counter }),
+  shape({
+    type: fc.constant('grantAccess'),
+    id: volume,
+    grant: shape({ client: text, readOnly: fc.boolean(), snapshots: fc.boolean() }),
+  }),
+  shape({ type: fc.constant('revokeAccess'), id: volume, client: text }),
   shape({ type: fc.constant('rotateSecret'), tokenSecret: text }),
   shape({ type: fc.constant('setS3Secret'), secret: text, replace: fc.boolean() }),
   shape({ type: fc.constant('removeUser'), account: text, name: text }),
@@ -324,6 +330,8 @@ const TYPES: [Command['type'], number][] = [
   ['addUser', 4],
   ['changeKey', 4],
   ['removeUser', 2],
+  ['grantAccess', 4],
+  ['revokeAccess', 4],
   ['rotateSecret', 1],
   ['setS3Secret', 1],
   ['createToken', 3],
@@ -535,6 +543,10 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     }
     case 'changeKey':
       return { type, account: node, name, keyHash: `k${intent.size}`, changedAtMs: intent.size };
+    case 'grantAccess':
+      return { type, id: volume, grant: { client: node, readOnly: flag, snapshots: intent.size % 2 === 0 } };
+    case 'revokeAccess':
+      return { type, id: volume, client: node };
     case 'rotateSecret':
       return { type, tokenSecret: hashOf(name) };
     case 'setS3Secret':

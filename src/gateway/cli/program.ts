@@ -3,6 +3,7 @@
 import { Command, CommanderError } from 'commander';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
+import { addAccessCommands } from './access.ts';
 import { addAccountCommands } from './account.ts';
 import { addBackupCommand } from './backup.ts';
 import { addBackupCommands } from './backup-commands.ts';
@@ -108,6 +109,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addTokenCommands(program, session);
+  addAccessCommands(program, session);
   addObjectCommands(program, session);
   addSyncCommand(program, session);
   addShareCommands(program, session);

@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
+import { type RevokedGrant, revokedGrantLines } from './access.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { startCommand } from './start-command.ts';
 import { type RecoveredTokens, recoveredTokenLines } from './token.ts';
@@ -21,6 +22,7 @@ export interface Recovery {
   readonly members: readonly { readonly name: string; readonly missing: number | null }[];
   /** Absent if the registry has no admin API tokens. */
   readonly tokens?: RecoveredTokens;
+  readonly revokedGrants?: readonly RevokedGrant[];
 }
 
 /** Without `acceptsLoss` this is a dry run. */
@@ -79,6 +81,7 @@ function nextSteps(found: Recovery, configFile: string): string {
   return [
     `${found.node} is now the only member, and ${missingChangesText(found)}.`,
     ...recoveredTokenLines(found.tokens),
+    ...revokedGrantLines(found.revokedGrants),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

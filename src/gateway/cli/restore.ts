@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import { sheet } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { type RevokedGrant, revokedGrantLines } from './access.ts';
 import { userOption } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { startCommand } from './start-command.ts';
@@ -27,6 +28,7 @@ export interface Restoration {
   readonly removed: readonly string[];
   /** Absent if the registry has no admin API tokens. */
   readonly tokens?: RecoveredTokens;
+  readonly revokedGrants?: readonly RevokedGrant[];
 }
 
 /** If `file` is null, restores the registry backup in the store. `user` is the value of --user. */
@@ -54,7 +56,19 @@ export function addRestoreCommand(cluster: Command, session: CliSession, restore
 }
 
 function report(
-  { node, savedAt, newerAt, source, problems, volumes, snapshots, sizeBytes, removed, tokens }: Restoration,
+  {
+    node,
+    savedAt,
+    newerAt,
+    source,
+    problems,
+    volumes,
+    snapshots,
+    sizeBytes,
+    removed,
+    tokens,
+    revokedGrants,
+  }: Restoration,
   configFile: string,
 ): string {
   const facts = sheet([
@@ -72,6 +86,7 @@ function report(
       : ['', `The store has a newer registry backup than the file, as of ${newerAt}: ${outcome}.`]),
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
     ...recoveredTokenLines(tokens),
+    ...revokedGrantLines(revokedGrants),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

@@ -26,6 +26,7 @@ import { sealLogs } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { listLogs } from '../data/log-inspection.ts';
 import type { StatusRecords } from './other-nodes.ts';
+import type { UnconfirmedGrant } from './recovered-grants.ts';
 import { startFile } from './status-records/start-file.ts';
 import { encodeStatusRecord, voteOf } from './status-records/status-record.ts';
 
@@ -46,6 +47,8 @@ export interface SurvivingNode {
   readonly survivor: Survivor;
   /** The admin API tokens that must not survive. */
   readonly revoked: readonly Token[];
+  /** The same for the grants of NBD clients. */
+  readonly revokedGrants?: readonly UnconfirmedGrant[];
 }
 
 /** Returns the number of the new incarnation. */
@@ -58,6 +61,7 @@ export async function startIncarnation({
   registry,
   survivor,
   revoked,
+  revokedGrants = [],
 }: SurvivingNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
@@ -79,6 +83,7 @@ export async function startIncarnation({
   for (const { id } of await withMissingLog(registry, store))
     await apply({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
   for (const { tokenId } of revoked) await apply({ type: 'removeToken', tokenId });
+  for (const { id, client } of revokedGrants) await apply({ type: 'revokeAccess', id, client });
   await apply(recover);
 
   const own = statusRecords.get(name) ?? null;

@@ -15,6 +15,7 @@ import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { type OtherNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
+import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
 import { storeBase } from './registry-backup/base.ts';
 import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
@@ -98,9 +99,17 @@ async function recoverFrom(
     name: member,
     missing: record === null ? null : Math.max(0, record.index - index),
   }));
+  const revokedGrants = unconfirmedGrants(newest, parts, await store.incarnation());
   const revoked = unconfirmedTokens(newest, parts, await store.incarnation());
   const source = newest === own ? 'node' : 'store';
-  const found = { node: name, index, source, members, ...tokenReport(newest, revoked) } as const;
+  const found = {
+    node: name,
+    index,
+    source,
+    members,
+    ...tokenReport(newest, revoked),
+    ...grantReport(revokedGrants),
+  } as const;
   await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
   await storeBase(store.backups, (await store.incarnation()) + 1, newest);
@@ -109,7 +118,17 @@ async function recoverFrom(
   const { registry, survivor } = log;
   return {
     ...found,
-    incarnation: await startIncarnation({ config, self, others, statusRecords, store, registry, survivor, revoked }),
+    incarnation: await startIncarnation({
+      config,
+      self,
+      others,
+      statusRecords,
+      store,
+      registry,
+      survivor,
+      revoked,
+      revokedGrants,
+    }),
   };
 }
 

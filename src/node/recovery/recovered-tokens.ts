@@ -12,15 +12,21 @@ import { findBackups, type StoredPart } from './registry-backup/reader.ts';
 export function unconfirmedTokens(state: SavedState, parts: readonly StoredPart[], incarnation: number): Token[] {
   const tokens = state.registry.tokens();
   if (tokens.length === 0) return [];
+  const newer = newerStates(state, parts, incarnation);
+  if (newer === null) return tokens;
+  return tokens.filter(({ tokenId }) => newer.some(({ registry }) => registry.token(tokenId) === null));
+}
+
+/** Returns the store's backups that are newer than `state`, or null if the store can confirm nothing. */
+export function newerStates(state: SavedState, parts: readonly StoredPart[], incarnation: number): SavedState[] | null {
   // A base is the starting point of a recovery, possibly an interrupted one, and may be a copy of this very state.
   const bases = new Set(Array.from({ length: incarnation + 1 }, (_, before) => baseSetOf(before + 1)));
   const { backups, problems } = findBackups(
     parts.filter(({ set }) => !bases.has(set)),
     state.origin.clusterId,
   );
-  if (backups.length === 0 || problems.length > 0) return tokens;
-  const newer = backups.filter(({ origin }) => isNewer(origin, state.origin)).map(stateOfBackup);
-  return tokens.filter(({ tokenId }) => newer.some(({ registry }) => registry.token(tokenId) === null));
+  if (backups.length === 0 || problems.length > 0) return null;
+  return backups.filter(({ origin }) => isNewer(origin, state.origin)).map(stateOfBackup);
 }
 
 /** Returns the part of a recovery's report that concerns tokens. It is empty if the state has none. */

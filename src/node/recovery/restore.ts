@@ -19,6 +19,7 @@ import { refuseRemoved } from '../start-checks.ts';
 import { type Identity, type OtherNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
+import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
 import { storeBase } from './registry-backup/base.ts';
 import { decodeBackup } from './registry-backup/format.ts';
@@ -92,10 +93,21 @@ async function restoreFrom(
   const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   await checkAllStopped(store, statusRecords, clock);
+  const revokedGrants = unconfirmedGrants(saved, parts, await store.incarnation());
   const revoked = unconfirmedTokens(saved, parts, await store.incarnation());
   await storeBase(store.backups, (await store.incarnation()) + 1, saved);
   const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
-    startIncarnation({ config: { raftDirectory }, self, others, statusRecords, store, registry, survivor, revoked }),
+    startIncarnation({
+      config: { raftDirectory },
+      self,
+      others,
+      statusRecords,
+      store,
+      registry,
+      survivor,
+      revoked,
+      revokedGrants,
+    }),
   );
   const records = [...saved.registry.volumes()].filter(({ importer }) => importer === null);
   const volumes = records.filter(({ kind }) => kind === 'volume');
@@ -111,6 +123,7 @@ async function restoreFrom(
     problems,
     removed: others.map((other) => other.name),
     ...tokenReport(saved, revoked),
+    ...grantReport(revokedGrants),
   };
 }
 

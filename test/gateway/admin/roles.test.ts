@@ -40,6 +40,7 @@ const EXPECTED = {
     'GET /v1/volume-count',
     'GET /v1/volumes',
     'GET /v1/volumes/:name',
+    'GET /v1/volumes/:name/access',
     'GET /v1/volumes/:name/diff',
     'GET /v1/volumes/:name/family',
     'GET /v1/volumes/:name/hash/progress',
@@ -105,6 +106,8 @@ const EXPECTED = {
     'POST /v1/users/:account/:user/key',
     'POST /v1/users/:account/:user/s3',
     'POST /v1/volumes/:name/accept',
+    'POST /v1/volumes/:name/access',
+    'DELETE /v1/volumes/:name/access/:client',
   ],
 };
 

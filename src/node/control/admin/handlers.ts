@@ -4,6 +4,7 @@ import type { AdminHandlers } from '../../../api/handlers.ts';
 import type { JobTable } from '../../../gateway/admin/job-table.ts';
 import { eventHandlers, type NodeEvents } from '../events/events.ts';
 import { indexHandlers } from '../jobs/index-maintenance.ts';
+import { accessHandlers } from './access.ts';
 import { guardAccounts } from './account-guard.ts';
 import { type AccountOptions, accountHandlers } from './accounts.ts';
 import { auditHandlers } from './audit.ts';
@@ -49,6 +50,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...eventHandlers(options.events),
     ...scrubHandlers(cluster, options.config),
     ...clusterHandlers(cluster, options),
+    ...accessHandlers(cluster, options),
     ...accountHandlers(cluster, options),
     ...tokenHandlers(cluster, options),
     ...auditHandlers(cluster),

@@ -90,7 +90,7 @@ function createToken(
 }
 
 /** Resolves to true once a restore from the store would include all changes so far. A full store only prevents that. */
-function saveBackup(cluster: ClusterAccess, { raft }: TokenOptions): Promise<boolean> {
+export function saveBackup(cluster: ClusterAccess, { raft }: TokenOptions): Promise<boolean> {
   return retryUntil({ clock: cluster.clock, ...BACKUP_RETRY }, async (remainingMs) => {
     const { leader } = raft.status();
     return leader !== null && (await cluster.tryNode(leader, 'saveBackup', {}, Math.max(1, remainingMs))) === true;

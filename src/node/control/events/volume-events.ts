@@ -196,6 +196,17 @@ export const VOLUME_EVENTS = {
     message: `The clients of ${volume.name}${client === null ? '' : ` at ${client}`} were disconnected`,
     details: { client },
   })),
+  grantAccess: onVolume<'grantAccess'>(({ volume, command }) => {
+    const grant = volume.access!.find(({ client }) => client === command.grant.client)!;
+    const scope = `${grant.readOnly ? 'read-only' : 'read-write'} access to ${volume.name}`;
+    const message = `Client ${grant.client} was granted ${scope}${grant.snapshots ? ', with its snapshots' : ''}`;
+    return { type: 'volume.accessGranted', message, details: grant };
+  }),
+  revokeAccess: onVolume<'revokeAccess'>(({ volume, command: { client } }) => ({
+    type: 'volume.accessRevoked',
+    message: `The access of client ${client} to ${volume.name} was revoked`,
+    details: { client },
+  })),
   noteLoss: onVolume(({ volume }) => ({
     type: 'volume.writesLost',
     message: `The store has lost unflushed writes of ${volume.name}`,

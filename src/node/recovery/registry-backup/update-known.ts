@@ -49,7 +49,8 @@ function isUpdate(known: VolumeRecord, backedUp: VolumeRecord): boolean {
  * at `level` must not store.
  */
 export function withoutTransientFields(backedUp: VolumeRecord, level: number): VolumeRecord {
-  const { logEnd, image, ancestorIds, gcScope: _, ...record } = backedUp;
+  // Grants stay lost, like tokens: there was no way to revoke them since the recovery.
+  const { logEnd, image, ancestorIds, gcScope: _, access: _access, ...record } = backedUp;
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
   return {
     ...record,

@@ -10,6 +10,7 @@ import { type Resource, useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { Badge, Button, Card, Empty, html, LoadCharts, Loaded, Menu, Page } from '../../ui.ts';
 import type { EventView, Rates } from '../../views.ts';
+import { AccessCard } from './access.ts';
 import { VolumeAlerts } from './alerts.ts';
 import { stateBadges } from './badges.ts';
 import { ActivityCard, ChildrenCard, ClientsCard, childrenOf, DetailsCard, SpaceCard } from './cards.ts';
@@ -67,6 +68,7 @@ export function VolumePage({ id }: { id: string }) {
     </div>
     <${ConnectCard} volume=${volume} owner=${volume.owner?.node} />
     <${ChildrenCard} volume=${volume} family=${family} />
+    <${AccessCard} volume=${volume} />
     <${ActivityCard} id=${id} />`;
   return html`<${Page} title=${volume?.name ?? 'Volume'} parents=${[VOLUMES_PARENT]}
     badges=${volume && badgesOf(volume)}
