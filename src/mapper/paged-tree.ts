@@ -56,6 +56,11 @@ export class PagedTree implements LogContent<EntryChange> {
     return samePage(this.root, root);
   }
 
+  /** Opens another map of the same store. The caller must close it. */
+  openOther(root: PageRef): PagedTree {
+    return new PagedTree(this.store, root, this.cache);
+  }
+
   /** Releases all pages. The results of reads in flight are discarded. */
   close(): void {
     this.tree.close();

@@ -2,7 +2,7 @@
  * The interface of a volume to a front end (currently NBD): a device that accepts I/O objects. The front end owns and
  * pools these objects, so that a small request costs no promise, closure or allocation.
  */
-import { ArchipelagoError, EMPTY, type Epoch, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, type Epoch, type PageRef, type VolumeId } from '../base/index.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import type { IoMeter } from './meter.ts';
 
@@ -92,7 +92,7 @@ export function abandonedError(): ArchipelagoError {
 /** A run of bytes with one allocation state. */
 export interface Extent {
   readonly lengthBytes: number;
-  /** If false, the extent reads as zeros. */
+  /** If false, the extent reads as it does in the base, and without a base as zeros. */
   readonly allocated: boolean;
 }
 
@@ -125,8 +125,11 @@ export interface Device extends DeviceDescription {
    * Returns at most `maxExtents` extents from `offsetBytes` on, which cover at least one byte and at most
    * `lengthBytes`. Adjacent extents differ in their state. A hole reads as zeros; a block with a map entry is allocated
    * as a whole.
+   *
+   * `base` is the map of a snapshot with the same block size. A sub-block then counts as allocated if it may differ
+   * from the snapshot, even if it is a hole now.
    */
-  extents(offsetBytes: number, lengthBytes: number, maxExtents?: number): Promise<Extent[]>;
+  extents(offsetBytes: number, lengthBytes: number, maxExtents?: number, base?: PageRef | null): Promise<Extent[]>;
   /** Detaches the client. All its I/O must have completed. */
   close(): Promise<void>;
 }

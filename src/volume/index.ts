@@ -1,3 +1,4 @@
+export { type AccessMode, type CatalogEntry, VolumeCatalog } from './catalog.ts';
 export type { CheckResult } from './check.ts';
 export type { HandOverState, RegistryPort, VolumeContext } from './context.ts';
 export {

@@ -3,7 +3,7 @@
  * I/O in between. Events (a new registry record, a client, an ended session) only flag a change. One step at a time
  * then reconciles this process with the record, so that no two transitions interleave.
  */
-import { ArchipelagoError, assert, type Epoch, type Log, pause, SerialQueue } from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, type PageRef, pause, SerialQueue } from '../base/index.ts';
 import type { ObjectName, VolumeStore } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
@@ -544,13 +544,18 @@ export class Volume {
   }
 
   /** Requests the extents from the volume's owner, and retries if the volume moves meanwhile. */
-  async extents(offsetBytes: number, lengthBytes: number, maxExtents: number): Promise<Extent[]> {
+  async extents(
+    offsetBytes: number,
+    lengthBytes: number,
+    maxExtents: number,
+    base?: PageRef | null,
+  ): Promise<Extent[]> {
     const deadlineMs = this.context.clock.nowMs() + this.context.ioTimeoutMs;
     for (;;) {
       const { target } = this.admission;
       if (target !== null) {
         try {
-          return await target.extents(offsetBytes, lengthBytes, maxExtents);
+          return await target.extents(offsetBytes, lengthBytes, maxExtents, base);
         } catch (error) {
           const { code } = ArchipelagoError.from(error, 'finding extents');
           if (code !== 'stale-epoch' && code !== 'unavailable' && code !== 'timeout') throw error;

@@ -4,6 +4,7 @@ import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
 import { isHidden, type NodeRecord, refuseDoubtful, type VolumeRecord } from '../registry/index.ts';
+import { VolumeCatalog } from './catalog.ts';
 import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './check.ts';
 import { ClientFlushes } from './client-flushes.ts';
 import type { VolumeContext } from './context.ts';
@@ -69,6 +70,7 @@ export class Volumes implements DeviceDirectory {
   private readonly gcCheckpoints: GcCheckpoints;
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly idsByName = new Map<string, VolumeId>();
+  readonly catalog = new VolumeCatalog(this.records, this.idsByName);
   private readonly open = new Map<VolumeId, Volume>();
   private readonly snapshots = new Map<VolumeId, OpenSnapshot>();
 
@@ -87,6 +89,7 @@ export class Volumes implements DeviceDirectory {
     const before = this.records.get(record.id);
     if (before && before.name !== record.name && this.idsByName.get(before.name) === record.id)
       this.idsByName.delete(before.name);
+    this.catalog.changed(before, record);
     this.records.set(record.id, record);
     this.idsByName.set(record.name, record.id);
     const volume = this.open.get(record.id);
@@ -114,6 +117,7 @@ export class Volumes implements DeviceDirectory {
   remove(id: VolumeId): void {
     const record = this.records.get(id);
     if (!record) return;
+    this.catalog.changed(record, undefined);
     this.records.delete(id);
     if (this.idsByName.get(record.name) === id) this.idsByName.delete(record.name);
     this.open.get(id)?.remove();
@@ -517,8 +521,8 @@ class VolumeDevice implements Device {
     else this.volume.admission.submit(io);
   }
 
-  extents(offsetBytes: number, lengthBytes: number, maxExtents = MAX_EXTENTS): Promise<Extent[]> {
-    return this.volume.extents(offsetBytes, lengthBytes, maxExtents);
+  extents(offset: number, length: number, maxExtents = MAX_EXTENTS, base?: PageRef | null): Promise<Extent[]> {
+    return this.volume.extents(offset, length, maxExtents, base);
   }
 
   async close(): Promise<void> {
@@ -572,8 +576,8 @@ class SnapshotDevice implements Device {
     else if (withinBounds(io, this.sizeBytes)) this.opened.served.submit(io);
   }
 
-  extents(offsetBytes: number, lengthBytes: number, maxExtents = MAX_EXTENTS): Promise<Extent[]> {
-    return this.opened.served.extents(offsetBytes, lengthBytes, maxExtents);
+  extents(offset: number, length: number, maxExtents = MAX_EXTENTS, base?: PageRef | null): Promise<Extent[]> {
+    return this.opened.served.extents(offset, length, maxExtents, base);
   }
 
   async close(): Promise<void> {

@@ -5,7 +5,14 @@
  * newer one, so a first attempt can never overwrite its retry. A change keeps its sequence number (`sequences.ts`), so
  * a completed change is acknowledged instead of executed again.
  */
-import { ArchipelagoError, assert, type Epoch, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Epoch,
+  type LivenessEpoch,
+  type PageRef,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
@@ -14,7 +21,9 @@ import type { SentSequences } from './sequences.ts';
 import {
   ATTACH,
   attachCodec,
+  CHANGED_EXTENTS,
   CLIENTS,
+  changedExtentsCodec,
   DETACH,
   DONE,
   decodeExtents,
@@ -154,11 +163,12 @@ export class RemoteVolume {
    * Requests the allocated extents from the owner. Rejects with `stale-epoch` or `unavailable` if the request must be
    * retried elsewhere.
    */
-  async extents(offset: number, length: number, maxExtents: number): Promise<Extent[]> {
-    const message = extentsCodec.encode({ session: this.options.session, offset, length, maxExtents });
+  async extents(offset: number, length: number, maxExtents: number, base?: PageRef | null): Promise<Extent[]> {
+    const range = { session: this.options.session, offset, length, maxExtents };
+    const message = base ? changedExtentsCodec.encode({ ...range, ...base }) : extentsCodec.encode(range);
     const options = { timeoutMs: EXTENTS_TIMEOUT_MS, replyBytes: maxExtents * EXTENT_BYTES };
     while (this.link.connected && !this.link.canRequest(0, options.replyBytes)) await this.linkChange();
-    const reply = await this.link.call(EXTENTS, message, null, options);
+    const reply = await this.link.call(base ? CHANGED_EXTENTS : EXTENTS, message, null, options);
     if (reply.status === DONE) return decodeExtents(reply.payload);
     if (reply.status === MOVED)
       throw new ArchipelagoError('stale-epoch', `node ${this.node} does not serve the volume now`);

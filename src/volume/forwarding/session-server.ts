@@ -10,6 +10,7 @@ import {
   type Epoch,
   type LivenessEpoch,
   type Log,
+  type PageRef,
   type VolumeId,
 } from '../../base/index.ts';
 import type { Handler, Link, Responder } from '../../net/index.ts';
@@ -23,7 +24,9 @@ import {
   ATTACH,
   type AttachMessage,
   attachCodec,
+  CHANGED_EXTENTS,
   CLIENTS,
+  changedExtentsCodec,
   DETACH,
   DONE,
   decodeCompleted,
@@ -202,6 +205,12 @@ export class SessionServer implements Handler {
         responder.reply(grant ? DONE : MOVED, grant ? grantCodec.encode(grant) : EMPTY);
         return;
       }
+      case CHANGED_EXTENTS: {
+        const message = changedExtentsCodec.decode(metadata);
+        const { generation, sequence, checksum, blocks } = message;
+        this.extents(link, message, responder, { generation, sequence, checksum, blocks });
+        return;
+      }
       case PREPARE:
         this.prepare(prepareCodec.decode(metadata) as AttemptMessage, payload).then(
           (status) => responder.reply(status, EMPTY),
@@ -317,13 +326,14 @@ export class SessionServer implements Handler {
     link: Link,
     { session: number, offset, length, maxExtents }: ExtentsMessage,
     responder: Responder,
+    base?: PageRef,
   ): void {
     const found = this.servedSession(link, number);
     if (!found || offset >= found.served.sizeBytes) {
       responder.reply(MOVED, EMPTY);
       return;
     }
-    found.served.extents(offset, length, Math.min(maxExtents, MAX_EXTENTS)).then(
+    found.served.extents(offset, length, Math.min(maxExtents, MAX_EXTENTS), base).then(
       (extents) => responder.reply(DONE, EMPTY, encodeExtents(extents)),
       (cause: unknown) => {
         const { code, message, hint } = ArchipelagoError.from(cause, 'finding extents');

@@ -7,7 +7,15 @@
  * (`sequences.ts`).
  */
 import protobuf from 'protobufjs/light.js';
-import { assert, assertCounter, type Generation, readCounter, viewOf, writeCounter } from '../../base/index.ts';
+import {
+  assert,
+  assertCounter,
+  type Generation,
+  type PageRef,
+  readCounter,
+  viewOf,
+  writeCounter,
+} from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
 import type { Grant, Tokens } from '../limits/token-bucket.ts';
@@ -27,6 +35,11 @@ export const HAND_OVER = 4;
 export const CLIENTS = 5;
 /** Requests the allocated extents of a range; an `ExtentsMessage`. The response payload is `encodeExtents`. */
 export const EXTENTS = 6;
+/**
+ * Like `EXTENTS`, with the root of a base map. Versions up to 0.3.0 refuse this type, whereas they would ignore a new
+ * field of `EXTENTS` and report trimmed blocks as unchanged.
+ */
+export const CHANGED_EXTENTS = 16;
 /**
  * State that the next owner can receive ahead of a handover; a `PrepareMessage`, with the same payload as a handover.
  */
@@ -162,11 +175,14 @@ export const ioCodec = codec<IoMessage>('Io', {
   sequence: 'uint64',
   behind: 'uint32',
 });
-export const extentsCodec = codec<ExtentsMessage>('Extents', {
-  session: 'uint64',
-  offset: 'uint64',
-  length: 'uint64',
-  maxExtents: 'uint32',
+const RANGE = { session: 'uint64', offset: 'uint64', length: 'uint64', maxExtents: 'uint32' } as const;
+export const extentsCodec = codec<ExtentsMessage>('Extents', RANGE);
+export const changedExtentsCodec = codec<ExtentsMessage & PageRef>('ChangedExtents', {
+  ...RANGE,
+  generation: 'uint64',
+  sequence: 'uint64',
+  checksum: 'uint32',
+  blocks: 'uint64',
 });
 export const firstWriteCodec = codec<FirstWriteMessage>('FirstWrite', {
   session: 'uint64',

@@ -2,12 +2,14 @@
  * Finds the allocated extents of a volume from its map alone: a block with an entry is data, even if parts of it read
  * as zeros, and a block without one is a hole. No block object is read or fenced.
  */
-import { ArchipelagoError } from '../../base/index.ts';
-import { END, type PagedTree } from '../../mapper/index.ts';
+import { ArchipelagoError, type PageRef } from '../../base/index.ts';
+import { END, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { type Extent, VolumeIo } from '../device.ts';
+import { compareAt } from './changed-ranges.ts';
 
 /** Maximum entries that one call visits, so that it does not delay other I/O. The caller requests the rest. */
 const MAX_ENTRIES = 4096;
+const MAX_COMPARISONS = 1024;
 
 export interface ScannedVolume {
   readonly pages: PagedTree;
@@ -62,10 +64,15 @@ export async function findExtents(
   offsetBytes: number,
   lengthBytes: number,
   maxExtents: number,
+  base: PageRef | null = null,
 ): Promise<Extent[]> {
+  const end = Math.min(offsetBytes + lengthBytes, volume.sizeBytes);
+  const basePages = base && volume.pages.openOther(base);
   try {
-    return await scan(volume, offsetBytes, Math.min(offsetBytes + lengthBytes, volume.sizeBytes), maxExtents);
+    if (basePages === null) return await scan(volume, offsetBytes, end, maxExtents);
+    return await scanChanges(volume, basePages, offsetBytes, end, maxExtents);
   } finally {
+    basePages?.close();
     // This validates an error too: the successor of a paused owner may have superseded pages, and GC removed them.
     await confirmOwnership(volume);
   }
@@ -82,6 +89,25 @@ async function scan(volume: ScannedVolume, start: number, end: number, maxExtent
     if (!found.add(to - at, allocated)) break;
     if (allocated) entries++;
     at = to;
+  }
+  return found.list;
+}
+
+async function scanChanges(
+  { blockSizeBytes, pages }: ScannedVolume,
+  base: PagedTree,
+  start: number,
+  end: number,
+  maxExtents: number,
+): Promise<Extent[]> {
+  const found = new Extents(maxExtents);
+  for (let at = start, comparisons = 0; at < end && comparisons < MAX_COMPARISONS; comparisons++) {
+    for (const run of await compareAt(pages, base, Math.floor(at / blockSizeBytes))) {
+      const to = Math.min(end, run.end * (blockSizeBytes / SUB_BLOCKS));
+      if (to <= at) continue;
+      if (!found.add(to - at, run.isChanged)) return found.list;
+      at = to;
+    }
   }
   return found.list;
 }

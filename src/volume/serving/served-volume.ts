@@ -5,7 +5,7 @@
  * The fast path, a read or overwrite within one block whose object is open, needs no promise, closure or allocation.
  * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
-import { ArchipelagoError, assert, type Epoch, isZero } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, isZero, type PageRef } from '../../base/index.ts';
 import { type BlockObject, type BlockStore, storeCall } from '../../blocker/index.ts';
 import { type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
@@ -442,8 +442,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   /**
    * Like `Device.extents`. Rejects with `stale-epoch` while I/O is not admitted, or if the ownership ends meanwhile.
    */
-  extents(offsetBytes: number, lengthBytes: number, maxExtents: number): Promise<Extent[]> {
-    return findExtents(this, offsetBytes, lengthBytes, maxExtents);
+  extents(offsetBytes: number, lengthBytes: number, maxExtents: number, base?: PageRef | null): Promise<Extent[]> {
+    return findExtents(this, offsetBytes, lengthBytes, maxExtents, base);
   }
 
   /** Completes a request that needs no block, once the ownership is confirmed. Call only while `admits` is true. */
