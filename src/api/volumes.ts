@@ -324,7 +324,10 @@ export const volumeOperations = {
     response: (z) =>
       z.object({
         uri: z.string().describe("names a Unix socket on the node's host"),
-        tcpUri: z.string().exactOptional().describe('only if the node serves NBD over TCP; since 0.4.0'),
+        tcpUri: z
+          .string()
+          .exactOptional()
+          .describe('only if the node serves NBD over TCP, with TLS as nbds; since 0.4.0'),
         reconnectSeconds: z.number().describe('a reconnect timeout that outlasts every self-healing failure'),
         id: z.string(),
         labels: z.record(z.string(), z.string()),

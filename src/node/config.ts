@@ -5,6 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem, zoneProblem } from '../base/index.ts';
+import type { MutualTlsFiles } from '../gateway/sockets/certificates.ts';
 import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
 
@@ -69,10 +70,14 @@ const nbdSchema = z.strictObject({
   group: group.describe("The group of that socket. Its members can access all volumes. Defaults to the node's group"),
   mode: mode.describe('The mode of that socket. Connecting requires write permission'),
   listen: hostAndPort.optional().describe('HOST:PORT for NBD over TCP. Disabled when absent'),
+  cert: path.optional().describe('The TLS certificate chain for TCP, in PEM. With it, every TCP client must use TLS'),
+  key: path.optional().describe('The private key of `cert`, in PEM'),
+  clientCa: path.optional().describe('The authorities that issue client certificates, in PEM. Required with `cert`'),
+  crl: path.optional().describe('The certificate revocation lists of all those authorities, in PEM'),
   insecure: z
     .boolean()
     .default(false)
-    .describe('Allow NBD over TCP without TLS. Required with `listen`, because NBD has no TLS support yet'),
+    .describe('Allow NBD over TCP without TLS. Every client that reaches the port can then change all volumes'),
 });
 
 const httpSchema = z.strictObject({
@@ -300,7 +305,7 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
   identityFile: string;
   raftDirectory: string;
   lease: { durationMs: number; renewMs: number; driftMs: number };
-  nbd: { socket: string; access: SocketAccess; listen: HostPort | null; insecure: boolean };
+  nbd: { socket: string; access: SocketAccess; listen: HostPort | null; insecure: boolean; tls: MutualTlsFiles | null };
   http: {
     socket: string;
     access: SocketAccess;
@@ -357,7 +362,7 @@ export function parseConfig(text: string, file: string): NodeConfig {
   const result = nodeFileSchema.safeParse(table);
   if (!result.success)
     throw invalid(result.error.issues.map((issue) => describeIssue(issue, nodeFileSchema, table)).join('; '));
-  const problem = relationProblem(result.data);
+  const problem = relationProblem(result.data) ?? nbdProblem(result.data.nbd);
   if (problem !== null) throw invalid(problem);
   return resolveConfig(result.data, resolve(file));
 }
@@ -384,6 +389,7 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       access: accessOf(given.nbd),
       listen: hostPort(given.nbd.listen),
       insecure: given.nbd.insecure,
+      tls: nbdTlsFiles(given.nbd, absolute),
     },
     http: {
       socket: absolute(given.http.socket),
@@ -405,6 +411,23 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
     bootstrap: given.bootstrap ?? null,
     join: given.join ?? null,
   };
+}
+
+function nbdTlsFiles(
+  { listen, cert, key, clientCa, crl }: NodeFile['nbd'],
+  absolute: (path: string) => string,
+): MutualTlsFiles | null {
+  if (!listen || !cert || !key || !clientCa) return null;
+  const files = { certFile: absolute(cert), keyFile: absolute(key), clientCaFile: absolute(clientCa) };
+  return crl === undefined ? files : { ...files, crlFile: absolute(crl) };
+}
+
+function nbdProblem({ listen, cert, key, clientCa, crl, insecure }: NodeFile['nbd']): string | null {
+  const tlsKeys = "'nbd.cert', 'nbd.key' and 'nbd.clientCa'";
+  if (!cert && !key && !clientCa && !crl)
+    return listen && !insecure ? `'nbd.listen' needs ${tlsKeys}, or 'nbd.insecure = true'` : null;
+  if (!cert || !key || !clientCa) return `NBD over TLS needs all of ${tlsKeys}`;
+  return insecure ? "'nbd.cert' makes TLS mandatory: remove either it or 'nbd.insecure'" : null;
 }
 
 function accessOf(given: NodeFile['nbd'] | NodeFile['http']): SocketAccess {
@@ -458,8 +481,6 @@ function relationProblem({
   if (driftMs >= durationMs) return "'lease.driftMs' must be less than 'lease.durationMs'";
   if (driftMs < durationMs * MIN_DRIFT_PART)
     return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
-  if (nbd.listen !== undefined && !nbd.insecure)
-    return "'nbd.listen' needs 'nbd.insecure = true', because NBD has no TLS support yet";
   if ((http.cert === undefined) !== (http.key === undefined))
     return "'http.cert' and 'http.key' belong together: set both or neither";
   if ((objects.cert === undefined) !== (objects.key === undefined))

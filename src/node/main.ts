@@ -48,14 +48,16 @@ const handlers: CliHandlers = {
   },
   async start(configFile, options) {
     stopOnlyAtTerminalHangup();
-    const [{ checkTokenFile }, { openLog }, { runControlProcess }] = await Promise.all([
+    const [{ checkTokenFile }, { openLog }, { runControlProcess }, { checkMutualTls }] = await Promise.all([
       import('./http-access.ts'),
       import('./log.ts'),
       import('./control/main.ts'),
+      import('../gateway/sockets/certificates.ts'),
     ]);
     try {
       const config = await loadAsNodeUser(configFile);
       checkTokenFile(config.http, openLog(config, 'control'));
+      if (config.nbd.tls !== null) checkMutualTls('nbd', config.nbd.tls);
       await runControlProcess(config, options);
     } catch (error) {
       hasFailedToStart = true;

@@ -117,6 +117,8 @@ export interface NodeStatus {
   readonly nbdSocket: string;
   /** HOST:PORT of NBD over TCP. Absent without it, and from nodes of version 0.3. */
   readonly nbdAddress?: string;
+  /** Set if that address requires TLS. */
+  readonly nbdTls?: true;
   readonly store: ClusterView['store'];
   /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
   readonly clients?: NodeView['clients'];

@@ -41,6 +41,7 @@ describe('node.toml', () => {
         access: { group: null, mode: 0o660 },
         listen: null,
         insecure: false,
+        tls: null,
       },
       http: {
         socket: '/etc/archipelago/n1/admin.sock',
@@ -218,6 +219,12 @@ describe('node.toml', () => {
       'a drift below what clocks differ by',
       `${TOP}${STORE}[lease]\ndurationMs = 60000\ndriftMs = 1000`,
       "'lease.driftMs' must be at least a 50th",
+    ],
+    ['NBD over TLS without an authority', `${TOP}${STORE}[nbd]\ncert = "c"\nkey = "k"`, "'nbd.clientCa'"],
+    [
+      'NBD with and without TLS',
+      `${TOP}${STORE}[nbd]\ncert = "c"\nkey = "k"\nclientCa = "a"\ninsecure = true`,
+      'makes TLS mandatory',
     ],
     ['NBD on TCP without TLS', `${TOP}${STORE}[nbd]\nlisten = "0.0.0.0:10809"`, "'nbd.insecure = true'"],
     ['a certificate without its key', `${TOP}${STORE}[http]\ncert = "c"`, "'http.cert' and 'http.key' belong together"],

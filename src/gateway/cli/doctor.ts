@@ -22,6 +22,7 @@ export type CheckName =
   | 'ceph'
   | 'keyring'
   | 'sockets'
+  | 'nbd'
   | 'units'
   | 'modules'
   | 'tools';

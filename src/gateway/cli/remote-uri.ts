@@ -1,4 +1,4 @@
-/** Chooses the NBD URI that `volume uri` prints for a node that ARCHIPELAGO_URL names. */
+/** Chooses the NBD URI that `volume uri` prints for a client on another host. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Output } from '../../api/admin.ts';
@@ -30,6 +30,13 @@ export async function remoteUri(client: AdminClient, view: Output<'volumeUri'>, 
     'warn',
   );
   return uri;
+}
+
+export function requireTcpUri({ tcpUri }: Output<'volumeUri'>): string {
+  if (tcpUri !== undefined) return tcpUri;
+  throw new ArchipelagoError('conflict', 'the node reports no TCP address for NBD', {
+    hint: "choose another node with --node, or set 'nbd.listen' in its node.toml",
+  });
 }
 
 const hostOf = (uri: string) => new URL(uri).hostname.replace(/^\[|\]$/g, '');

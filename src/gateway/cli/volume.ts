@@ -12,7 +12,7 @@ import { ATTACH_FORMATS, type AttachFormat, attachText } from '../nbd/attaching.
 import { withJobProgress } from './jobs.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
-import { remoteUri } from './remote-uri.ts';
+import { remoteUri, requireTcpUri } from './remote-uri.ts';
 import {
   checkReport,
   cloneLine,
@@ -324,16 +324,18 @@ function addModifyCommands(volume: Command, session: CliSession): void {
 }
 
 function addServeCommands(volume: Command, session: CliSession): void {
-  addLeaf<{ node?: string; format: AttachFormat }>(volume, session, {
+  addLeaf<{ node?: string; format: AttachFormat; tcp?: true }>(volume, session, {
     usage: 'uri <volume>',
     summary: "Print a volume's NBD URI, or its QEMU, libvirt or Ganeti configuration",
     details:
       'Every node serves every volume; without --node, the URI points to the node that handles this command. ' +
       'With a plain URI QEMU does not reconnect, so the guest gets I/O errors when the node restarts. The other ' +
       "formats enable reconnection: `qemu` is for -blockdev, `libvirt` for a domain's XML, and `ganeti` " +
-      "for Ganeti's KVM parameters. With ARCHIPELAGO_URL, the URI names the node's TCP address if it has one.",
+      "for Ganeti's KVM parameters. With ARCHIPELAGO_URL, the URI names the node's TCP address if it has one. " +
+      'With TLS, the QEMU configuration refers to a tls-creds-x509 object with the id tls0.',
     options: [
       new Option('--node <name>', 'node that the URI points to'),
+      new Option('--tcp', "use the node's TCP address (nbd.listen), for a client on another host"),
       new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
     ],
     nodeIsParameter: true,
@@ -342,7 +344,7 @@ function addServeCommands(volume: Command, session: CliSession): void {
       const input = { name: checkedName(args[0]!), query: { node: options.node } };
       const node = await client();
       const view = await node.request('volumeUri', input);
-      const plain = node.isRemote ? await remoteUri(node, view, clock) : view.uri;
+      const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
       // Older nodes do not report `reconnectSeconds`.
       const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300);
       return { json: { uri }, text: uri };

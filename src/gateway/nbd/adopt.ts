@@ -84,30 +84,20 @@ function socketOf(handle: SocketHandle, reader: Reader, pauseOnCreate: boolean):
   return new Socket(options as object);
 }
 
-/** Feeds a reader from `data` events, for a socket without an accessible handle. */
+/** Feeds a reader from `data` events, for a TLS socket or one without an accessible handle. */
 export function listen(socket: Socket, reader: Reader): Socket {
-  let rest: Uint8Array | null = null;
-  const take = (chunk: Uint8Array): boolean => {
-    let at = 0;
-    while (at < chunk.length) {
+  socket.on('data', (chunk: Uint8Array) => {
+    // A destroyed socket still emits the data that it has buffered, but the reader may have released its targets.
+    for (let at = 0; at < chunk.length && !socket.destroyed; ) {
       const target = reader.target();
       const length = Math.min(target.length, chunk.length - at);
-      target.set(chunk.subarray(at, at + length));
+      target.set(length === chunk.length ? chunk : chunk.subarray(at, at + length));
       at += length;
-      if (!reader.received(length)) {
-        rest = at < chunk.length ? chunk.subarray(at) : null;
-        return false;
-      }
+      if (reader.received(length)) continue;
+      socket.pause();
+      if (at < chunk.length) socket.unshift(chunk.subarray(at));
+      return;
     }
-    rest = null;
-    return true;
-  };
-  socket.on('data', (chunk: Uint8Array) => {
-    if (!take(chunk)) socket.pause();
   });
-  socket.on('resume', () => {
-    if (rest !== null && !take(rest)) socket.pause();
-  });
-  socket.resume();
-  return socket;
+  return socket.resume();
 }

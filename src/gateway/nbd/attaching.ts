@@ -5,10 +5,14 @@ import { parseNbdUri } from './uri.ts';
 export const ATTACH_FORMATS = ['uri', 'qemu', 'libvirt', 'ganeti'] as const;
 export type AttachFormat = (typeof ATTACH_FORMATS)[number];
 
+/** The id of the `tls-creds-x509` object that the QEMU command line must define. */
+const QEMU_CREDENTIALS = 'tls0';
+
 /** Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. */
 export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number): string {
   if (format === 'uri') return uri;
-  const target = parseNbdUri(uri);
+  const usesTls = uri.startsWith('nbds://');
+  const target = parseNbdUri(uri.replace(/^nbds:/, 'nbd:'));
   const isLocal = 'socket' in target;
   if (format === 'libvirt') {
     const host = isLocal
@@ -17,7 +21,7 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
     return [
       "<disk type='network' device='disk'>",
       "  <driver name='qemu' type='raw'/>",
-      `  <source protocol='nbd' name='${xml(target.exportName)}'>`,
+      `  <source protocol='nbd' name='${xml(target.exportName)}'${usesTls ? " tls='yes'" : ''}>`,
       `    <host ${host}/>`,
       `    <reconnect delay='${reconnectSeconds}'/>`,
       '  </source>',
@@ -28,7 +32,13 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
   const server = isLocal
     ? { type: 'unix', path: target.socket }
     : { type: 'inet', host: target.host, port: String(target.port) };
-  const node = { driver: 'nbd', server, export: target.exportName, 'reconnect-delay': reconnectSeconds };
+  const node = {
+    driver: 'nbd',
+    server,
+    export: target.exportName,
+    'reconnect-delay': reconnectSeconds,
+    ...(usesTls && { 'tls-creds': QEMU_CREDENTIALS }),
+  };
   // QEMU requires unique node names of at most 31 plain characters.
   if (format === 'qemu') {
     const name = `volume-${crc32(Buffer.from(target.exportName)).toString(16).padStart(8, '0')}`;

@@ -10,12 +10,14 @@ import {
   type VolumeId,
   volumeIdIn,
 } from '../../base/index.ts';
-import type { Attachment, Device, DeviceDirectory } from '../../volume/index.ts';
+import type { Attachment, Device } from '../../volume/index.ts';
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
 import type { BufferPool } from './buffers.ts';
+import type { ClientExports } from './client-exports.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
 import { isHostDevice, NoSpaceRetries, openingIn, volumeOf } from './host-devices.ts';
 import { Intake } from './intake.ts';
+import { BlockStatus } from './meta-contexts.ts';
 import { ReplyQueue } from './replies.ts';
 import { type SharedMemory, Transmission, type TransmissionLimits } from './transmission.ts';
 
@@ -46,6 +48,8 @@ export interface MovingClient {
   readonly attachment: Attachment;
   readonly structuredReplies: boolean;
   readonly baseAllocation: boolean;
+  /** See `ContextSelection`. Older versions omit it. */
+  readonly bitmapBases?: readonly VolumeId[];
   /** The received bytes that have no reply yet, in base64: whole requests, possibly followed by a partial one. */
   readonly unanswered: string;
   /** The number of bytes still to arrive that belong to a refused payload. */
@@ -59,7 +63,7 @@ export type TakeClient = (client: MovingClient, handle: SocketHandle) => void;
 
 export interface ConnectionOptions {
   readonly address: string;
-  readonly directory: DeviceDirectory;
+  readonly exports: ClientExports;
   readonly log: Log;
   readonly pool: BufferPool;
   readonly limits: TransmissionLimits;
@@ -140,14 +144,15 @@ export class Connection implements LateReader, NbdClient {
     return attaching === volume.name || volumeIdIn(attaching) === volume.id;
   }
 
-  open(socket: Socket): void {
+  /** A TLS client has already sent its `clientFlags`. */
+  open(socket: Socket, clientFlags: number | null = null): void {
     this.use(socket);
-    const { directory, turns } = this.options;
+    const { exports, turns } = this.options;
     const send = (bytes: Uint8Array): void => {
       if (!socket.destroyed && !socket.write(bytes)) handshake.backpressured = true;
     };
     const handshake = new Handshake({
-      directory,
+      exports,
       intake: this.intake,
       log: this.log,
       turns,
@@ -161,7 +166,7 @@ export class Connection implements LateReader, NbdClient {
       if (this.handshake !== null && !this.gone) this.resume();
     });
     this.armHandshakeTimer();
-    this.handshake.greet();
+    this.handshake.start(clientFlags);
   }
 
   /** Resumes a client of another process. That process must be dead, or have no request of the client in flight. */
@@ -169,7 +174,7 @@ export class Connection implements LateReader, NbdClient {
     this.earlier = Buffer.from(client.unanswered, 'base64');
     this.intake.skipBytes = client.skipBytes;
     this.use(adoptHandle(handle, this));
-    this.begin({ ...client, device });
+    this.begin({ bitmapBases: [], ...client, device });
     this.sizeBytes = client.sizeBytes ?? device.sizeBytes;
     this.checkSize();
     this.resume();
@@ -222,6 +227,13 @@ export class Connection implements LateReader, NbdClient {
     this.closeWhenIdle();
   }
 
+  /** Disconnects a TLS client whose grant was revoked, or reduced to reading. */
+  checkAccess(): void {
+    if (this.transmission === null || this.gone || this.options.exports.mayKeep(this.transmission.device)) return;
+    this.log.info({}, 'an NBD client has lost its access');
+    this.disconnect();
+  }
+
   /** Disconnects a host device whose size has changed. It reconnects immediately and gets the new size. */
   checkSize(): void {
     if (
@@ -239,10 +251,11 @@ export class Connection implements LateReader, NbdClient {
 
   /**
    * Starts no more requests, and hands the client over once all replies are sent. A client in the handshake completes
-   * that first.
+   * that first. The keys of a TLS session cannot leave this process, so a TLS client must reconnect instead.
    */
   leave(next: TakeClient): void {
-    this.next = next;
+    if (this.options.exports.client === null) this.next = next;
+    else this.stop();
     this.closeWhenIdle();
   }
 
@@ -314,7 +327,7 @@ export class Connection implements LateReader, NbdClient {
     const transmission = new Transmission({
       device: result.device,
       structuredReplies: result.structuredReplies,
-      baseAllocation: result.baseAllocation,
+      blockStatus: new BlockStatus(result.device, this.options.exports, result),
       limits: this.options.limits,
       shared: this.options.shared,
       intake: this.intake,
@@ -418,13 +431,13 @@ export class Connection implements LateReader, NbdClient {
     const handle = takeHandle(socket);
     if (handle === null) return false;
     handle.readStop();
-    const { device, structuredReplies, baseAllocation } = transmission;
+    const { device, structuredReplies, blockStatus } = transmission;
     const client: MovingClient = {
       address: this.address,
       exportName: this.exportName,
       attachment: device.attachment,
       structuredReplies,
-      baseAllocation,
+      ...blockStatus.selection,
       unanswered: Buffer.from(concatBytes([transmission.unanswered(), this.earlier])).toString('base64'),
       skipBytes: this.intake.skipBytes,
       sizeBytes: this.sizeBytes,

@@ -4,31 +4,45 @@
 
 import { isUtf8 } from 'node:buffer';
 import { ArchipelagoError, concatBytes, type Log, type Turns } from '../../base/index.ts';
-import type { Device, DeviceDescription, DeviceDirectory } from '../../volume/index.ts';
+import type { Device, DeviceDescription } from '../../volume/index.ts';
+import type { ClientExports } from './client-exports.ts';
 import { clientMessage } from './client-message.ts';
-import { isHostDevice, openingIn, volumeOf } from './host-devices.ts';
 import type { Intake } from './intake.ts';
+import { LogLimit } from './log-limit.ts';
+import {
+  type ContextRequest,
+  type ContextSelection,
+  listContexts,
+  type MetaContext,
+  NO_CONTEXTS,
+  selectContexts,
+} from './meta-contexts.ts';
+import {
+  encodeGreeting,
+  encodeList,
+  encodeReply,
+  HANDSHAKE_FLAGS,
+  MAX_OPTION_BYTES,
+  parseContextRequest,
+  parseInfoRequest,
+} from './options.ts';
 import * as nbd from './protocol.ts';
 
-/** A longer option is refused unread. No client needs one, because names are limited to 4096 bytes. */
-const MAX_OPTION_BYTES = 32 * 1024;
 /** A longer option closes the connection. */
 const MAX_SKIPPED_OPTION_BYTES = 1024 * 1024;
 const MIN_BLOCK_BYTES = 1;
 const PREFERRED_BLOCK_BYTES = 4096;
-const BASE_ALLOCATION_ID = 1;
 const EXPORT_NAME_PADDING_BYTES = 124;
 
 /** The negotiated export and features. */
-export interface HandshakeResult {
+export interface HandshakeResult extends ContextSelection {
   readonly device: Device;
   readonly exportName: string;
   readonly structuredReplies: boolean;
-  readonly baseAllocation: boolean;
 }
 
 export interface HandshakeOptions {
-  readonly directory: DeviceDirectory;
+  readonly exports: ClientExports;
   readonly intake: Intake;
   readonly log: Log;
   /**
@@ -52,20 +66,21 @@ export class Handshake {
   busy = false;
   /** True while the client is not reading its replies. No other option is parsed meanwhile. */
   backpressured = false;
-  private readonly directory: DeviceDirectory;
+  private readonly exports: ClientExports;
   private readonly intake: Intake;
   private readonly log: Log;
   private readonly turns: Turns;
   private readonly send: (bytes: Uint8Array) => void;
   private readonly proceed: () => void;
+  private readonly logLimit = new LogLimit(null);
   private greeted = false;
   private padded = true;
   private structuredReplies = false;
-  /** The export for which `base:allocation` was negotiated. */
-  private allocationFor: string | null = null;
+  /** The metadata contexts, and the export for which they were selected. */
+  private contexts: { exportName: string; selection: ContextSelection } | null = null;
 
   constructor(options: HandshakeOptions) {
-    this.directory = options.directory;
+    this.exports = options.exports;
     this.intake = options.intake;
     this.log = options.log;
     this.turns = options.turns;
@@ -73,15 +88,10 @@ export class Handshake {
     this.proceed = options.proceed;
   }
 
-  /** Sends the server's greeting. */
-  greet(): void {
-    const greeting = new DataView(new ArrayBuffer(18));
-    greeting.setUint32(0, nbd.NBD_MAGIC_HIGH);
-    greeting.setUint32(4, nbd.NBD_MAGIC_LOW);
-    greeting.setUint32(8, nbd.OPTION_MAGIC_HIGH);
-    greeting.setUint32(12, nbd.OPTION_MAGIC_LOW);
-    greeting.setUint16(16, nbd.FLAG_FIXED_NEWSTYLE | nbd.FLAG_NO_ZEROES);
-    this.send(new Uint8Array(greeting.buffer));
+  /** Sends the greeting, unless the client has already responded to it with `clientFlags`, before it started TLS. */
+  start(clientFlags: number | null): void {
+    if (clientFlags === null) this.send(encodeGreeting());
+    else this.takeClientFlags(clientFlags);
   }
 
   /** Handles the received options. */
@@ -124,7 +134,7 @@ export class Handshake {
 
   private takeClientFlags(flags: number): boolean {
     this.greeted = true;
-    if ((flags & ~(nbd.FLAG_FIXED_NEWSTYLE | nbd.FLAG_NO_ZEROES)) !== 0) {
+    if ((flags & ~HANDSHAKE_FLAGS) !== 0) {
       return this.abort('the client sent no NBD handshake, or unknown flags', { flags });
     }
     this.padded = (flags & nbd.FLAG_NO_ZEROES) === 0;
@@ -152,7 +162,11 @@ export class Handshake {
         this.ended = true;
         return;
       case nbd.OPT_LIST:
-        this.list(data);
+        await this.list(data);
+        return;
+      case nbd.OPT_STARTTLS:
+        if (this.exports.client === null) this.reply(option, nbd.REP_ERR_UNSUP, 'TLS is not configured on this socket');
+        else this.reply(option, nbd.REP_ERR_INVALID, 'TLS is already in use');
         return;
       case nbd.OPT_INFO:
       case nbd.OPT_GO:
@@ -168,7 +182,7 @@ export class Handshake {
         return;
       case nbd.OPT_LIST_META_CONTEXT:
       case nbd.OPT_SET_META_CONTEXT:
-        this.chooseContexts(option, data);
+        await this.chooseContexts(option, data);
         return;
       default:
         this.reply(option, nbd.REP_ERR_UNSUP, 'the option is not supported');
@@ -195,7 +209,7 @@ export class Handshake {
     checkExportName(name);
     this.attaching = name;
     try {
-      return await this.directory.attach(volumeOf(name), openingIn(name), isHostDevice(name));
+      return await this.exports.attach(name);
     } catch (error) {
       this.attaching = null;
       throw error;
@@ -214,11 +228,9 @@ export class Handshake {
       // NBD_OPT_INFO only describes the export: it neither acquires ownership nor waits for an owner.
       if (option === nbd.OPT_GO) device = await this.attach(request.name);
       else checkExportName(request.name);
-      description = device ?? (await this.directory.describe(volumeOf(request.name)));
+      description = device ?? (await this.exports.describe(request.name));
     } catch (error) {
-      const failure = ArchipelagoError.from(error, 'attaching');
-      this.log.info({ exportName: request.name, code: failure.code }, `refused an NBD client: ${failure.message}`);
-      this.reply(option, replyTypeOf(failure), clientMessage(failure));
+      this.refuse(option, request.name, ArchipelagoError.from(error, 'attaching'));
       return;
     }
     const info = new DataView(new ArrayBuffer(12));
@@ -240,8 +252,9 @@ export class Handshake {
   }
 
   private begin(device: Device, exportName: string): void {
-    const { structuredReplies } = this;
-    this.result = { device, exportName, structuredReplies, baseAllocation: this.allocationFor === exportName };
+    const { structuredReplies, contexts } = this;
+    const selection = contexts?.exportName === exportName ? contexts.selection : NO_CONTEXTS;
+    this.result = { device, exportName, structuredReplies, ...selection };
   }
 
   private transmissionFlags(device: DeviceDescription): number {
@@ -249,27 +262,23 @@ export class Handshake {
     if (device.readOnly) flags |= nbd.TRANSMIT_READ_ONLY;
     else flags |= nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES;
     if (this.structuredReplies) flags |= nbd.TRANSMIT_SEND_DF;
+    if (this.exports.offersHints)
+      flags |= nbd.TRANSMIT_SEND_CACHE | (device.readOnly ? 0 : nbd.TRANSMIT_SEND_FAST_ZERO);
     return flags;
   }
 
-  private list(data: Buffer): void {
+  private async list(data: Buffer): Promise<void> {
     if (data.length > 0) {
       this.reply(nbd.OPT_LIST, nbd.REP_ERR_INVALID, 'the option takes no data');
       return;
     }
-    const entries = this.directory.names().map((name) => {
-      const bytes = Buffer.from(name);
-      const entry = Buffer.alloc(4 + bytes.length);
-      entry.writeUInt32BE(bytes.length);
-      entry.set(bytes, 4);
-      return encodeReply(nbd.OPT_LIST, nbd.REP_SERVER, entry);
-    });
-    this.send(concatBytes([...entries, encodeReply(nbd.OPT_LIST, nbd.REP_ACK, '')]));
+    const entries = (await this.exports.names()).map((name): [number, string] => [Buffer.byteLength(name), name]);
+    this.send(encodeList(nbd.OPT_LIST, nbd.REP_SERVER, entries));
   }
 
-  private chooseContexts(option: number, data: Buffer): void {
+  private async chooseContexts(option: number, data: Buffer): Promise<void> {
     const setting = option === nbd.OPT_SET_META_CONTEXT;
-    if (setting) this.allocationFor = null;
+    if (setting) this.contexts = null;
     const request = parseContextRequest(data);
     if (request === null || !this.structuredReplies) {
       this.reply(
@@ -283,16 +292,25 @@ export class Handshake {
       this.reply(option, nbd.REP_ERR_UNKNOWN, 'unknown export: name the volume');
       return;
     }
-    const { queries } = request;
-    const everything = !setting && (queries.length === 0 || queries.includes('base:'));
-    if (everything || queries.includes(nbd.BASE_ALLOCATION)) {
-      const context = Buffer.alloc(4 + nbd.BASE_ALLOCATION.length);
-      context.writeUInt32BE(setting ? BASE_ALLOCATION_ID : 0);
-      context.write(nbd.BASE_ALLOCATION, 4);
-      this.reply(option, nbd.REP_META_CONTEXT, context);
-      if (setting) this.allocationFor = request.name;
+    try {
+      const contexts = await (setting ? this.select(request) : listContexts(this.exports, request));
+      const entries = contexts.map(({ id, name }): [number, string] => [id, name]);
+      this.send(encodeList(option, nbd.REP_META_CONTEXT, entries));
+    } catch (error) {
+      this.refuse(option, request.name, ArchipelagoError.from(error, 'selecting metadata contexts'));
     }
-    this.reply(option, nbd.REP_ACK, '');
+  }
+
+  private async select(request: ContextRequest): Promise<MetaContext[]> {
+    const { contexts, selection } = await selectContexts(this.exports, request);
+    this.contexts = { exportName: request.name, selection };
+    return contexts;
+  }
+
+  private refuse(option: number, exportName: string, failure: ArchipelagoError): void {
+    if (this.logLimit.admit())
+      this.log.info({ exportName, code: failure.code }, `refused an NBD client: ${failure.message}`);
+    this.reply(option, replyTypeOf(failure), clientMessage(failure));
   }
 
   private reply(option: number, type: number, payload: Uint8Array | string): void {
@@ -328,54 +346,4 @@ function checkExportName(name: string): void {
     });
   if (Buffer.byteLength(name) > nbd.MAX_STRING_BYTES)
     throw new ArchipelagoError('invalid-argument', 'the export name is too long');
-}
-
-function encodeReply(option: number, type: number, payload: Uint8Array | string): Uint8Array {
-  const data = typeof payload === 'string' ? nbd.encodeMessage(payload, nbd.MAX_STRING_BYTES) : payload;
-  const header = new DataView(new ArrayBuffer(nbd.OPTION_REPLY_HEADER_BYTES));
-  header.setUint32(0, nbd.OPTION_REPLY_MAGIC_HIGH);
-  header.setUint32(4, nbd.OPTION_REPLY_MAGIC_LOW);
-  header.setUint32(8, option);
-  header.setUint32(12, type);
-  header.setUint32(16, data.length);
-  return concatBytes([new Uint8Array(header.buffer), data]);
-}
-
-/** Parses the data of INFO and GO: name length, name, number of information requests, requests. */
-function parseInfoRequest(data: Buffer): { name: string; infos: number[] } | null {
-  if (data.length < 6) return null;
-  const nameLength = data.readUInt32BE(0);
-  if (nameLength > data.length - 6) return null;
-  // Decoding invalid UTF-8 could yield the name of another volume.
-  if (!isUtf8(data.subarray(4, 4 + nameLength))) return null;
-  const count = data.readUInt16BE(4 + nameLength);
-  if (data.length !== 6 + nameLength + 2 * count) return null;
-  const infos = Array.from({ length: count }, (_, i) => data.readUInt16BE(6 + nameLength + 2 * i));
-  return { name: data.toString('utf8', 4, 4 + nameLength), infos };
-}
-
-/**
- * Parses the data of LIST_META_CONTEXT and SET_META_CONTEXT: name, number of queries, queries. Each string has a length
- * prefix.
- */
-function parseContextRequest(data: Buffer): { name: string; queries: string[] } | null {
-  let at = 0;
-  const readString = (): string | null => {
-    if (data.length - at < 4) return null;
-    const length = data.readUInt32BE(at);
-    if (data.length - at - 4 < length) return null;
-    at += 4 + length;
-    return data.toString('utf8', at - length, at);
-  };
-  const name = readString();
-  if (name === null || data.length - at < 4) return null;
-  const count = data.readUInt32BE(at);
-  at += 4;
-  const queries: string[] = [];
-  while (queries.length < count) {
-    const query = readString();
-    if (query === null) return null;
-    queries.push(query);
-  }
-  return at === data.length ? { name, queries } : null;
 }

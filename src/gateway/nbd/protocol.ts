@@ -51,12 +51,15 @@ export const TRANSMIT_SEND_TRIM = 1 << 5;
 export const TRANSMIT_SEND_WRITE_ZEROES = 1 << 6;
 export const TRANSMIT_SEND_DF = 1 << 7;
 export const TRANSMIT_CAN_MULTI_CONN = 1 << 8;
+export const TRANSMIT_SEND_CACHE = 1 << 10;
+export const TRANSMIT_SEND_FAST_ZERO = 1 << 11;
 
 export const CMD_READ = 0;
 export const CMD_WRITE = 1;
 export const CMD_DISC = 2;
 export const CMD_FLUSH = 3;
 export const CMD_TRIM = 4;
+export const CMD_CACHE = 5;
 export const CMD_WRITE_ZEROES = 6;
 export const CMD_BLOCK_STATUS = 7;
 
@@ -64,6 +67,7 @@ export const CMD_FLAG_FUA = 1;
 export const CMD_FLAG_NO_HOLE = 2;
 export const CMD_FLAG_DF = 4;
 export const CMD_FLAG_REQ_ONE = 8;
+export const CMD_FLAG_FAST_ZERO = 16;
 
 export const REPLY_FLAG_DONE = 1;
 export const REPLY_NONE = 0;
@@ -78,6 +82,9 @@ export const REPLY_ERROR = 0x8001;
 export const STATE_HOLE = 1;
 export const STATE_ZERO = 2;
 export const BASE_ALLOCATION = 'base:allocation';
+/** The prefix of QEMU's contexts for changed ranges (its docs/interop/nbd.rst), and their one status flag. */
+export const DIRTY_BITMAP = 'qemu:dirty-bitmap:';
+export const STATE_DIRTY = 1;
 
 export const EPERM = 1;
 export const EIO = 5;

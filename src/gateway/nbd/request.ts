@@ -22,7 +22,7 @@ export class NbdRequest extends VolumeIo {
   cookieLow = 0;
   /** For a host device, the time when the request first failed with `no-space`; 0 if it has not. */
   refusedSinceMs = 0;
-  /** The referenced buffer that holds a write's data, or null. */
+  /** The referenced buffer that holds the data of a write or a prefetch, or null. */
   input: PooledBuffer | null = null;
   /** The referenced buffer from which a read's reply is sent, or null. */
   reply: PooledBuffer | null = null;

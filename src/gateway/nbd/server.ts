@@ -4,10 +4,13 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { ArchipelagoError, type Clock, type Log, Turns, tcpAddress, type VolumeId } from '../../base/index.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
+import type { MutualTlsFiles } from '../sockets/certificates.ts';
 import { bindUnixSocket } from '../sockets/unix-socket.ts';
-import { adopt, handleOf, type SocketHandle } from './adopt.ts';
+import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { BufferPool } from './buffers.ts';
+import { ClientExports, type ExportRegistry } from './client-exports.ts';
 import { Connection, type MovingClient, type NbdClient, type TakeClient } from './connection.ts';
+import { TlsGate } from './tls-gate.ts';
 import type { TransmissionLimits } from './transmission.ts';
 import { UnresponsiveClients } from './unresponsive-clients.ts';
 
@@ -18,6 +21,8 @@ const MAX_FREE_BUFFER_BYTES = 32 * MIB;
  * connections.
  */
 const BACKLOG = 65_535;
+const MAX_CONNECTIONS = 1024;
+const HANDSHAKE_TIMEOUT_MS = 30_000;
 
 /** `fd` is a listening socket that another process has bound, and keeps open when this process exits. */
 export type NbdAddress =
@@ -27,6 +32,10 @@ export type NbdAddress =
 
 export interface NbdServerOptions {
   readonly directory: DeviceDirectory;
+  /** Without it, there are no bitmaps and no grants. */
+  readonly registry?: ExportRegistry;
+  /** If set, every client must start TLS, and can access only what is granted to its certificate. TCP only. */
+  readonly tls?: MutualTlsFiles | null;
   readonly log: Log;
   /** The prefix of the addresses of Unix socket clients, which is followed by a number. */
   readonly name?: string;
@@ -55,6 +64,7 @@ export class NbdServer {
   private nextConnection = 1;
   private whenEmpty: (() => void) | null = null;
   private readonly unresponsive: UnresponsiveClients | null;
+  private readonly gate: TlsGate | null;
   /** The clients that connected before `begin`; null after it. */
   private early: Socket[] | null;
 
@@ -65,6 +75,9 @@ export class NbdServer {
     this.unresponsive = options.clock ? new UnresponsiveClients(options.clock, options.log) : null;
     this.early = options.waits === true ? [] : null;
     this.server = createServer({ pauseOnConnect: true }, (socket) => this.accept(socket));
+    const { tls: files, log, clock = null, maxConnections = MAX_CONNECTIONS } = options;
+    const timeoutMs = options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS;
+    this.gate = files ? new TlsGate(this.server, { files, maxConnections, timeoutMs, clock, log }) : null;
   }
 
   /** Starts listening. A stale socket file without a listener is replaced. */
@@ -93,6 +106,11 @@ export class NbdServer {
   /** Must be called when the size of a volume may have changed. */
   checkSizes(): void {
     for (const connection of this.connections) connection.checkSize();
+  }
+
+  /** Must be called when a grant may have ended. */
+  checkAccess(): void {
+    if (this.gate !== null) for (const connection of this.connections) connection.checkAccess();
   }
 
   /** The number of buffers that connections hold; 0 when no client is left. */
@@ -132,6 +150,7 @@ export class NbdServer {
 
   private stopAccepting(): void {
     this.server.close();
+    this.gate?.close();
     for (const socket of this.early ?? []) socket.destroy();
   }
 
@@ -182,7 +201,7 @@ export class NbdServer {
 
   private accept(accepted: Socket): void {
     const { log } = this.options;
-    const maxConnections = this.options.maxConnections ?? 1024;
+    const maxConnections = this.options.maxConnections ?? MAX_CONNECTIONS;
     if (this.connections.size + (this.early?.length ?? 0) >= maxConnections) {
       log.warn({ maxConnections }, 'refused an NBD client: too many are connected');
       accepted.destroy();
@@ -197,24 +216,33 @@ export class NbdServer {
       remoteAddress === undefined
         ? `${this.options.name ?? 'unix'}/${this.nextConnection++}`
         : tcpAddress(remoteAddress, remotePort ?? 0);
-    const connection = this.connect(address, remoteAddress === undefined ? null : handleOf(accepted));
-    connection.open(adopt(accepted, connection));
+    const tcp = remoteAddress === undefined ? null : handleOf(accepted);
+    if (this.gate === null) {
+      const connection = this.connect(address, tcp);
+      connection.open(adopt(accepted, connection));
+      return;
+    }
+    void this.gate.admit(accepted, address).then((client) => {
+      if (client === null || client.socket.destroyed) return;
+      const connection = this.connect(address, tcp, client.name);
+      connection.open(listen(client.socket, connection), client.flags);
+    });
   }
 
-  /** `tcp` is the handle of a TCP client, whose host may become unreachable. */
-  private connect(address: string, tcp: SocketHandle | null): Connection {
-    const { directory, log, clock } = this.options;
+  /** `tcp` is the handle of a TCP client, whose host may become unreachable. `certificate` is a TLS client's name. */
+  private connect(address: string, tcp: SocketHandle | null, certificate: string | null = null): Connection {
+    const { directory, registry, log, clock } = this.options;
     const connection = new Connection({
       address,
-      directory,
-      log: log.child({ client: address }),
+      exports: new ClientExports(directory, registry, certificate),
+      log: log.child({ client: address, ...(certificate !== null && { certificate }) }),
       pool: this.pool,
       limits: this.limits,
       shared: this.shared,
       turns: this.handshakes,
       defer: setImmediate,
       clock: clock ?? null,
-      handshakeTimeoutMs: this.options.handshakeTimeoutMs ?? 30_000,
+      handshakeTimeoutMs: this.options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
       ioTimeoutMs: this.options.ioTimeoutMs ?? 0,
       closed: (closed) => {
         unwatch?.();

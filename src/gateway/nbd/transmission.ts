@@ -8,16 +8,14 @@ import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '
 import { clientMessage } from './client-message.ts';
 import type { NoSpaceRetries } from './host-devices.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
+import { LogLimit } from './log-limit.ts';
+import type { BlockStatus } from './meta-contexts.ts';
 import * as nbd from './protocol.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 
-/** The number of refused or failed requests that one connection may log per `LOG_WINDOW_MS`. */
-const MAX_LOGGED_FAILURES = 10;
-const LOG_WINDOW_MS = 60_000;
 /** Replaces `maxBytes` while the device is throttled. Further requests wait in the client. */
 const MAX_THROTTLED_BYTES = 4 << 20;
-const BASE_ALLOCATION_ID = 1;
 
 /** The allowed flags, indexed by command. Every supported command accepts FUA, so 0 marks an unsupported one. */
 const ALLOWED_FLAGS: readonly number[] = [
@@ -26,8 +24,9 @@ const ALLOWED_FLAGS: readonly number[] = [
   nbd.CMD_FLAG_FUA,
   nbd.CMD_FLAG_FUA,
   nbd.CMD_FLAG_FUA,
-  0,
-  nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_NO_HOLE,
+  nbd.CMD_FLAG_FUA,
+  // Zeroing is always fast: a write of zeros becomes the same operation, after its payload was received and scanned.
+  nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_NO_HOLE | nbd.CMD_FLAG_FAST_ZERO,
   nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_REQ_ONE,
 ];
 
@@ -40,7 +39,7 @@ interface Refusal {
 const UNKNOWN_COMMAND: Refusal = { errno: nbd.EINVAL, reason: 'the command is not supported' };
 const UNSUPPORTED_FLAGS: Refusal = { errno: nbd.EINVAL, reason: 'the command does not support these flags' };
 const READ_ONLY: Refusal = { errno: nbd.EPERM, reason: 'the export is read-only' };
-const NO_CONTEXT: Refusal = { errno: nbd.EINVAL, reason: `${nbd.BASE_ALLOCATION} was not negotiated` };
+const NO_CONTEXT: Refusal = { errno: nbd.EINVAL, reason: 'no metadata context was negotiated' };
 const ZERO_LENGTH: Refusal = { errno: nbd.EINVAL, reason: 'the length is zero' };
 const TOO_LONG: Refusal = { errno: nbd.EINVAL, reason: `the length exceeds ${nbd.MAX_PAYLOAD_BYTES} bytes` };
 const PAST_END: Refusal = { errno: nbd.EINVAL, reason: 'the range extends past the end of the export' };
@@ -62,7 +61,7 @@ export interface SharedMemory {
 export interface TransmissionOptions {
   readonly device: Device;
   readonly structuredReplies: boolean;
-  readonly baseAllocation: boolean;
+  readonly blockStatus: BlockStatus;
   readonly limits: TransmissionLimits;
   readonly shared: SharedMemory;
   readonly intake: Intake;
@@ -90,7 +89,7 @@ export class Transmission {
   stopping = false;
   readonly device: Device;
   readonly structuredReplies: boolean;
-  readonly baseAllocation: boolean;
+  readonly blockStatus: BlockStatus;
   private readonly limits: TransmissionLimits;
   private readonly shared: SharedMemory;
   /** This connection's last reported contribution to `shared`. */
@@ -98,13 +97,11 @@ export class Transmission {
   private readonly intake: Intake;
   private readonly replies: ReplyQueue;
   private readonly log: Log;
-  private readonly clock: Clock | null;
+  private readonly logLimit: LogLimit;
   private readonly noSpaceRetries: NoSpaceRetries | null;
   private readonly requestCompleted: () => void;
   private bytesInFlight = 0;
   private advancing = false;
-  private failuresLogged = 0;
-  private logWindowStartMs = 0;
   private readonly free: NbdRequest[] = [];
   private readonly all: NbdRequest[] = [];
   private taken = 0;
@@ -114,13 +111,13 @@ export class Transmission {
   constructor(options: TransmissionOptions) {
     this.device = options.device;
     this.structuredReplies = options.structuredReplies;
-    this.baseAllocation = options.baseAllocation;
+    this.blockStatus = options.blockStatus;
     this.limits = options.limits;
     this.shared = options.shared;
     this.intake = options.intake;
     this.replies = options.replies;
     this.log = options.log;
-    this.clock = options.clock;
+    this.logLimit = new LogLimit(options.clock);
     this.noSpaceRetries = options.noSpaceRetries;
     this.requestCompleted = options.requestCompleted;
   }
@@ -271,21 +268,11 @@ export class Transmission {
     if (command === nbd.CMD_FLUSH || command === nbd.CMD_DISC) return null;
     const allocates = command === nbd.CMD_WRITE || command === nbd.CMD_WRITE_ZEROES;
     if ((allocates || command === nbd.CMD_TRIM) && this.device.readOnly) return READ_ONLY;
-    if (command === nbd.CMD_BLOCK_STATUS && !this.baseAllocation) return NO_CONTEXT;
+    if (command === nbd.CMD_BLOCK_STATUS && !this.blockStatus.hasContexts) return NO_CONTEXT;
     if (length === 0) return ZERO_LENGTH;
     if (length > nbd.MAX_PAYLOAD_BYTES && (command === nbd.CMD_READ || command === nbd.CMD_WRITE)) return TOO_LONG;
     if (offset + length > this.device.sizeBytes) return allocates ? WRITE_PAST_END : PAST_END;
     return null;
-  }
-
-  /** Limits the log rate, because a failing store or a faulty client would otherwise flood the log. */
-  private mayLogFailure(): boolean {
-    const nowMs = this.clock?.nowMs() ?? 0;
-    if (this.failuresLogged === 0 || nowMs - this.logWindowStartMs >= LOG_WINDOW_MS) {
-      this.logWindowStartMs = nowMs;
-      this.failuresLogged = 0;
-    }
-    return this.failuresLogged++ < MAX_LOGGED_FAILURES;
   }
 
   /** Replies with an error and discards the payload. The client gets only the errno, so the log has the reason. */
@@ -297,7 +284,7 @@ export class Transmission {
     cookieLow: number,
     { errno, reason }: Refusal,
   ): boolean {
-    if (this.mayLogFailure()) this.log.warn({ command, offset, length, errno, reason }, 'refused an NBD request');
+    if (this.logLimit.admit()) this.log.warn({ command, offset, length, errno, reason }, 'refused an NBD request');
     if (command === nbd.CMD_WRITE && length > 2 * nbd.MAX_PAYLOAD_BYTES) {
       // No client sends this deliberately, and reading gigabytes only to discard them is pointless.
       this.abort('an NBD write longer than twice the limit', { length });
@@ -341,6 +328,9 @@ export class Transmission {
         request.offset = 0;
         request.length = 0;
         break;
+      case nbd.CMD_CACHE:
+        this.preparePrefetch(request);
+        break;
       case nbd.CMD_BLOCK_STATUS:
         this.describe(request, (flags & nbd.CMD_FLAG_REQ_ONE) !== 0);
         return;
@@ -349,6 +339,17 @@ export class Transmission {
     }
     request.submitted = true;
     this.device.submit(request);
+  }
+
+  /** Serves CACHE as a read whose data is discarded, which fills every cache on the way. */
+  private preparePrefetch(request: NbdRequest): void {
+    request.kind = IO_READ;
+    request.takesHoles = true;
+    request.length = Math.min(request.length, nbd.MAX_PAYLOAD_BYTES);
+    this.replies.reserve(request.length);
+    request.input = this.replies.reservedBuffer;
+    request.data = request.input.slice(this.replies.reservedStart, request.length);
+    this.bytesInFlight += request.length;
   }
 
   /** Submits the payload from the receive buffer, without a copy. */
@@ -370,25 +371,9 @@ export class Transmission {
 
   /** Serves BLOCK_STATUS, which is rare enough to afford a promise. */
   private describe(request: NbdRequest, one: boolean): void {
-    this.device.extents(request.offset, request.length, one ? 1 : MAX_EXTENTS).then(
-      (shown) => {
-        assert(
-          shown.length > 0 && shown.length <= (one ? 1 : MAX_EXTENTS),
-          'a device returns at least one extent and no more than requested',
-        );
-        const length = 4 + 8 * shown.length;
-        this.replies.reserve(nbd.CHUNK_HEADER_BYTES + length);
-        const { reservedBuffer: buffer, reservedStart: at } = this.replies;
-        this.writeChunkHeader(buffer.view, at, nbd.REPLY_BLOCK_STATUS, request.cookieHigh, request.cookieLow, length);
-        buffer.view.setUint32(at + nbd.CHUNK_HEADER_BYTES, BASE_ALLOCATION_ID);
-        shown.forEach((extent, i) => {
-          buffer.view.setUint32(at + nbd.CHUNK_HEADER_BYTES + 4 + 8 * i, extent.lengthBytes);
-          buffer.view.setUint32(
-            at + nbd.CHUNK_HEADER_BYTES + 8 + 8 * i,
-            extent.allocated ? 0 : nbd.STATE_HOLE | nbd.STATE_ZERO,
-          );
-        });
-        this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + length);
+    this.blockStatus.query(request.offset, request.length, one ? 1 : MAX_EXTENTS).then(
+      (payloads) => {
+        for (const payload of payloads) this.replyWithStatus(request, payload, payload === payloads.at(-1));
         this.recycle(request);
         this.requestCompleted();
       },
@@ -400,8 +385,17 @@ export class Transmission {
     );
   }
 
+  private replyWithStatus({ cookieHigh, cookieLow }: NbdRequest, payload: Uint8Array, isLast: boolean): void {
+    this.replies.reserve(nbd.CHUNK_HEADER_BYTES + payload.length);
+    const { reservedBuffer: buffer, reservedStart: at } = this.replies;
+    const flags = isLast ? nbd.REPLY_FLAG_DONE : 0;
+    this.writeChunkHeader(buffer.view, at, nbd.REPLY_BLOCK_STATUS, cookieHigh, cookieLow, payload.length, flags);
+    buffer.bytes.set(payload, at + nbd.CHUNK_HEADER_BYTES);
+    this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + payload.length);
+  }
+
   private fail(request: NbdRequest, error: ArchipelagoError): void {
-    if (this.mayLogFailure()) {
+    if (this.logLimit.admit()) {
       const { command, offset, length } = request;
       this.log.warn({ command, offset, length, code: error.code, reason: error.message }, 'an NBD request failed');
     }
@@ -488,9 +482,10 @@ export class Transmission {
     cookieHigh: number,
     cookieLow: number,
     length: number,
+    flags: number = nbd.REPLY_FLAG_DONE,
   ): void {
     view.setUint32(at, nbd.STRUCTURED_REPLY_MAGIC);
-    view.setUint16(at + 4, nbd.REPLY_FLAG_DONE);
+    view.setUint16(at + 4, flags);
     view.setUint16(at + 6, type);
     view.setInt32(at + 8, cookieHigh);
     view.setInt32(at + 12, cookieLow);
@@ -516,7 +511,9 @@ export class Transmission {
   }
 
   private recycle(request: NbdRequest): void {
-    if (request.command === nbd.CMD_READ || request.command === nbd.CMD_WRITE) this.bytesInFlight -= request.length;
+    const { command } = request;
+    if (command === nbd.CMD_READ || command === nbd.CMD_WRITE || command === nbd.CMD_CACHE)
+      this.bytesInFlight -= request.length;
     if (request.input !== null) {
       this.replies.release(request.input);
       request.input = null;

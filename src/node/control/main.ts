@@ -569,6 +569,7 @@ class ControlProcess {
       ...this.processStatus(),
       nbdSocket: this.config.nbd.socket,
       ...(nbdAddress && { nbdAddress }),
+      ...(this.config.nbd.tls && { nbdTls: true }),
       store,
       ...(data && { clients: { attached: data.clients, limit: data.clientLimit } }),
     };

@@ -27,7 +27,7 @@ export class ControlNotices {
   private readonly peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
-  private readonly servers: readonly Pick<NbdServer, 'checkSizes'>[];
+  private readonly servers: readonly Pick<NbdServer, 'checkSizes' | 'checkAccess'>[];
 
   constructor(
     volumes: Volumes,
@@ -35,7 +35,7 @@ export class ControlNotices {
     peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
-    servers: readonly Pick<NbdServer, 'checkSizes'>[],
+    servers: readonly Pick<NbdServer, 'checkSizes' | 'checkAccess'>[],
   ) {
     this.servers = servers;
     this.disconnects = disconnects;
@@ -53,7 +53,7 @@ export class ControlNotices {
     for (const volume of volumes) this.disconnects.update(volume);
     this.volumes.replaceAll(volumes);
     this.routes.update(volumes.find(({ kind }) => kind === 'table') ?? null);
-    this.checkSizes();
+    this.checkClients();
   }
 
   registry(notice: RegistryNotice): void {
@@ -62,10 +62,11 @@ export class ControlNotices {
       this.disconnects.update(notice.volume);
       this.volumes.update(notice.volume);
       if (notice.volume.kind === 'table') this.routes.update(notice.volume);
-      this.checkSizes();
+      this.checkClients();
     } else if ('removed' in notice) {
       this.disconnects.remove(notice.removed);
       this.volumes.remove(notice.removed);
+      this.checkClients();
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
     else if ('level' in notice) this.setLevel(notice.level);
     else this.peers.update(notice.node);
@@ -77,8 +78,11 @@ export class ControlNotices {
     this.volumes.levelChanged();
   }
 
-  private checkSizes(): void {
-    for (const server of this.servers) server.checkSizes();
+  private checkClients(): void {
+    for (const server of this.servers) {
+      server.checkAccess();
+      server.checkSizes();
+    }
   }
 
   lease({ livenessEpoch, deadlineMs }: LeaseNotice): void {

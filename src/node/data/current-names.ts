@@ -42,6 +42,11 @@ export class CurrentNames implements DeviceDirectory {
         if (!isNotFound(error)) throw error;
       }
     }
+    return this.afterBarrier(lookUp);
+  }
+
+  /** Without a quorum, `lookUp` still runs, but its `not-found` is replaced by the error of the barrier. */
+  async afterBarrier<Found>(lookUp: () => Found | Promise<Found>): Promise<Found> {
     const refusal = await this.barrier(BARRIER_TIMEOUT_MS).then(
       () => null,
       (error: unknown) => error,

@@ -5,7 +5,8 @@ import type { MovingClient } from '../../gateway/nbd/connection.ts';
 import { openingIn } from '../../gateway/nbd/host-devices.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
 import type { Volumes } from '../../volume/index.ts';
-import { KEPT_CLIENT_FORMAT, type KeptClient } from '../front/messages.ts';
+import type { NodeConfig } from '../config.ts';
+import { formatOf, KEPT_CLIENT_FORMAT, type KeptClient } from '../front/messages.ts';
 import type { Disconnects } from './disconnects.ts';
 import type { FrontPort } from './front-port.ts';
 
@@ -16,6 +17,7 @@ const IN_FLIGHT_TIMEOUT_MS = 2000;
 const MAX_UNANSWERED = 256 * 1024 * 1024;
 
 export interface KeptClientsOptions {
+  readonly config: Pick<NodeConfig, 'name' | 'nbd'>;
   readonly front: FrontPort;
   readonly servers: readonly NbdServer[];
   readonly volumes: Pick<Volumes, 'checkOpening'>;
@@ -52,6 +54,9 @@ export class KeptClients {
   private refuse({ format, address, exportName, attachment, disconnects }: KeptClient): void {
     if (format > KEPT_CLIENT_FORMAT)
       throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
+    const { name, nbd } = this.options.config;
+    if (nbd.tls !== null && !address.startsWith(`${name}/`))
+      throw new ArchipelagoError('forbidden', 'it connected over TCP without TLS, which the node now requires');
     if (this.options.disconnects.mustDisconnect(attachment.volumeId, address, disconnects))
       throw new ArchipelagoError('forbidden', 'it was disconnected');
     this.options.volumes.checkOpening(attachment.volumeId, openingIn(exportName));
@@ -74,7 +79,7 @@ export class KeptClients {
         return;
       }
       const before = disconnects.orderCount(client.attachment.volumeId);
-      kept.push(front.keep({ ...client, format: KEPT_CLIENT_FORMAT, disconnects: before }, handle));
+      kept.push(front.keep({ ...client, format: formatOf(client), disconnects: before }, handle));
     };
     const hurry = new AbortController();
     const timer = clock.setTimer(IN_FLIGHT_TIMEOUT_MS, () => hurry.abort());

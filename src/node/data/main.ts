@@ -5,6 +5,7 @@
 import { Socket } from 'node:net';
 import { type Log, Turns } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
+import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
@@ -148,10 +149,15 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     register: (attachments) => channel.request('registerClients', attachments),
     clock: systemClock,
   });
-  const servers = await serveNbd(config, registered, log);
+  const registry = {
+    catalog: volumes.catalog,
+    current: names.afterBarrier.bind(names),
+    level: () => data().notices.level,
+  };
+  const servers = await serveNbd(config, registered, registry, log);
   const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));
   const notices = new ControlNotices(volumes, services, peers, lease, disconnects, servers);
-  const kept = new KeptClients({ front, servers, volumes, disconnects, clock: systemClock, log });
+  const kept = new KeptClients({ config, front, servers, volumes, disconnects, clock: systemClock, log });
   const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
   running = {
     ...services,
@@ -171,11 +177,18 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
 }
 
 /** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */
-function serveNbd({ name, nbd, ioTimeoutMs }: NodeConfig, directory: DeviceDirectory, log: Log): Promise<NbdServer[]> {
-  const sockets = nbd.listen === null ? [nbd.socket] : [nbd.socket, nbd.listen];
+function serveNbd(
+  { name, nbd, ioTimeoutMs }: NodeConfig,
+  directory: DeviceDirectory,
+  registry: ExportRegistry,
+  log: Log,
+): Promise<NbdServer[]> {
+  const sockets = nbd.listen === null ? [{ tls: null }] : [{ tls: null }, { tls: nbd.tls }];
   const maxConnections = Math.ceil(maxNbdClients() / sockets.length);
-  const options = { name, directory, log, clock: systemClock, maxConnections, ioTimeoutMs, waits: true };
-  return Promise.all(sockets.map((_, place) => NbdServer.listen({ fd: FIRST_NBD_DESCRIPTOR + place }, options)));
+  const options = { name, directory, registry, log, clock: systemClock, maxConnections, ioTimeoutMs, waits: true };
+  return Promise.all(
+    sockets.map(({ tls }, place) => NbdServer.listen({ fd: FIRST_NBD_DESCRIPTOR + place }, { ...options, tls })),
+  );
 }
 
 async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {

@@ -13,6 +13,7 @@ import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
 import { checkModules, checkTools } from './host-checks.ts';
 import { findHostNodes, type HostNode } from './host-nodes.ts';
 import { checkClocks, checkFileLimits, checkLogDisk } from './measurement-checks.ts';
+import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
 import { checkStore } from './store-checks.ts';
@@ -88,6 +89,7 @@ async function checkNodes(
   );
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
+    ...nodes.flatMap((node) => configOf(node) ?? []).map((config) => checkNbdPort(config, clock.wallMs())),
     checkCluster(nodes, remedies, environment),
     ...Array.from(stores.values(), (config) => attempt('store', 'The store', () => checkStore(config, clock))),
   ]);

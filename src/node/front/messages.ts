@@ -33,7 +33,12 @@ export type FrontRequest = { readonly listen: NbdEndpoints } | { readonly launch
 export type FrontResponse = { readonly pid: number } | { readonly error: ErrorBody };
 
 /** A data process closes the connection of a client with a newer format. */
-export const KEPT_CLIENT_FORMAT = 1;
+export const KEPT_CLIENT_FORMAT = 2;
+
+/** Format 2 adds dirty bitmaps. Other clients keep format 1, so that they survive a downgrade. */
+export function formatOf({ bitmapBases = [] }: MovingClient): number {
+  return bitmapBases.length > 0 ? KEPT_CLIENT_FORMAT : 1;
+}
 
 export interface KeptClient extends MovingClient {
   readonly format: number;

@@ -123,7 +123,7 @@ describe('in the transmission phase', () => {
     ['zeros past the end', { command: nbd.CMD_WRITE_ZEROES, offset: MIB, length: 1 }, nbd.ENOSPC],
     ['zeros for 4 GiB', { command: nbd.CMD_WRITE_ZEROES, length: 0xffff_ffff }, nbd.ENOSPC],
     ['an unknown command', { command: 99 }, nbd.EINVAL],
-    ['a command between the known ones', { command: 5 }, nbd.EINVAL],
+    ['the command after the known ones', { command: 8 }, nbd.EINVAL],
     ['an unknown flag', { command: nbd.CMD_READ, length: 1, flags: 64 }, nbd.EINVAL],
     ['a flag of another command', { command: nbd.CMD_READ, length: 1, flags: nbd.CMD_FLAG_NO_HOLE }, nbd.EINVAL],
     ['block status without its context', { command: nbd.CMD_BLOCK_STATUS, length: 1 }, nbd.EINVAL],
@@ -159,10 +159,10 @@ describe('in the transmission phase', () => {
   });
 
   it.each([
-    ['the command is not supported', 'v', { command: 5 }],
+    ['the command is not supported', 'v', { command: 8 }],
     ['the command does not support these flags', 'v', { command: nbd.CMD_READ, length: 1, flags: 64 }],
     ['the export is read-only', 'snap', { command: nbd.CMD_TRIM, length: 1 }],
-    ['base:allocation was not negotiated', 'v', { command: nbd.CMD_BLOCK_STATUS, length: 1 }],
+    ['no metadata context was negotiated', 'v', { command: nbd.CMD_BLOCK_STATUS, length: 1 }],
     ['the length is zero', 'v', { command: nbd.CMD_READ, length: 0 }],
     ['the length exceeds 33554432 bytes', 'v', { command: nbd.CMD_READ, length: 33 * MIB }],
     ['the range extends past the end of the export', 'v', { command: nbd.CMD_WRITE_ZEROES, offset: MIB, length: 1 }],

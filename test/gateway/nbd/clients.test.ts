@@ -114,7 +114,7 @@ for structured in (True, False):
     h.set_strict_mode(0)
     for errno, wrong in ((22, lambda: h.pread(10, (1 << 20) - 1)), (28, lambda: h.pwrite(b"xy", (1 << 20) - 1)),
                          (22, lambda: h.trim(2, (1 << 20) - 1)), (28, lambda: h.zero(2, (1 << 20) - 1)),
-                         (22, lambda: h.cache(1, 0))):
+                         (22, lambda: h.cache(0, 0))):
         try: wrong()
         except nbd.Error as error: assert error.errnum == errno, (error, errno)
         else: raise AssertionError("no error")

@@ -1,5 +1,5 @@
 /** A device in memory, for tests and benchmarks of the NBD gateway. */
-import { ArchipelagoError, type Epoch, type VolumeId } from '../../../src/base/index.ts';
+import { ArchipelagoError, type Epoch, type VolumeId, volumeIdIn } from '../../../src/base/index.ts';
 import {
   type Attachment,
   type Device,
@@ -159,7 +159,7 @@ export class RamDirectory implements DeviceDirectory {
   }
 
   async attach(name: string): Promise<Device> {
-    return new RamDevice(this.volume(name), ([...this.volumes.keys()].indexOf(name) + 1) as VolumeId);
+    return new RamDevice(this.volume(name), volumeIdIn(name) ?? ((this.names().indexOf(name) + 1) as VolumeId));
   }
 
   reattach({ volumeId }: Attachment): Device {
@@ -172,7 +172,7 @@ export class RamDirectory implements DeviceDirectory {
   }
 
   private volume(name: string): RamVolume {
-    const volume = this.volumes.get(name);
+    const volume = this.volumes.get(name) ?? [...this.volumes.values()][(volumeIdIn(name) ?? 0) - 1];
     if (volume === undefined) throw new ArchipelagoError('not-found', `no volume '${name}'`);
     return volume;
   }

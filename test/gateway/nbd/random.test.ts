@@ -10,6 +10,7 @@ import { Prng, silentLog, Turns } from '../../../src/base/index.ts';
 import { listen } from '../../../src/gateway/nbd/adopt.ts';
 import { BufferPool } from '../../../src/gateway/nbd/buffers.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { ClientExports } from '../../../src/gateway/nbd/client-exports.ts';
 import { Connection } from '../../../src/gateway/nbd/connection.ts';
 import { RamDirectory, RamVolume } from './ram-device.ts';
 import { choppingRelay, noise, scratchDirectory, serve } from './support.ts';
@@ -121,14 +122,14 @@ it('several connections to one volume, each in its own range', async () => {
   await Promise.all(work);
 });
 
-/** Serves a volume without adopting the accepted handle, as would be necessary for a TLS socket. */
+/** Serves a volume without adopting the accepted handle, as is necessary for a TLS socket. */
 async function serveByEvents(volume: RamVolume, maxRequests: number): Promise<string> {
   const path = join(scratchDirectory(), 's');
   const pool = new BufferPool(1024 * 1024);
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     const connection = new Connection({
       address: 'unix/1',
-      directory: new RamDirectory({ v: volume }),
+      exports: new ClientExports(new RamDirectory({ v: volume })),
       log: silentLog,
       pool,
       limits: { maxRequests, maxBytes: 64 * 1024 * 1024, maxSharedBytes: 64 * 1024 * 1024 },

@@ -90,9 +90,18 @@ describe('the handshake', () => {
       const [info] = await client.ask(nbd.OPT_GO, Buffer.concat([lengthAnd(name), Buffer.alloc(2)]));
       return info?.data.readUInt16BE(10);
     };
-    const both = nbd.TRANSMIT_HAS_FLAGS | nbd.TRANSMIT_SEND_FLUSH | nbd.TRANSMIT_SEND_FUA | nbd.TRANSMIT_CAN_MULTI_CONN;
+    const both =
+      nbd.TRANSMIT_HAS_FLAGS |
+      nbd.TRANSMIT_SEND_FLUSH |
+      nbd.TRANSMIT_SEND_FUA |
+      nbd.TRANSMIT_CAN_MULTI_CONN |
+      nbd.TRANSMIT_SEND_CACHE;
     expect(await flagsOf('v', true)).toBe(
-      both | nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES | nbd.TRANSMIT_SEND_DF,
+      both |
+        nbd.TRANSMIT_SEND_FAST_ZERO |
+        nbd.TRANSMIT_SEND_TRIM |
+        nbd.TRANSMIT_SEND_WRITE_ZEROES |
+        nbd.TRANSMIT_SEND_DF,
     );
     expect(await flagsOf('s', false)).toBe(both | nbd.TRANSMIT_READ_ONLY);
   });

@@ -49,7 +49,7 @@ export interface Served {
   uri(name: string): string;
 }
 
-/** Serves volumes until the test ends. */
+/** Serves volumes until the test ends: on a Unix socket, or with `tls` on a TCP port. */
 export async function serve(
   volumes: Readonly<Record<string, RamVolume>>,
   options: Partial<NbdServerOptions> = {},
@@ -57,7 +57,11 @@ export async function serve(
   const path = join(scratchDirectory(), 's');
   const directory = new RamDirectory(volumes);
   const { log, lines } = recordingLog();
-  const server = await NbdServer.listen({ path }, { directory, log, ...options });
+  const server = await NbdServer.listen(options.tls ? { host: '127.0.0.1', port: 0 } : { path }, {
+    directory,
+    log,
+    ...options,
+  });
   onTestFinished(async () => {
     await server.close({ signal: AbortSignal.abort() });
     // Writes that the close has interrupted complete a moment later.
@@ -76,8 +80,8 @@ export class RawClient {
   private isClosed = false;
   private wake: () => void = () => undefined;
 
-  constructor(path: string, options: { paused?: boolean } = {}) {
-    this.socket = connect(path);
+  constructor(target: string | Socket, options: { paused?: boolean } = {}) {
+    this.socket = typeof target === 'string' ? connect(target) : target;
     if (options.paused !== true) this.resume();
     this.socket.on('error', () => {
       // The server may close at any time; `closed` reports that.

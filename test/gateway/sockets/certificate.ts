@@ -1,6 +1,4 @@
-/**
- * Creates a self-signed certificate for 127.0.0.1 without the `openssl` program, which the fast tier cannot rely on.
- */
+/** Creates certificates for 127.0.0.1 without the `openssl` program, which the fast tier cannot rely on. */
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
 
 const [SEQUENCE, SET, INTEGER, BIT_STRING, OCTET_STRING, OID, UTF8_STRING, UTC_TIME] = [
@@ -8,38 +6,68 @@ const [SEQUENCE, SET, INTEGER, BIT_STRING, OCTET_STRING, OID, UTF8_STRING, UTC_T
 ];
 const [VERSION, EXTENSIONS, IP_ADDRESS] = [0xa0, 0xa3, 0x87];
 
-/** One DER element of up to 255 bytes. */
-function der(tag: number, ...parts: Uint8Array[]): Buffer {
-  const content = Buffer.concat(parts);
-  return Buffer.concat([Buffer.from([tag, ...(content.byteLength < 128 ? [] : [0x81]), content.byteLength]), content]);
+const TRUE = der(0x01, Buffer.of(0xff));
+const ED25519 = der(SEQUENCE, der(OID, Buffer.of(43, 101, 112)));
+const [PAST, FUTURE] = ['000101000000Z', '491231235959Z'];
+
+export type Pair = {
+  cert: string;
+  key: string;
+};
+
+interface CertificateOptions {
+  /** Absent for a self-signed certificate. */
+  issuer?: Pair;
+  isAuthority?: boolean;
+  /** Up to 127. */
+  serial?: number;
+  /** YYMMDDhhmmssZ */
+  validTo?: string;
 }
 
-export function selfSignedCertificate(): { cert: string; key: string } {
+/** One DER element of less than 64 KiB. */
+function der(tag: number, ...parts: Uint8Array[]): Buffer {
+  const content = Buffer.concat(parts);
+  const { length } = content;
+  const prefix = length < 128 ? [] : length < 256 ? [0x81] : [0x82, length >> 8];
+  return Buffer.concat([Buffer.of(tag, ...prefix, length & 0xff), content]);
+}
+
+const time = (text: string) => der(UTC_TIME, Buffer.from(text));
+const extension = (id: number, value: Buffer) =>
+  der(SEQUENCE, der(OID, Buffer.of(85, 29, id)), der(OCTET_STRING, der(SEQUENCE, value)));
+const commonName = (name: string) =>
+  der(SET, der(SEQUENCE, der(OID, Buffer.of(85, 4, 3)), der(UTF8_STRING, Buffer.from(name))));
+const subjectOf = ({ cert }: Pair) => der(SEQUENCE, commonName(new X509Certificate(cert).subject.slice('CN='.length)));
+const signed = (content: Buffer, key: string) =>
+  der(SEQUENCE, content, ED25519, der(BIT_STRING, Buffer.of(0), sign(null, content, key)));
+
+export function createCertificate(commonNames: readonly string[], options: CertificateOptions = {}): Pair {
+  const { issuer, isAuthority = false, serial = 1, validTo = FUTURE } = options;
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-  const ed25519 = der(SEQUENCE, der(OID, Buffer.of(43, 101, 112)));
-  const commonName = der(
-    SEQUENCE,
-    der(SET, der(SEQUENCE, der(OID, Buffer.of(85, 4, 3)), der(UTF8_STRING, Buffer.from('test')))),
-  );
-  const altName = der(
-    SEQUENCE,
-    der(OID, Buffer.of(85, 29, 17)),
-    der(OCTET_STRING, der(SEQUENCE, der(IP_ADDRESS, Buffer.of(127, 0, 0, 1)))),
-  );
-  const signed = der(
+  const key = String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  const subject = der(SEQUENCE, ...commonNames.map(commonName));
+  const [basicConstraints, altName] = [extension(19, TRUE), extension(17, der(IP_ADDRESS, Buffer.of(127, 0, 0, 1)))];
+  const content = der(
     SEQUENCE,
     der(VERSION, der(INTEGER, Buffer.of(2))),
-    der(INTEGER, Buffer.of(1)),
-    ed25519,
-    commonName,
-    der(SEQUENCE, der(UTC_TIME, Buffer.from('000101000000Z')), der(UTC_TIME, Buffer.from('491231235959Z'))),
-    commonName,
+    der(INTEGER, Buffer.of(serial)),
+    ED25519,
+    issuer ? subjectOf(issuer) : subject,
+    der(SEQUENCE, time(PAST), time(validTo)),
+    subject,
     publicKey.export({ type: 'spki', format: 'der' }),
-    der(EXTENSIONS, der(SEQUENCE, altName)),
+    der(EXTENSIONS, der(SEQUENCE, isAuthority ? basicConstraints : altName)),
   );
-  const certificate = der(SEQUENCE, signed, ed25519, der(BIT_STRING, Buffer.of(0), sign(null, signed, privateKey)));
-  return {
-    cert: new X509Certificate(certificate).toString(),
-    key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })),
-  };
+  return { cert: new X509Certificate(signed(content, issuer?.key ?? key)).toString(), key };
+}
+
+export const selfSignedCertificate = () => createCertificate(['test']);
+
+export function revocationList(issuer: Pair, serial: number): string {
+  const entries = der(SEQUENCE, der(SEQUENCE, der(INTEGER, Buffer.of(serial)), time(PAST)));
+  const list = signed(der(SEQUENCE, ED25519, subjectOf(issuer), time(PAST), time(FUTURE), entries), issuer.key);
+  return ['-----BEGIN X509 CRL-----', ...list.toString('base64').match(/.{1,64}/g)!, '-----END X509 CRL-----'].join(
+    '\n',
+  );
 }

@@ -64,14 +64,16 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     diffVolume: (input) => diffVolume(cluster, input),
     async volumeUri({ name, query }) {
       const record = await cluster.find(name);
-      const { nbdSocket, nbdAddress } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
+      const { nbdSocket, nbdAddress, nbdTls } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
       // Below level 3, a node may not accept an id as the export name.
       const exportName = registry.level >= 3 ? name : record.name;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
       const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
       return {
         uri: format(nbdUri(exportName, nbdSocket)),
-        ...(nbdAddress !== undefined && { tcpUri: format(`nbd://${nbdAddress}/${encodeURIComponent(exportName)}`) }),
+        ...(nbdAddress !== undefined && {
+          tcpUri: format(`${nbdTls ? 'nbds' : 'nbd'}://${nbdAddress}/${encodeURIComponent(exportName)}`),
+        }),
         reconnectSeconds,
         id: String(record.id),
         labels: { ...record.labels },

@@ -1,0 +1,141 @@
+/**
+ * The exports as one client sees them. Every name that a client sends is resolved here. A TLS client sees only what its
+ * grants cover, and gets the same error for everything else as for a name that does not exist.
+ */
+import { ArchipelagoError, type PageRef, type VolumeId } from '../../base/index.ts';
+import {
+  type AccessMode,
+  type CatalogEntry,
+  type Device,
+  type DeviceDescription,
+  type DeviceDirectory,
+  VolumeCatalog,
+} from '../../volume/index.ts';
+import { isHostDevice, openingIn, volumeOf } from './host-devices.ts';
+import { readOnlyDevice } from './read-only-device.ts';
+
+/** From this feature level on, no connection can pass to a data process that lacks CACHE and FAST_ZERO. */
+const HINTS_LEVEL = 4;
+
+/** The server's view of the registry. */
+export interface ExportRegistry {
+  readonly catalog: VolumeCatalog;
+  /** Runs `lookUp` after a read barrier. Without a quorum, it runs on the last known state. */
+  readonly current: <Found>(lookUp: () => Found) => Promise<Found>;
+  readonly level: () => number;
+}
+
+const EMPTY_REGISTRY: ExportRegistry = {
+  catalog: new VolumeCatalog(new Map(), new Map()),
+  current: async (lookUp) => lookUp(),
+  level: () => HINTS_LEVEL,
+};
+
+export class ClientExports {
+  /** The name in the client's certificate. Null for a client without TLS, which may access everything. */
+  readonly client: string | null;
+  private readonly directory: DeviceDirectory;
+  private readonly registry: ExportRegistry;
+
+  constructor(directory: DeviceDirectory, registry = EMPTY_REGISTRY, client: string | null = null) {
+    this.directory = directory;
+    this.registry = registry;
+    this.client = client;
+  }
+
+  /** True if CACHE and FAST_ZERO may be announced. */
+  get offersHints(): boolean {
+    return this.registry.level() >= HINTS_LEVEL;
+  }
+
+  async names(): Promise<string[]> {
+    const { client, registry } = this;
+    return client === null ? this.directory.names() : registry.current(() => registry.catalog.namesFor(client));
+  }
+
+  async describe(exportName: string): Promise<DeviceDescription> {
+    const name = volumeOf(exportName);
+    if (this.client === null) return this.directory.describe(name);
+    const entry = await this.registry.current(() => this.find(name));
+    const { sizeBytes } = await this.directory.describe(this.addressOf(entry));
+    return { sizeBytes, readOnly: this.accessTo(entry.id) !== 'write' };
+  }
+
+  async attach(exportName: string): Promise<Device> {
+    const name = volumeOf(exportName);
+    const attach = (address: string) => this.directory.attach(address, openingIn(exportName), isHostDevice(exportName));
+    if (this.client === null) return attach(name);
+    const device = await attach(this.addressOf(await this.registry.current(() => this.find(name))));
+    // The grant may have changed while the volume waited for an owner.
+    const access = this.accessTo(device.volumeId);
+    if (access !== 'none') return access === 'write' ? device : readOnlyDevice(device);
+    await device.close();
+    throw this.notFound(`volume or snapshot '${name}'`);
+  }
+
+  /** Returns false if the client has lost the access with which it attached. */
+  mayKeep(device: Device): boolean {
+    const access = this.accessTo(device.volumeId);
+    return access === 'write' || (access === 'read' && device.readOnly);
+  }
+
+  /** Returns the ids of the snapshots against which the client wants bitmaps. Fails if any of them is unusable. */
+  selectBases(exportName: string, names: readonly string[]): Promise<VolumeId[]> {
+    return this.registry.current(() => {
+      const { blockSizeBytes } = this.find(volumeOf(exportName));
+      return names.map((name) => {
+        const base = this.lookUp(name);
+        if (base?.kind !== 'snapshot') throw this.notFound(`snapshot '${name}'`);
+        this.rootOfBase(base.id, blockSizeBytes);
+        return base.id;
+      });
+    });
+  }
+
+  /** Returns those of `names` that can be bases, and with `withRelated` the names of the export's own snapshots. */
+  listBases(exportName: string, names: readonly string[], withRelated: boolean): Promise<string[]> {
+    return this.registry.current(() => {
+      const entry = this.lookUp(volumeOf(exportName));
+      if (entry === null) return [];
+      const related = withRelated ? this.registry.catalog.relatedSnapshots(entry).map(({ name }) => name) : [];
+      return [...new Set([...related, ...names])].filter((name) => {
+        const base = this.lookUp(name);
+        return base?.kind === 'snapshot' && base.blockSizeBytes === entry.blockSizeBytes;
+      });
+    });
+  }
+
+  /** Returns the map of a bitmap's base. Throws if the snapshot is gone, or if the client has lost access to it. */
+  rootOfBase(id: VolumeId, blockSizeBytes: number): PageRef | null {
+    const base = this.accessTo(id) === 'none' ? null : this.registry.catalog.base(id);
+    if (base === null) throw this.notFound(`base snapshot with id ${id}`);
+    if (base.blockSizeBytes === blockSizeBytes) return base.root;
+    const sizes = `${base.blockSizeBytes} and ${blockSizeBytes} bytes`;
+    throw new ArchipelagoError('invalid-argument', `snapshot '${base.name}' and the export have blocks of ${sizes}`);
+  }
+
+  private accessTo(id: VolumeId): AccessMode {
+    return this.client === null ? 'write' : this.registry.catalog.accessOf(this.client, id);
+  }
+
+  private lookUp(name: string): CatalogEntry | null {
+    const entry = this.registry.catalog.find(name);
+    return entry === null || this.accessTo(entry.id) === 'none' ? null : entry;
+  }
+
+  private find(name: string): CatalogEntry {
+    const entry = this.lookUp(name);
+    if (entry === null) throw this.notFound(`volume or snapshot '${name}'`);
+    return entry;
+  }
+
+  /** Prefers the id, which no rename can redirect. A volume from before feature level 3 may have that as its name. */
+  private addressOf({ id, name }: CatalogEntry): string {
+    return this.registry.catalog.find(`id:${id}`)?.id === id ? `id:${id}` : name;
+  }
+
+  private notFound(subject: string): ArchipelagoError {
+    const restriction = this.client === null ? '' : ` that client '${this.client}' may access`;
+    return new ArchipelagoError('not-found', `there is no ${subject}${restriction}`);
+  }
+}
