@@ -217,6 +217,26 @@ groups:
           description: The store or the object index is unreadable. The command `archipelago scrub status` shows why.
           runbook: docs/guides/integrity.md#scrub
 
+      - alert: ArchipelagoScheduleOverdue
+        expr: time() > max by (job, schedule) (archipelago_schedule_overdue_timestamp_seconds)
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: The last success of the schedule {{ $labels.schedule }} in {{ $labels.job }} is too old
+          description: Two runs have been due since. The command `archipelago schedule ls` shows the cause.
+          runbook: docs/guides/schedules.md#failures
+
+      - alert: ArchipelagoScheduleFails
+        expr: >-
+          max by (job, schedule) (archipelago_schedule_last_run_failed) == 1
+          or max by (job, schedule) (archipelago_schedule_last_run_volumes) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The last run of the schedule {{ $labels.schedule }} in {{ $labels.job }} failed or found no volume
+          description: The command `archipelago schedule ls` shows the cause.
+          runbook: docs/guides/schedules.md#failures
+
       - alert: ArchipelagoTwoVersions
         expr: count by (job) (count by (job, version) (archipelago_build_info)) > 1
         for: 1d

@@ -16,6 +16,7 @@ import { jobOperations } from './jobs.ts';
 import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
+import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
 import { tokenOperations } from './tokens.ts';
 import { usageOperations } from './usage.ts';
@@ -29,6 +30,7 @@ export type * from './gc.ts';
 export type * from './jobs.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
+export type * from './schedules.ts';
 export type * from './scrub.ts';
 export type * from './tokens.ts';
 export type * from './usage.ts';
@@ -44,6 +46,7 @@ export const OPERATIONS = {
   ...usageOperations,
   ...gcOperations,
   ...objectIndexOperations,
+  ...scheduleOperations,
   ...scrubOperations,
   ...clusterOperations,
   ...diagnosticsOperations,

@@ -29,7 +29,7 @@ export const jobView = (z: Zod) =>
     kind: z.string().describe('such as `check`, `hash`, `clone`, `drain`, `import`, `export`, `gc` or `scrub`'),
     target: z.string().nullable().describe('the volume, object or node that the job works on'),
     node: z.string().describe('the node that runs the job'),
-    caller: z.string().nullable().describe('null for GC and scrub, which the leader starts'),
+    caller: z.string().nullable().describe('null for GC, scrubs and scheduled runs, which the leader starts'),
     role: z.enum(ROLES).describe('the least role that may cancel the job and see its result'),
     state: z.enum(['running', 'done', 'failed', 'cancelled']),
     startedAt: timestamp(z),

@@ -18,6 +18,7 @@ import type {
   HeartbeatResponse,
   NodeRecord,
   Removal,
+  ScheduleRun,
   VolumeRecord,
 } from '../registry/index.ts';
 import { method, type None } from '../rpc/index.ts';
@@ -169,8 +170,8 @@ type ById = { id: VolumeId };
 
 /** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
 const VOLUME_METHODS = {
-  /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. */
-  snapshot: method<ById & { name: string; volumeName: string }, VolumeRecord>(OPERATION),
+  /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. `run` needs level 4. */
+  snapshot: method<ById & { name: string; volumeName: string; run?: ScheduleRun }, VolumeRecord>(OPERATION),
   handOver: method<ById & { to: string }, HandOverResult>(OPERATION),
   /** The credit is small, because all volumes of a group may have one owner. */
   groupStep: method<GroupRequest, GroupPoint | null>({ ...OPERATION, replyBytes: 1 << 10, level: 4 }),

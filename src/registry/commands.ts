@@ -17,6 +17,7 @@ import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
 import { removalCommands } from './removals.ts';
+import { scheduleCommands } from './schedules.ts';
 import { scrubCommands } from './scrub.ts';
 import { tokenCommands } from './tokens.ts';
 import { userCommands } from './users.ts';
@@ -38,6 +39,7 @@ export const COMMANDS = {
   ...objectIndexCommands,
   ...imageCommands,
   ...logCommands,
+  ...scheduleCommands,
   ...scrubCommands,
   ...tokenCommands,
 };

@@ -22,6 +22,7 @@ import {
   type User,
   userRecord,
 } from './records.ts';
+import { type Schedule, scheduleRecord } from './schedule-records.ts';
 import { type ScrubRecord, scrubRecord } from './scrub.ts';
 import type { StoredEntry } from './state.ts';
 import { type Token, tokenRecord } from './tokens.ts';
@@ -39,6 +40,7 @@ export interface Entries {
   readonly node: NodeRecord;
   readonly removal: Removal;
   readonly removedNode: RemovedNode;
+  readonly schedule: Schedule;
   readonly scrub: ScrubRecord;
   readonly s3Secret: SecretRecord;
   readonly token: Token;
@@ -54,6 +56,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
   removal: { schema: removalRecord, keyOf: ({ id }) => `x/${hex16(id)}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
+  schedule: { schema: scheduleRecord, keyOf: ({ scheduleId }) => `j/${scheduleId}` },
   scrub: { schema: scrubRecord, keyOf: () => 'h' },
   s3Secret: { schema: secretRecord, keyOf: () => 'k' },
   token: { schema: tokenRecord, keyOf: ({ tokenId }) => `t/${tokenId}` },
@@ -67,6 +70,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   g: 'collection',
   h: 'scrub',
   i: 'invitation',
+  j: 'schedule',
   k: 's3Secret',
   n: 'node',
   r: 'removedNode',

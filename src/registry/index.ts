@@ -38,6 +38,8 @@ export type {
 } from './records.ts';
 export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
+export { latestStartOf, type RunOutcome, type Schedule, type ScheduleRun } from './schedule-records.ts';
+export { expiredSnapshots, SCHEDULE_LEVEL, snapshotOfRun } from './schedules.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { TOKEN_LEVEL, type Token } from './tokens.ts';

@@ -87,6 +87,9 @@ export const accessGrant = z.strictObject({
   snapshots: z.boolean(),
 });
 
+/** Identifies one run of a schedule. */
+export const scheduleRun = z.strictObject({ scheduleId: z.string(), startedAt: time });
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -156,6 +159,8 @@ export const volumeRecord = z.strictObject({
   limits: z.strictObject({ iops: counter, bandwidth: counter, burstSeconds: counter }).optional(),
   /** Sorted by client; see `access.ts`. */
   access: z.array(accessGrant).min(1).optional(),
+  /** The run that took this snapshot, and the name that it chose. Users can neither set nor copy this field. */
+  scheduled: z.strictObject({ ...scheduleRun.shape, name: z.string() }).optional(),
   /** Set while removal, revert and shrinking are refused. */
   protected: z.literal(true).optional(),
   /** Set while the record is in the trash, with its previous name. `dueMs` is on the trash clock; see `trash.ts`. */

@@ -12,6 +12,7 @@ import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import type { GcRecord, Invitation, NodeRecord, Removal, RemovedNode, User, VolumeRecord } from './records.ts';
 import { incarnationOf } from './recovery.ts';
+import type { Schedule } from './schedule-records.ts';
 import type { ScrubRecord } from './scrub.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import type { Token } from './tokens.ts';
@@ -209,6 +210,11 @@ export class Registry implements StateMachine {
   /** The removals that await a scoped GC cycle. */
   get removals(): ReadonlyMap<VolumeId, Removal> {
     return this.state.removals;
+  }
+
+  /** The schedules for snapshots and backups, by id. */
+  get schedules(): ReadonlyMap<string, Schedule> {
+    return this.state.schedules;
   }
 
   scrub(): ScrubRecord {

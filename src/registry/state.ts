@@ -19,6 +19,7 @@ import type {
   VolumeRecord,
 } from './records.ts';
 import { retireMap } from './removals.ts';
+import type { Schedule } from './schedule-records.ts';
 import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
 import type { Token } from './tokens.ts';
 import { VolumeIndexes } from './volume-indexes.ts';
@@ -48,6 +49,7 @@ export type RegistryChange =
   | { readonly kind: 'nodeRemoved'; readonly name: string }
   | { readonly kind: 'collection'; readonly collection: GcRecord }
   | { readonly kind: 'level'; readonly level: number }
+  | { readonly kind: 'schedule'; readonly scheduleId: string }
   | { readonly kind: 'scrub' }
   | { readonly kind: 'users' }
   | { readonly kind: 'reset' };
@@ -64,6 +66,7 @@ export class State {
   /** Indexed by `tokenId`. */
   private readonly tokens = new Map<string, Token>();
   private readonly removedMaps = new Map<VolumeId, Removal>();
+  private readonly schedulesById = new Map<string, Schedule>();
   private secret: string | null = null;
   private secretForS3: string | null = null;
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -95,6 +98,8 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'user') state.users.set(keyOf('user', value), freeze(value));
     for (const { kind, value } of stored) if (kind === 'token') state.tokens.set(value.tokenId, freeze(value));
+    for (const { kind, value } of stored)
+      if (kind === 'schedule') state.schedulesById.set(value.scheduleId, freeze(value));
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
     // The volumes are checked against the counters and the nodes.
@@ -115,6 +120,7 @@ export class State {
       { kind: 'collection', value: this.cycles },
       ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
+      ...Array.from(this.schedulesById.values(), (value) => ({ kind: 'schedule', value }) as const),
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
@@ -234,6 +240,25 @@ export class State {
   dropRemoval(removal: Removal): void {
     this.removedMaps.delete(removal.id);
     this.pendingWrites.set(keyOf('removal', removal), null);
+  }
+
+  /** By id. Their order differs between replicas. */
+  get schedules(): ReadonlyMap<string, Schedule> {
+    return this.schedulesById;
+  }
+
+  putSchedule(schedule: Schedule): Schedule {
+    this.schedulesById.set(schedule.scheduleId, freeze(schedule));
+    this.write('schedule', schedule);
+    this.pendingEvents.push({ kind: 'schedule', scheduleId: schedule.scheduleId });
+    return schedule;
+  }
+
+  removeSchedule(schedule: Schedule): Schedule {
+    this.schedulesById.delete(schedule.scheduleId);
+    this.pendingWrites.set(keyOf('schedule', schedule), null);
+    this.pendingEvents.push({ kind: 'schedule', scheduleId: schedule.scheduleId });
+    return schedule;
   }
 
   scrub(): ScrubRecord {

@@ -5,7 +5,7 @@
  */
 import { ArchipelagoError, type Epoch, type Generation, pause, type VolumeId } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
-import type { VolumeRecord } from '../registry/index.ts';
+import type { ScheduleRun, VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import { SEAL_LEVEL, sealLogs, sealOfPreviousOwners } from './seals.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
@@ -33,12 +33,13 @@ export async function snapshotVolume(
   volume: Volume,
   name: string,
   volumeName?: string,
+  run?: ScheduleRun,
 ): Promise<VolumeRecord> {
   for (;;) {
     // Writes in flight from a previous owner would change the snapshot. Fencing runs outside the exclusive section, so
     // that a handover need not wait for it.
     await (await volume.own(OPEN_TIMEOUT_MS)).fenceAll();
-    const record = await snapshotFenced(context, volume, name, volumeName);
+    const record = await snapshotFenced(context, volume, name, volumeName, run);
     if (record !== null) return record;
   }
 }
@@ -49,6 +50,7 @@ function snapshotFenced(
   volume: Volume,
   name: string,
   volumeName?: string,
+  run?: ScheduleRun,
 ): Promise<VolumeRecord | null> {
   return volume.exclusively(async () => {
     const served = await volume.own(OPEN_TIMEOUT_MS);
@@ -76,8 +78,8 @@ function snapshotFenced(
       const point = await volume.whileStopped(served, () => takeSnapshotPoint(served, generation));
       await point.durable;
       const createdAt = new Date(context.clock.wallMs()).toISOString();
-      return await context.registry.propose<'snapshot'>({
-        type: 'snapshot',
+      return await context.registry.propose<'snapshot' | 'scheduledSnapshot'>({
+        ...(run === undefined ? { type: 'snapshot' } : { type: 'scheduledSnapshot', run }),
         id,
         epoch,
         generation,

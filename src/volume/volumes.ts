@@ -3,7 +3,7 @@ import { ArchipelagoError, type Epoch, nextTurn, type PageRef, type VolumeId, vo
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
-import { isHidden, type NodeRecord, refuseDoubtful, type VolumeRecord } from '../registry/index.ts';
+import { isHidden, type NodeRecord, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../registry/index.ts';
 import { VolumeCatalog } from './catalog.ts';
 import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './check.ts';
 import { ClientFlushes } from './client-flushes.ts';
@@ -284,9 +284,9 @@ export class Volumes implements DeviceDirectory {
   // ---- requests from the control process ----
 
   /** With `volumeName`, fails with `stale-epoch` unless the volume has that name at some moment after the call. */
-  async snapshot(id: VolumeId, name: string, volumeName?: string): Promise<VolumeRecord> {
+  async snapshot(id: VolumeId, name: string, volumeName?: string, run?: ScheduleRun): Promise<VolumeRecord> {
     refuseDoubtful(this.volumeToChange(id).record);
-    return this.withOpenVolume(id, (volume) => snapshotVolume(this.context, volume, name, volumeName));
+    return this.withOpenVolume(id, (volume) => snapshotVolume(this.context, volume, name, volumeName, run));
   }
 
   handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>): Promise<HandOverResult> {

@@ -109,6 +109,15 @@ const CASES: Readonly<Record<string, Case>> = {
     at: '90m',
     notYetAt: '30m',
   },
+  ArchipelagoScheduleOverdue: {
+    fires: { schedule_overdue_timestamp_seconds: '900x60' },
+    quiet: { schedule_overdue_timestamp_seconds: '900x20 2400x40' },
+    notYetAt: '20m',
+  },
+  ArchipelagoScheduleFails: {
+    fires: { schedule_last_run_failed: '1x24 0x35', schedule_last_run_volumes: '3x24 0x35' },
+    quiet: { schedule_last_run_failed: '1x24 0x35', schedule_last_run_volumes: '3x60' },
+  },
   ArchipelagoTwoVersions: {
     fires: { 'build_info{instance="n1",version="1"}': '1x310', 'build_info{instance="n2",version="2"}': '1x310' },
     quiet: { 'build_info{instance="n1",version="1"}': '1x310', 'build_info{instance="n2",version="1"}': '1x310' },

@@ -6,7 +6,7 @@ import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
 import { SCRUB_START } from '../../src/registry/scrub.ts';
-import { creation, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
+import { creation, definition, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
 
 const counter = fc.nat({ max: 2 ** 31 - 1 });
 const text = fc.string({ unit: 'binary', maxLength: 20 });
@@ -276,6 +276,7 @@ export interface Intent {
   readonly flag: boolean;
 }
 
+const RUN = { scheduleId: definition('v').scheduleId, startedAt: NOON };
 const NODES = ['a', 'b', 'c', 'd', 'e'];
 const NAMES = ['v', 'w', 'x', 'y', 'z', 'é', 'bad/name'];
 const mostlyZero = fc.oneof(
@@ -336,6 +337,11 @@ const TYPES: [Command['type'], number][] = [
   ['setS3Secret', 1],
   ['createToken', 3],
   ['removeToken', 3],
+  ['createSchedule', 6],
+  ['updateSchedule', 2],
+  ['removeSchedule', 2],
+  ['beginRun', 8],
+  ['finishRun', 4],
   ['beginScrub', 2],
   ['recordScrub', 2],
   ['finishScrub', 1],
@@ -560,6 +566,20 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     }
     case 'removeToken':
       return { type, tokenId: (flag ? registry.tokens()[0]?.tokenId : null) ?? 'unknown' };
+    case 'createSchedule':
+      return { type, schedule: definition(name) };
+    case 'updateSchedule':
+      return { type, scheduleId: RUN.scheduleId, cron: null, keep: intent.size };
+    case 'removeSchedule':
+      return { type, scheduleId: RUN.scheduleId };
+    case 'beginRun':
+      return { type, run: RUN, after: NOON };
+    case 'finishRun':
+      return { type, run: RUN, finishedAt: NOON, outcome: { succeeded: 1, failed: 0, pruned: 0, failures: [] } };
+    case 'scheduledSnapshot':
+      return { ...commandFor({ ...intent, type: 'snapshot' }, registry), type, run: RUN } as Command;
+    case 'pruneSnapshot':
+      return { type, id: volume, run: RUN };
     case 'beginScrub':
       return { type, startedAt: NOON, isPeriodic: flag };
     case 'recordScrub':

@@ -149,6 +149,13 @@ export function creation(name: string, fields: Partial<CommandOf<'create'>> = {}
   };
 }
 
+type ScheduleDefinition = CommandOf<'createSchedule'>['schedule'];
+
+export function definition(name: string, fields: Partial<ScheduleDefinition> = {}): ScheduleDefinition {
+  const settings = { labels: { tier: 'gold' }, cron: '@hourly', keep: 1, target: null };
+  return { scheduleId: '1'.repeat(16), name, ...settings, createdAt: NOON, ...fields };
+}
+
 /** Returns all state that is visible to queries. */
 export function snapshotOf(registry: Registry): unknown {
   const volumes = [...registry.volumes()];
@@ -166,6 +173,7 @@ export function snapshotOf(registry: Registry): unknown {
       removed: sortedBy(removed, 'name'),
       invitations: sortedBy(invitations, 'id'),
       tokens: registry.tokens().length === 0 ? undefined : registry.tokens(),
+      schedules: registry.schedules.size === 0 ? undefined : sortedBy([...registry.schedules.values()], 'name'),
       held,
       collection,
       files,

@@ -71,6 +71,8 @@ export class Model {
   readonly contents = new Map<VolumeId, Content>();
   /** The possible states of the container: several while the outcome of a failed request is unknown. */
   objects: readonly Objects[] = [new Map()];
+  /** By schedule id: all snapshots that the schedule has taken, oldest first, with the names that it gave them. */
+  readonly scheduledSnapshots = new Map<string, Map<VolumeId, string>>();
   hasContainer = false;
   readonly versions = new VersionsModel();
   upload: MultipartUpload | null = null;

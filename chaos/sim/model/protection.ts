@@ -5,6 +5,7 @@
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { DISASTERS } from './operations/disasters.ts';
 import { MAINTENANCE } from './operations/maintenance.ts';
+import { SCHEDULE_BUGS, SCHEDULE_OPERATIONS } from './operations/schedules.ts';
 import { STORE_FAULTS } from './operations/store-faults.ts';
 import { VOLUME_OPERATIONS } from './operations/volumes.ts';
 import { planOf } from './plan.ts';
@@ -12,9 +13,15 @@ import type { ModelBug } from './planting.ts';
 import type { Operation } from './run.ts';
 import { modelScenario } from './scenario.ts';
 
-const OPERATIONS: readonly Operation[] = [...VOLUME_OPERATIONS, ...MAINTENANCE, ...STORE_FAULTS, ...DISASTERS];
+const OPERATIONS: readonly Operation[] = [
+  ...VOLUME_OPERATIONS,
+  ...MAINTENANCE,
+  ...SCHEDULE_OPERATIONS,
+  ...STORE_FAULTS,
+  ...DISASTERS,
+];
 
-const BUGS: readonly ModelBug[] = [];
+const BUGS: readonly ModelBug[] = [...SCHEDULE_BUGS];
 
 export const MODEL_PROTECTION = modelScenario(
   'model-protection',

@@ -18,6 +18,7 @@ type DocumentedRoute = Omit<Route, 'id'> & { id: string };
 const TAGS: readonly (readonly [name: string, description: string, pattern: RegExp])[] = [
   ['Monitoring', 'Probes, metrics, load and space', /^(healthz|readyz|metrics|diagnostics|usage)|(^|\/)load$/],
   ['Volumes', 'Volumes, snapshots and clones, with imports and exports', /^(volume|snapshots|files|imports|exports)/],
+  ['Backups', 'Volume backups, and schedules for snapshots and backups', /^(backup|restore|schedules)/],
   ['Jobs', 'Long-running work', /^jobs/],
   ['Events', 'The changes in the cluster', /^events/],
   ['Maintenance', 'Garbage collection, scrubs and the object index', /^(gc|scrub|objects)/],

@@ -24,6 +24,7 @@ import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
 import { addRestoreCommand } from './restore.ts';
 import { addRotateSecretCommand } from './rotate-secret.ts';
+import { addScheduleCommands } from './schedule.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addShareCommands } from './share.ts';
 import { addSnapshotGroupCommand } from './snapshot-group.ts';
@@ -105,6 +106,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addEventsCommand(program, session);
   addTopCommand(program, session);
   addJobCommands(program, session);
+  addScheduleCommands(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);

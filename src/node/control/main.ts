@@ -72,6 +72,7 @@ import { StoreSpace } from './metrics/store-space.ts';
 import { nodeHandlers } from './node-handlers.ts';
 import { ObjectGateway } from './object-gateway.ts';
 import { proposeUntilKnown } from './proposing.ts';
+import { Scheduler } from './schedules/scheduler.ts';
 
 /** The timeout of the read barrier in `settle`. */
 const SETTLE_TIMEOUT_MS = 2000;
@@ -145,6 +146,7 @@ class ControlProcess {
   private readonly jobs: JobTable;
   private readonly gcSchedule: GcSchedule;
   private readonly scrubSchedule: ScrubSchedule;
+  private scheduler: Scheduler | null = null;
   private readonly backup: BackupWriter;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectGateway;
@@ -288,6 +290,7 @@ class ControlProcess {
         node.membership?.kick();
         node.gcSchedule.leaderChanged(leader === config.name);
         node.scrubSchedule.leaderChanged(leader === config.name);
+        node.scheduler?.leaderChanged(leader === config.name);
         node.backup.leaderChanged(leader === config.name);
         node.leases?.leaderChanged();
         node.admission.termChanged();
@@ -404,6 +407,8 @@ class ControlProcess {
       log,
       version: VERSION,
     });
+    this.scheduler = new Scheduler({ cluster, jobs: this.jobs, log });
+    this.scheduler.leaderChanged(raft.status().leader === config.name);
     warnOfUnreachableSockets(config, log);
     return exports;
   }
@@ -599,6 +604,8 @@ class ControlProcess {
     this.backupSweeper?.stop();
     this.gcSchedule.stop();
     this.scrubSchedule.stop();
+    this.scheduler?.leaderChanged(false);
+    this.scheduler = null;
     if (this.child.channel !== null) {
       this.draining.beginStop();
       this.child.channel.notify('avoidIndex', {});

@@ -111,7 +111,7 @@ export function serviceMethods(
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),
     ping: () => undefined,
-    snapshot: ({ id, name, volumeName }) => data().volumes.snapshot(id, name, volumeName),
+    snapshot: ({ id, name, volumeName, run }) => data().volumes.snapshot(id, name, volumeName, run),
     handOver: ({ id, to }) => data().volumes.handOver(id, data().peers.record(to)),
     own: ({ id }) => (data().routes.isIndex(id) ? data().index.call('own', {}) : data().volumes.own(id)),
     resize: ({ id, ...resize }) => data().volumes.resize(id, resize),

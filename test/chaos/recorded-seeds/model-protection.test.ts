@@ -3,7 +3,14 @@ import { expect, it } from 'vitest';
 import { MODEL_PROTECTION } from '../../../chaos/sim/model/protection.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
-const EVENTS = ['gc run that deleted something', 'lost majority', 'all nodes lost'];
+const EVENTS = [
+  'gc run that deleted something',
+  'lost majority',
+  'all nodes lost',
+  'schedule replaced',
+  'snapshot pruned',
+  'election during a scheduled run',
+];
 
 it('fixed seeds agree with the model, and every kind of operation occurs', async () => {
   const counts = await sumCleanRuns(MODEL_PROTECTION, seedRange(1, 8));

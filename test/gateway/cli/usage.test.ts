@@ -180,6 +180,7 @@ describe('completion', () => {
         'events',
         'top',
         'job',
+        'schedule',
         'gc',
         'scrub',
         'account',

@@ -14,6 +14,7 @@ import { type AdminOptions, adminHandlers } from '../../../../src/node/control/a
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
 import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
+import { Scheduler } from '../../../../src/node/control/schedules/scheduler.ts';
 import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
 import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
@@ -34,6 +35,7 @@ export class Node {
   readonly admin: LocalAdmin;
   readonly accountRemoval: AccountRemoval;
   readonly backups: BackupWriter;
+  readonly scheduler: Scheduler;
   wasDrained = false;
   private readonly cluster: Cluster;
   private readonly config: NodeConfig;
@@ -105,6 +107,7 @@ export class Node {
       livenessEpoch: () => this.life.livenessEpoch,
     });
     this.admin = this.createAdmin(access);
+    this.scheduler = new Scheduler({ cluster: access, jobs: { add: () => 'schedule' }, log });
     this.accountRemoval = new AccountRemoval(access, this.gateway.ask);
   }
 
@@ -134,6 +137,7 @@ export class Node {
   }
 
   leaderChanged(isLeader: boolean): void {
+    this.scheduler.leaderChanged(isLeader);
     this.schedule.leaderChanged(isLeader);
     this.backups.leaderChanged(isLeader);
   }

@@ -20,6 +20,7 @@ import { ioLimitHandlers } from './io-limits.ts';
 import { jobHandlers } from './jobs.ts';
 import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
+import { scheduleHandlers } from './schedules.ts';
 import { scrubHandlers } from './scrub.ts';
 import { tokenHandlers } from './tokens.ts';
 import { usageHandlers } from './usage.ts';
@@ -48,6 +49,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...jobHandlers(cluster, options.jobs),
     ...indexHandlers(cluster),
     ...eventHandlers(options.events),
+    ...scheduleHandlers(cluster),
     ...scrubHandlers(cluster, options.config),
     ...clusterHandlers(cluster, options),
     ...accessHandlers(cluster, options),

@@ -19,6 +19,7 @@ import type { NodeLiveness } from '../leases/liveness.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
+import { scheduleMetrics } from './schedules.ts';
 import { scrubMetrics } from './scrub.ts';
 import { volumeMetrics } from './volumes.ts';
 
@@ -37,7 +38,7 @@ export interface MetricSources {
   readonly clock: Clock;
   readonly registry: Pick<
     Registry,
-    'byId' | 'collection' | 'removals' | 'nodes' | 'scrub' | 'byIds' | 'indexes' | 'table'
+    'byId' | 'collection' | 'removals' | 'nodes' | 'schedules' | 'scrub' | 'byIds' | 'indexes' | 'table'
   >;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
@@ -105,6 +106,7 @@ export class NodeMetrics {
       ...gateway,
       ...ofAccounts(remote.accounts),
       ...this.gcMetrics(),
+      ...scheduleMetrics([...this.sources.registry.schedules.values()]),
       ...scrubMetrics(this.sources.registry.scrub()),
     ];
   }

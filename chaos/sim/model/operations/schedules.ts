@@ -1,0 +1,116 @@
+/** Snapshot schedules. Runs start on request, so that the model has the content of each snapshot. */
+import type { VolumeId } from '../../../../src/base/index.ts';
+import { COMMANDS } from '../../../../src/registry/commands.ts';
+import { ACCOUNT_LABEL, doubtOf, type Schedule } from '../../../../src/registry/index.ts';
+import { nextTurn } from '../../turns.ts';
+import type { Disk } from '../model.ts';
+import { type ModelBug, replace } from '../planting.ts';
+import type { Operation, Run } from '../run.ts';
+
+const NAMES = ['s0', 's1'];
+const LABELS = { scheduled: 'yes' };
+/** Above it, no run starts. */
+const MAX_DISKS = 14;
+
+/** Labels a volume or, to mislead the schedule, a snapshot. */
+async function enroll(run: Run): Promise<void> {
+  const disk = run.pick(run.model.ofKind(run.random.chance(0.8) ? 'volume' : 'snapshot'));
+  if (disk === undefined) return;
+  run.note('label for schedules', disk.name);
+  await run.succeed(run.anyNode().admin.request('labelVolume', { name: disk.name, body: LABELS }));
+  disk.labels = { ...disk.labels, ...LABELS };
+}
+
+const scheduleNamed = (run: Run, name: string) =>
+  [...run.registry.schedules.values()].find((each) => each.name === name);
+
+/** Replaces a schedule of the same name. */
+async function createSchedule(run: Run, name = run.pick(NAMES)!): Promise<Schedule> {
+  const { request } = run.anyNode().admin;
+  const keep = 1 + run.random.below(2);
+  const isReplaced = scheduleNamed(run, name) !== undefined;
+  run.note(isReplaced ? 'schedule replaced' : 'schedule created', `${name}, which keeps ${keep}`);
+  if (isReplaced) await run.succeed(request('removeSchedule', { name }));
+  await run.succeed(request('createSchedule', { body: { name, labels: LABELS, cron: '@yearly', keep } }));
+  run.model.scheduledSnapshots.set(scheduleNamed(run, name)!.scheduleId, new Map());
+  return scheduleNamed(run, name)!;
+}
+
+async function runSchedule(run: Run): Promise<void> {
+  const { model, cluster } = run;
+  if (model.disks.size > MAX_DISKS) return;
+  const name = NAMES[Number(run.random.chance(0.2))]!;
+  const schedule = scheduleNamed(run, name) ?? (await createSchedule(run, name));
+  // Snapshot names have the second of their run.
+  await cluster.time.pass(1000);
+  const volumes = model.ofKind('volume').filter(({ labels }) => labels['scheduled'] === LABELS.scheduled);
+  const before = new Map(Array.from(run.registry.volumes(), (record) => [record.id, record]));
+  run.note('scheduled run', `${name} for ${volumes.map((volume) => volume.name).join(' ')}`);
+  await run.succeed(run.anyNode().admin.request('runSchedule', { name }));
+  await run.succeed(awaitRun(run, name));
+  const taken = model.scheduledSnapshots.get(schedule.scheduleId)!;
+  for (const volume of volumes) {
+    if (!addSnapshot(run, volume, taken)) continue;
+    const isDoubtful = (id: VolumeId) => before.has(id) && doubtOf(before.get(id)!) !== null;
+    const own = [...taken].filter(([id, givenName]) => {
+      const disk = model.disks.get(id);
+      return disk?.originId === volume.id && disk.name === givenName && !isDoubtful(id);
+    });
+    for (const [id, givenName] of own.slice(0, -schedule.keep)) {
+      if (before.get(id)!.protected) continue;
+      run.note('snapshot pruned', givenName);
+      model.disks.delete(id);
+    }
+  }
+}
+
+/** Changes the leader up to twice while the run is unfinished. */
+async function awaitRun(run: Run, name: string): Promise<void> {
+  // A simulation that is stuck ends by killing its nodes.
+  const isRunning = () => scheduleNamed(run, name)!.runningSince !== null && run.cluster.nodes.size > 0;
+  for (let elections = run.random.below(3); isRunning(); await nextTurn()) {
+    if (elections === 0 || run.random.chance(0.6)) continue;
+    elections--;
+    run.note('election during a scheduled run');
+    run.cluster.elect(run.anyNode().name);
+  }
+}
+
+/** Adds the snapshot that the run has taken of a volume to the model. Returns false if a fault has prevented it. */
+function addSnapshot(run: Run, volume: Disk, taken: Map<VolumeId, string>): boolean {
+  const { model, registry } = run;
+  const content = model.contentOf(volume);
+  content.unshared.clear();
+  const added = registry.byIds(registry.indexes.byOrigin.ids(volume.id)).filter(({ id }) => !model.disks.has(id));
+  if (added.length === 0 && run.mayFail('write', volume.logId)) return false;
+  if (added.length !== 1) run.violate('exactly-once', `the run took ${added.length} snapshots of ${volume.name}`);
+  const { id, name } = added[0]!;
+  const account = volume.labels[ACCOUNT_LABEL];
+  const labels = account === undefined ? {} : { [ACCOUNT_LABEL]: account };
+  model.addDisk(
+    { id, name, labels, kind: 'snapshot', sizeBytes: volume.sizeBytes, originId: volume.id },
+    content.cells,
+  );
+  taken.set(id, name);
+  return true;
+}
+
+export const SCHEDULE_OPERATIONS: readonly Operation[] = [
+  { name: 'label for schedules', weight: 2, perform: enroll },
+  { name: 'create schedule', weight: 1, perform: createSchedule },
+  { name: 'run schedule', weight: 6, prelude: ['label for schedules', 'write'], perform: runSchedule },
+];
+
+export const SCHEDULE_BUGS: readonly ModelBug[] = [
+  {
+    name: 'schedule-identified-by-name',
+    mistake: 'a schedule prunes the snapshots of an earlier schedule of the same name',
+    seed: 1,
+    caughtBy: 'nothing-removed',
+    plant: () =>
+      replace(COMMANDS.createSchedule, COMMANDS.createSchedule.execute, (original, state, { schedule }, term) => {
+        const scheduleId = String(NAMES.indexOf(schedule.name)).repeat(16);
+        return original(state, { schedule: { ...schedule, scheduleId } }, term);
+      }),
+  },
+];

@@ -1,0 +1,156 @@
+/** `archipelago schedule …`: periodic snapshots and backups. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { ScheduleView } from '../../api/admin.ts';
+import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
+import { sheet, table } from '../../terminal/output.ts';
+import { addGroup, addLeaf, type CliSession, type CommandContext, type Leaf } from './leaf.ts';
+import { counted } from './progress.ts';
+
+const POLL_MS = 200;
+/** A run outlasts an election and the restart of a node, and so does the wait for it. */
+const STATUS_RETRY = { timeoutMs: 30_000, intervalMs: 500 };
+
+const cronOption = () =>
+  new Option('--cron <expression>', "when to run, in UTC: '[SECOND] MINUTE HOUR DAY MONTH WEEKDAY', @hourly or @daily");
+const keepOption = () =>
+  new Option('--keep <count>', 'the snapshots or backups to keep of each volume, 1 to 1000').argParser(parseCount);
+
+export function addScheduleCommands(program: Command, session: CliSession): void {
+  const group = addGroup(program, 'schedule', 'Take snapshots and backups periodically');
+  addLeaf(group, session, createCommand());
+  addLeaf(group, session, {
+    usage: 'ls',
+    summary: 'List schedules, with their last success and next run',
+    examples: ['schedule ls', 'schedule ls --json'],
+    async run({ api }) {
+      const views = await api('listSchedules');
+      return { json: views, text: views.length === 0 ? 'No schedules.' : scheduleTable(views) };
+    },
+  });
+  addLeaf<{ cron?: string; keep?: number }>(group, session, {
+    usage: 'update <name>',
+    summary: 'Change the times or the retention of a schedule',
+    details: 'The next run applies the new retention to everything that the schedule has created.',
+    options: [cronOption(), keepOption()],
+    examples: ['schedule update hourly --keep 48', "schedule update nightly --cron '0 4 * * *'"],
+    async run({ args, options: { cron, keep }, api }) {
+      if (cron === undefined && keep === undefined)
+        throw new ArchipelagoError('invalid-argument', 'there is nothing to change', { hint: 'give --cron or --keep' });
+      const view = await api('updateSchedule', { name: args[0]!, body: { cron, keep } });
+      return { json: view, text: `Updated schedule '${view.name}'. The next run is at ${toSecond(view.nextRunAt)}.` };
+    },
+  });
+  addLeaf<{ wait: boolean }>(group, session, {
+    usage: 'run <name>',
+    summary: 'Run a schedule now',
+    details:
+      'The run prunes like any other. The command waits for it, and exits with status 1 if it has an error. The run ' +
+      'continues if the command is interrupted; `job ls` shows its progress.',
+    options: [new Option('--no-wait', 'only start the run; `schedule ls` shows its result')],
+    examples: ['schedule run nightly', 'schedule run nightly --no-wait'],
+    async run(call) {
+      const started = await call.api('runSchedule', { name: call.args[0]! });
+      if (!call.options.wait) return { json: started, text: `Started a run of schedule '${started.name}'.` };
+      const view = await waitForRun(call, started);
+      const { ok, succeeded, pruned } = view.lastRun!;
+      const summary = `Created ${counted(succeeded, nounOf(view))} and pruned ${pruned}.`;
+      return { json: view, text: [summary, ...failureReport(view)].join('\n\n'), exitStatus: ok ? 0 : 1 };
+    },
+  });
+  addLeaf(group, session, {
+    usage: 'rm <name>',
+    summary: 'Remove a schedule',
+    details: 'Its snapshots and backups stay. No other schedule prunes them, not even one of the same name.',
+    examples: ['schedule rm hourly'],
+    async run({ args, api }) {
+      const view = await api('removeSchedule', { name: args[0]! });
+      return { json: view, text: `Removed schedule '${view.name}'. Its ${nounOf(view)}s stay.` };
+    },
+  });
+}
+
+function createCommand(): Leaf<{ label: [string, string][]; cron: string; keep: number }> {
+  return {
+    usage: 'create <name>',
+    summary: 'Create a schedule for the volumes with a label',
+    details:
+      'Each run takes a snapshot of every such volume or, with --to, a backup. Where that succeeds, it permanently ' +
+      'removes the older ones that this schedule has created, except protected and attached snapshots. Requires ' +
+      'feature level 4.',
+    options: [
+      new Option('--label <key=value>', 'cover the volumes with this label; if repeated, with all of them')
+        .argParser(addLabel)
+        .makeOptionMandatory(),
+      cronOption().makeOptionMandatory(),
+      keepOption().makeOptionMandatory(),
+    ],
+    examples: ['schedule create hourly --label tier=gold --cron @hourly --keep 24'],
+    async run({ args, options: { label, cron, keep }, api }) {
+      const body = { name: args[0]!, labels: Object.fromEntries(label), cron, keep };
+      const view = await api('createSchedule', { body });
+      const text =
+        `Created schedule '${view.name}', which covers ${counted(view.volumes, 'volume')} now. ` +
+        `The first run is at ${toSecond(view.nextRunAt)}.`;
+      return { json: view, text };
+    },
+  };
+}
+
+function addLabel(text: string, labels: readonly [string, string][] = []): [string, string][] {
+  const [, key, value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+  if (key === undefined) throw new InvalidArgumentError('It must have the form KEY=VALUE.');
+  if (labels.some(([other]) => other === key)) throw new InvalidArgumentError('A volume has one value for each key.');
+  return [...labels, [key, value]];
+}
+
+function parseCount(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError('It must be a whole number.');
+  return Number(text);
+}
+
+async function waitForRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+  const { id, name, runningSince } = started;
+  const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout';
+  for (; ; await pause(clock, POLL_MS)) {
+    const view = await retryUntil({ clock, ...STATUS_RETRY, retryOn }, () => api('scheduleInfo', { name }));
+    if (view.id !== id) throw new ArchipelagoError('not-found', `the schedule '${name}' was removed`);
+    if (view.runningSince !== runningSince) return view;
+  }
+}
+
+const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
+const toSecond = (time: string) => time.replace(/\.\d+Z$/, 'Z');
+
+function scheduleTable(views: readonly ScheduleView[]): string {
+  const rows = views.map((view) => [
+    view.name,
+    Array.from(Object.entries(view.labels), (label) => label.join('=')).join(','),
+    view.cron,
+    String(view.keep),
+    view.target ?? '-',
+    stateOf(view),
+    toSecond(view.lastSuccessAt ?? 'never'),
+    toSecond(view.nextRunAt),
+  ]);
+  const header = ['NAME', 'LABELS', 'CRON', 'KEEP', 'TARGET', 'STATE', 'LAST SUCCESS', 'NEXT RUN'];
+  return [table(header, rows, ['KEEP']), ...views.flatMap(failureReport)].join('\n\n');
+}
+
+function stateOf({ runningSince, lastRun, overdue }: ScheduleView): string {
+  if (runningSince !== null) return 'running';
+  if (lastRun?.ok === false) return 'failed';
+  if (overdue) return 'overdue';
+  if (lastRun === null) return 'new';
+  return lastRun.succeeded === 0 ? 'no volumes' : 'ok';
+}
+
+/** Returns the paragraphs that explain a failed run. */
+function failureReport({ name, lastRun }: ScheduleView): string[] {
+  if (lastRun === null || lastRun.ok) return [];
+  const { failed, succeeded, failures } = lastRun;
+  const extent = failed === 0 ? '' : ` for ${failed} of ${counted(failed + succeeded, 'volume')}`;
+  const errors = failures.map(({ volume, error: { message, hint } }) =>
+    sheet(Object.entries({ volume, error: message, hint }).flatMap(([key, text]) => (text ? [[key, text]] : []))),
+  );
+  return [`The last run of '${name}' failed${extent}.`, ...errors];
+}

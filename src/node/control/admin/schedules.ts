@@ -1,0 +1,83 @@
+/** The handlers for schedules. The leader's `Scheduler` performs their runs. */
+import { randomBytes } from 'node:crypto';
+import type { ScheduleView } from '../../../api/admin.ts';
+import type { AdminHandlers } from '../../../api/handlers.ts';
+import { type Principal, requireRole } from '../../../api/roles.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { SCHEDULE_LEVEL, type Schedule } from '../../../registry/index.ts';
+import { checkCron, dueMs, overdueMs } from '../schedules/cron.ts';
+import { beginRun, volumesOf } from '../schedules/run.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+
+export function scheduleHandlers(cluster: ClusterAccess) {
+  const { registry, clock } = cluster;
+  const view = (schedule: Schedule) => scheduleView(schedule, clock.wallMs());
+  return {
+    async listSchedules() {
+      await cluster.barrier();
+      return [...registry.schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map(view);
+    },
+    async createSchedule({ body }) {
+      checkCron(body.cron, clock.wallMs());
+      await cluster.barrier();
+      if (registry.level < SCHEDULE_LEVEL)
+        throw new ArchipelagoError(
+          'conflict',
+          `schedules need feature level ${SCHEDULE_LEVEL}, and the cluster is at ${registry.level}`,
+          { hint: 'update all nodes, then run `archipelago cluster upgrade --finish`' },
+        );
+      const schedule = await cluster.propose({
+        type: 'createSchedule',
+        schedule: { ...body, scheduleId: randomBytes(8).toString('hex'), target: null, createdAt: cluster.now() },
+      });
+      return { ...view(schedule), volumes: volumesOf(registry, schedule).length };
+    },
+    scheduleInfo: async ({ name }) => view(await find(cluster, name)),
+    async updateSchedule({ name, body: { cron = null, keep = null } }, { principal }) {
+      if (cron !== null) checkCron(cron, clock.wallMs());
+      const { scheduleId } = await findToChange(cluster, name, principal);
+      return view(await cluster.propose({ type: 'updateSchedule', scheduleId, cron, keep }));
+    },
+    async runSchedule({ name }, { principal }) {
+      return view(await beginRun(cluster, await findToChange(cluster, name, principal)));
+    },
+    async removeSchedule({ name }, { principal }) {
+      const { scheduleId } = await findToChange(cluster, name, principal);
+      return view(await cluster.propose({ type: 'removeSchedule', scheduleId }));
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function find(cluster: ClusterAccess, name: string): Promise<Schedule> {
+  await cluster.barrier();
+  const schedule = [...cluster.registry.schedules.values()].find((each) => each.name === name);
+  if (schedule !== undefined) return schedule;
+  throw new ArchipelagoError('not-found', `there is no schedule '${name}'`, {
+    hint: 'list them with `archipelago schedule ls`',
+  });
+}
+
+/** A run counts as a change, because repeated runs would displace all older backups. */
+async function findToChange(cluster: ClusterAccess, name: string, principal: Principal): Promise<Schedule> {
+  const schedule = await find(cluster, name);
+  if (schedule.target !== null) requireRole(principal, 'admin', 'managing a backup schedule');
+  return schedule;
+}
+
+function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
+  const { scheduleId, name, labels, cron, keep, target, createdAt, runningSince, lastSuccessAt, last } = schedule;
+  return {
+    id: scheduleId,
+    name,
+    labels,
+    cron,
+    keep,
+    target: target?.location ?? null,
+    createdAt,
+    nextRunAt: new Date(dueMs(schedule, wallMs)).toISOString(),
+    runningSince,
+    lastSuccessAt,
+    overdue: wallMs > overdueMs(schedule),
+    lastRun: last && { ...last, ok: last.failures.length === 0, failures: [...last.failures] },
+  };
+}

@@ -1,0 +1,70 @@
+/** The rules that make the late and repeated commands of a previous leader harmless. */
+import { expect, it } from 'vitest';
+import { latestStartOf, SCHEDULE_LEVEL, type ScheduleRun } from '../../src/registry/index.ts';
+import { definition, epoch, id, NOON, ownedDisk, snapshotOf } from './harness.ts';
+
+const schedule = definition('s');
+const { scheduleId } = schedule;
+const runAt = (hour: number) => ({ scheduleId, startedAt: `2026-01-31T${hour}:00:00.000Z` });
+const outcome = { succeeded: 1, failed: 0, pruned: 0, failures: [] };
+
+function setUp() {
+  const harness = ownedDisk();
+  harness.refuse({ type: 'createSchedule', schedule }, 'conflict', /needs feature level 4/);
+  harness.do({ type: 'raiseLevel', level: SCHEDULE_LEVEL });
+  harness.do({ type: 'createSchedule', schedule });
+  const begin = (run: ScheduleRun) =>
+    harness.do({ type: 'beginRun', run, after: latestStartOf(harness.registry.schedules.get(scheduleId)!) });
+  const finish = (run: ScheduleRun) => harness.do({ type: 'finishRun', run, finishedAt: run.startedAt, outcome });
+  const snapshot = (run: ScheduleRun, name: string) => {
+    const held = { id: id(1), epoch: epoch(1), generation: harness.reserve(id(1)) };
+    return { type: 'scheduledSnapshot', ...held, name, root: null, createdAt: NOON, run } as const;
+  };
+  return { harness, begin, finish, snapshot };
+}
+
+it('starts a run once, and accepts one snapshot of a volume for it', () => {
+  const { harness, begin, finish, snapshot } = setUp();
+  const run = runAt(13);
+  begin(run);
+  harness.refuse({ type: 'beginRun', run: runAt(14), after: run.startedAt }, 'in-use');
+  harness.do(snapshot(run, 'first'));
+  harness.refuse(snapshot(run, 'second'), 'exists');
+  expect(snapshotOf(harness.reload())).toEqual(snapshotOf(harness.registry));
+  finish(run);
+  harness.refuse({ type: 'beginRun', run, after: NOON }, 'in-use');
+  harness.refuse({ type: 'finishRun', run, finishedAt: NOON, outcome }, 'conflict');
+  harness.refuse(snapshot(run, 'late'), 'conflict');
+});
+
+it('prunes a snapshot only if it has expired when the command is applied', () => {
+  const { harness, begin, finish, snapshot } = setUp();
+  begin(runAt(13));
+  const old = harness.do(snapshot(runAt(13), 'old'));
+  finish(runAt(13));
+  const run = runAt(14);
+  const prune = (target: number) => harness.do({ type: 'pruneSnapshot', id: id(target), run })?.name ?? null;
+  begin(run);
+  expect(prune(old.id)).toBeNull();
+  const fresh = harness.do(snapshot(run, 'fresh'));
+  expect([1, 2, fresh.id, 99].map(prune)).toEqual([null, null, null, null]);
+  harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 2 });
+  expect(prune(old.id)).toBeNull();
+  harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 1 });
+  expect(prune(old.id)).toBe('old');
+  harness.do({ type: 'removeSchedule', scheduleId });
+  harness.refuse({ type: 'pruneSnapshot', id: fresh.id, run }, 'not-found');
+  expect(harness.reload().schedules.size).toBe(0);
+});
+
+it('refuses a taken name, a schedule without a label, and more than 256 schedules', () => {
+  const { harness } = setUp();
+  const creation = (number: number, fields = {}) => {
+    const other = definition(`s${number}`, { scheduleId: String(number).padStart(16, '0'), ...fields });
+    return { type: 'createSchedule', schedule: other } as const;
+  };
+  harness.refuse(creation(1, { name: 's' }), 'exists');
+  harness.refuse(creation(1, { labels: {} }), 'invalid-argument');
+  for (let number = 1; number < 256; number++) harness.do(creation(number));
+  harness.refuse(creation(256), 'conflict', /limit/);
+});
