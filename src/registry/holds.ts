@@ -13,6 +13,7 @@ import {
   volumeId,
   volumeRecord,
 } from './records.ts';
+import { sealingAllOwners, sealingExpiredOwners } from './seal-requests.ts';
 import type { State } from './state.ts';
 
 export const holdCommands = {
@@ -82,7 +83,11 @@ export const holdCommands = {
         'look it up again',
       );
     }
-    return update(state, volume, { ...fencing(volume.record, [holder]), hold: without(hold, holder) });
+    return update(state, volume, {
+      ...fencing(volume.record, [holder]),
+      ...sealingAllOwners(state, volume.record),
+      hold: without(hold, holder),
+    });
   }),
 
   /** Makes each node disconnect its current clients when it applies this: all of them, or those from one address. */
@@ -91,7 +96,8 @@ export const holdCommands = {
     volumeRecord,
     (state, { id, client }) => {
       const volume = volumeOf(state, id);
-      return update(state, volume, { disconnected: { count: (volume.record.disconnected?.count ?? 0) + 1, client } });
+      const disconnected = { count: (volume.record.disconnected?.count ?? 0) + 1, client };
+      return update(state, volume, { disconnected, ...sealingAllOwners(state, volume.record) });
     },
     3,
   ),
@@ -202,11 +208,12 @@ function putHold(
     hold: { mode, holders: inOrder },
     fenced: fenced.filter((node) => !names.has(node)),
     revoked,
+    ...(broken.length > 0 ? sealingAllOwners(state, volume.record) : sealingExpiredOwners(volume.record)),
   });
 }
 
 function withoutHolder(state: State, volume: StoredVolume, node: string): VolumeRecord {
-  return update(state, volume, { hold: without(volume.record.hold, node) });
+  return update(state, volume, { hold: without(volume.record.hold, node), ...sealingExpiredOwners(volume.record) });
 }
 
 function without(hold: Hold | null, node: string): Hold | null {

@@ -41,6 +41,7 @@ export { Registry } from './registry.ts';
 export { latestStartOf, type RunOutcome, type Schedule, type ScheduleRun } from './schedule-records.ts';
 export { expiredSnapshots, SCHEDULE_LEVEL, snapshotOfRun } from './schedules.ts';
 export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } from './scrub.ts';
+export { SEAL_LEVEL } from './seal-requests.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { TOKEN_LEVEL, type Token } from './tokens.ts';
 export { ROTATION_LEVEL, S3_LEVEL } from './users.ts';

@@ -11,6 +11,7 @@ import { refusal } from './lookup.ts';
 import { checkAddresses, checkNodeName, checkPeerId, checkProgramVersion, quote } from './names.ts';
 import { withoutOwner } from './ownerships.ts';
 import { counter, invitation, type NodeRecord, node, nodeAddresses, nodeRecord, removedNode } from './records.ts';
+import { sealLostVolumes } from './seal-requests.ts';
 import type { State } from './state.ts';
 
 /** Maximum number of open invitations. Each gives non-member peers access to the join protocol. */
@@ -178,6 +179,7 @@ export const membershipCommands = {
       }
       voidHoldings(state, name);
       dropStickyHolds(state, name);
+      sealLostVolumes(state, name);
       const { peerId, controlAddresses } = record ?? command;
       return state.removeNode({ name, peerId, controlAddresses });
     },

@@ -23,6 +23,7 @@ import {
   volumeId,
   volumeRecord,
 } from './records.ts';
+import { expiringOwner, withOwnersStopped } from './seal-requests.ts';
 import type { State } from './state.ts';
 
 export const ownershipCommands = {
@@ -72,7 +73,7 @@ export const ownershipCommands = {
         throw refusal('invalid-argument', `volume ${quote(record.name)} is with node ${quote(command.to)} already`);
       const epoch = nextEpoch(record);
       return state.putVolume({
-        record: { ...record, owner: { node: command.to, epoch }, epoch, revoked: false },
+        record: { ...withOwnersStopped(record), owner: { node: command.to, epoch }, epoch, revoked: false },
         acquired: null,
       });
     },
@@ -81,7 +82,7 @@ export const ownershipCommands = {
   release: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) => {
     const { record } = ownedVolume(state, id, epoch);
     return state.putVolume({
-      record: { ...withoutOwner(record).record, clean: true, openGenerations: [] },
+      record: { ...withoutOwner(withOwnersStopped(record)).record, clean: true, openGenerations: [] },
       acquired: null,
     });
   }),
@@ -100,9 +101,10 @@ export const ownershipCommands = {
     const node = nodeOf(state, command.node, command.livenessEpoch);
     if (!node.alive) return node;
     for (const id of state.volumesOf(node.name)) {
-      const volume = state.volume(id);
+      const record = state.volume(id)?.record;
       // Imports stay with the node: only its processes can continue them, and its next start removes them.
-      if (volume?.record.owner?.node === node.name) state.putVolume(withoutOwner(volume.record));
+      if (record?.owner?.node === node.name)
+        state.putVolume(withoutOwner({ ...record, ...expiringOwner(state, record, node.name) }));
     }
     return state.putNode({ ...node, alive: false });
   }),

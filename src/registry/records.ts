@@ -165,6 +165,10 @@ export const volumeRecord = z.strictObject({
   protected: z.literal(true).optional(),
   /** Set while the record is in the trash, with its previous name. `dueMs` is on the trash clock; see `trash.ts`. */
   trashed: z.strictObject({ name: z.string(), removedAt: time, retentionMs: counter, dueMs: counter }).optional(),
+  /** The log must be sealed for each owner with a lower epoch, once it has lost the volume; see `seal-requests.ts`. */
+  sealBelow: epoch.optional(),
+  /** The nodes that lost the volume with their lease since its last release or handover. */
+  expiredOwners: z.array(node).optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -11,7 +11,7 @@ import { RecordOrder } from './record-order.ts';
 import type { VolumeRecord } from './records.ts';
 
 /** The properties by which records are looked up. Only `hidden` and `revoked` include hidden records. */
-type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup';
+type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested';
 
 /** Totals over the records that users see: hidden records and unfinished imports are left out. */
 export interface VolumeTotals {
@@ -33,6 +33,7 @@ export class VolumeIndexes {
   private readonly origins = new IdGroups<VolumeId>();
   private readonly nodes = new IdGroups<string>();
   private readonly stickyHolders = new IdGroups<string>();
+  private readonly expiredOwners = new IdGroups<string>();
   private readonly hiddenRoots = new IdGroups<string>();
   private readonly traits = new IdGroups<Trait>();
   private readonly labels = new Map<string, IdGroups<string>>();
@@ -51,6 +52,11 @@ export class VolumeIndexes {
 
   get byStickyHolder(): IdLookup<string> {
     return this.stickyHolders;
+  }
+
+  /** Leaves out hidden records. */
+  get byExpiredOwner(): IdLookup<string> {
+    return this.expiredOwners;
   }
 
   get byTrait(): IdLookup<Trait> {
@@ -95,6 +101,8 @@ export class VolumeIndexes {
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
+    if (record.sealBelow !== undefined) this.traits.set('sealRequested', id, isMember);
+    for (const expired of record.expiredOwners ?? []) this.expiredOwners.set(expired, id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);
   }

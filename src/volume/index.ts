@@ -28,7 +28,7 @@ export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';
 export { type RemovedVolume, type Resize, refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';
-export { SEAL_LEVEL, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';
+export { requestedSeal, SEAL_LEVEL, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';
 export { BlockBudget } from './serving/block-budget.ts';
 export { FencePacer } from './serving/fence-pacer.ts';
 export { ClockedMergeRateLimiter } from './serving/merge-rate-limiter.ts';

@@ -190,10 +190,12 @@ export function removeVolume(
     });
     const blocks = served?.pages.blocks ?? null;
     if (served === null) {
-      const { record } = volume;
-      // The failed takeover may not have sealed the log.
-      if (context.level() >= SEAL_LEVEL) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
-      await propose(record.epoch);
+      await volume.whileUnserved(async () => {
+        const { record } = volume;
+        // The failed takeover may not have sealed the log.
+        if (context.level() >= SEAL_LEVEL) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
+        await propose(record.epoch);
+      });
     } else await volume.whileStopped(served, () => propose(served.epoch));
     // The volume is removed once the registry has applied the command. A checkpoint in progress may take long, and if
     // this process dies first, GC removes the log.

@@ -6,8 +6,8 @@ import { type Epoch, forEachBounded, type VolumeId } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { logOf, type VolumeRecord } from '../registry/index.ts';
 
-/** The feature level from which all commands seal, so that an owner may rely on the seal. */
-export const SEAL_LEVEL = 4;
+export { SEAL_LEVEL } from '../registry/index.ts';
+
 const PARALLEL_SEALS = 8;
 
 /** Seals `log` for all owners with an epoch below `below`. */
@@ -27,6 +27,13 @@ export function sealOfAllOwners(record: VolumeRecord): Seal[] {
 /** Like `sealOfAllOwners`, but spares the current owner, which may not have taken the log over yet. */
 export function sealOfPreviousOwners(record: VolumeRecord): Seal[] {
   return sealOfAllOwners(record).map((seal) => (record.owner === null ? seal : { ...seal, below: record.epoch }));
+}
+
+/** Returns the due part of the record's seal request: the current owner is sealed once it has lost the volume. */
+export function requestedSeal(record: VolumeRecord): Seal[] {
+  const { sealBelow } = record;
+  if (sealBelow === undefined) return [];
+  return sealOfPreviousOwners(record).map(({ log, below }) => ({ log, below: Math.min(below, sealBelow) as Epoch }));
 }
 
 export function sealLogs(store: Pick<BlockStore, 'sealLog'>, seals: readonly Seal[]): Promise<void> {

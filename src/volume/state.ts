@@ -12,7 +12,7 @@ import type { ServedVolume } from './serving/served-volume.ts';
  * | `idle`: unused on this node, or waiting for an owner | | | | |
  * | `opened`: its map is open, and shrunk space is dropped before anything is served | set | | | |
  * | `serving`, as the owner | set | | `served` | |
- * | `stopped`, for maintenance | set | | | true |
+ * | `stopped`, for maintenance | set, unless it could not be opened | | | true |
  * | `connecting` to its owner | | set | | |
  * | `forwarding` to its owner | | set | `remote` | |
  */
@@ -32,10 +32,7 @@ export function stateOf({ served, remote, target, stopped }: VolumeParts): Volum
     target === null || target === served || target === remote,
     'the target is the served volume or the current session',
   );
-  assert(
-    !stopped || (served !== null && target !== served),
-    'only a locally served volume is stopped, and it then accepts no I/O',
-  );
+  assert(!stopped || target === null || target !== served, 'a stopped volume accepts no I/O');
   if (stopped) return 'stopped';
   if (served !== null) return target === served ? 'serving' : 'opened';
   if (remote !== null) return target === null ? 'connecting' : 'forwarding';

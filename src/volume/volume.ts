@@ -522,6 +522,21 @@ export class Volume {
     }
   }
 
+  /** Like `whileStopped`, for a volume that could not be opened. A retry of its takeover must not admit I/O. */
+  async whileUnserved(work: () => Promise<void>): Promise<void> {
+    assert(!this.suspended, 'only one operation at a time stops a volume');
+    const { name, owner } = this.record;
+    if (this.admission.target !== null || (owner !== null && owner.node !== this.context.node))
+      throw new ArchipelagoError('stale-epoch', `volume '${name}' was just opened`, { hint: 'try again' });
+    this.suspended = true;
+    try {
+      await work();
+    } finally {
+      this.suspended = false;
+      this.steps.want();
+    }
+  }
+
   private expectOwned(served: ServedVolume): void {
     if (this.servedVolume === served && this.owns(served.epoch)) return;
     throw new ArchipelagoError('stale-epoch', `volume '${this.record.name}' has a new owner`, {

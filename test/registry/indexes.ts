@@ -18,8 +18,10 @@ export function checkIndexes(registry: Registry): void {
   check(indexes.byOrigin, ({ originId }) => [originId]);
   check(indexes.byNode, ({ owner, importer }) => [owner?.node, importer]);
   check(indexes.byStickyHolder, ({ hold }) => hold?.holders.map(({ node, sticky }) => sticky && node) ?? []);
-  check<string>(indexes.byTrait as IdLookup<string>, ({ name, revoked, owner, clean, lostWrites }) => [
+  check(indexes.byExpiredOwner, ({ name, expiredOwners = [] }) => (isHidden(name) ? [] : [...expiredOwners]));
+  check<string>(indexes.byTrait as IdLookup<string>, ({ name, revoked, owner, clean, lostWrites, sealBelow }) => [
     revoked && 'revoked',
+    sealBelow !== undefined && !isHidden(name) && 'sealRequested',
     ...(isHidden(name) ? ['hidden'] : [owner === null && !clean && 'unclean', lostWrites && 'lostWrites']),
   ]);
   for (const { labels } of all)

@@ -2,10 +2,11 @@
  * The harness for scripted ownership histories: three nodes and one volume of eight blocks, initially owned by node a.
  * Time advances only while the script waits, so no background work runs unless the script allows it.
  */
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
 import type { ClusterAccess } from '../../../src/node/control/admin/cluster-access.ts';
 import { revertVolume } from '../../../src/node/control/admin/reverting.ts';
+import { SealSchedule } from '../../../src/node/control/jobs/seal-schedule.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { sealLogs } from '../../../src/volume/seals.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -209,13 +210,22 @@ export class HistoryScript {
         return {
           stats: ({ ids }) => volumes.stats(ids),
           storedBlocks: ({ ids }) => volumes.storedBlocks(ids),
-          clients: () => [],
+          clients: () => (this.devices.has(name) ? ['unix'] : []),
           release: ({ id }) => volumes.release(id),
           sealLogs: ({ seals }) => sealLogs(store, seals),
           settle: () => this.rest(),
         };
       },
     });
+  }
+
+  /** Makes a node the leader, which executes the seal requests from now on. */
+  async lead(name: string): Promise<void> {
+    const { decided: registry, clock, store } = this.node(name);
+    const schedule = new SealSchedule({ registry, clock, log: silentLog, sealLogs: (seals) => sealLogs(store, seals) });
+    registry.onChange((change) => schedule.registryChanged(change));
+    schedule.leaderChanged(true);
+    await this.pass(20);
   }
 
   snapshot(at: string, name: string): Promise<unknown> {

@@ -54,6 +54,7 @@ import { drainCandidates } from './jobs/drain-candidates.ts';
 import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
 import { ScrubSchedule } from './jobs/scrub-schedule.ts';
+import { SealSchedule } from './jobs/seal-schedule.ts';
 import { NodeLeases } from './leases/leases.ts';
 import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
 import { topologyOf } from './link-plan.ts';
@@ -148,6 +149,7 @@ class ControlProcess {
   private readonly scrubSchedule: ScrubSchedule;
   private scheduler: Scheduler | null = null;
   private readonly backup: BackupWriter;
+  private readonly sealSchedule: SealSchedule;
   private readonly mountCheck: MountCheck | null;
   private readonly objectGateway: ObjectGateway;
   private readonly callIndex: IndexCaller;
@@ -224,6 +226,7 @@ class ControlProcess {
         removeSets: (sets) => request('removeCopies', { sets }),
       },
     });
+    this.sealSchedule = new SealSchedule({ ...shared, sealLogs: (seals) => request('sealLogs', { seals }) });
     this.mountCheck = config.store.kind === 'file' && config.store.sharedDirectory ? this.createMountCheck() : null;
     const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);
     const raise = () => this.members.finishUpgrade();
@@ -293,6 +296,7 @@ class ControlProcess {
         node.scheduler?.leaderChanged(leader === config.name);
         node.backup.leaderChanged(leader === config.name);
         node.leases?.leaderChanged();
+        node.sealSchedule.leaderChanged(leader === config.name);
         node.admission.termChanged();
         node.events.recorder.leaderChanged(leader);
       },
@@ -503,6 +507,7 @@ class ControlProcess {
 
   private registryChanged(change: RegistryChange): void {
     this.liveness.registryChanged(change);
+    this.sealSchedule.registryChanged(change);
     this.counts.registryChanged(change);
     if (change.kind === 'nodeRemoved') this.fanout.reports.forget(change.name);
     this.initialLevel?.registryChanged(change);

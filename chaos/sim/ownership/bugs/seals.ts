@@ -3,7 +3,7 @@ import type { VolumeIo } from '../../../../src/volume/device.ts';
 import type { SealCheck } from '../../../../src/volume/lease.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
 import type { SimLog } from '../../volume/disk.ts';
-import { type HistoryBug, watchServed, wrap } from './bug.ts';
+import { type HistoryBug, watchServed, watchVolumes, wrap } from './bug.ts';
 
 interface ServedInside {
   readonly responses: { readonly held: { readonly held: { io: VolumeIo }[]; end(io: VolumeIo, error: null): void } };
@@ -22,6 +22,16 @@ export function doesNotSeal(name: string, command: string): HistoryBug {
     mistake: `${command} does not seal the log of an expired owner`,
     caughtBy: 'one-owner',
     plant: ({ store }) => wrap(store, 'sealLog', () => async () => undefined),
+  };
+}
+
+/** Node b is the leader. The command's own seals, on node c, still work. */
+export function leftUnsealed(name: string, command: string): HistoryBug {
+  return {
+    name: `interrupted-${name}-is-not-sealed`,
+    mistake: `the leader ignores the seal request of an interrupted ${command}`,
+    caughtBy: 'one-owner',
+    plant: (node) => node.name === 'b' && wrap(node.store, 'sealLog', () => async () => undefined),
   };
 }
 
@@ -79,5 +89,11 @@ export const SEAL_BUGS = {
       wrap(store, 'sealLog', (sealLog) => async (log, below) => {
         if (decided.byName('v')?.hold === null) await sealLog(log, below);
       }),
+  },
+  opensDuringRemoval: {
+    name: 'opens-during-removal',
+    mistake: 'an owner retries a failed takeover while it waits for the outcome of the removal',
+    caughtBy: 'one-owner',
+    plant: (node) => watchVolumes(node, (volume) => wrap(volume, 'whileUnserved', () => (work) => work())),
   },
 } satisfies Record<string, HistoryBug>;

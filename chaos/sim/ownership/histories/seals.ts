@@ -1,4 +1,5 @@
 /** Histories of an owner, A, that is isolated from the majority but still reaches the store. Commands run on C. */
+import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { disconnectClients } from '../../../../src/node/control/admin/clients.ts';
 import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
@@ -6,17 +7,24 @@ import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import { removeSealed } from '../../../../src/node/control/admin/sealing.ts';
 import { removeUnowned } from '../../../../src/node/control/admin/volumes.ts';
 import { stopAllOwners } from '../../../../src/node/recovery/new-incarnation.ts';
+import { Violation } from '../../../checkers/checker.ts';
 import { localAdmin } from '../../local-admin.ts';
 import { wrap } from '../bugs/bug.ts';
-import { doesNotSeal, SEAL_BUGS } from '../bugs/seals.ts';
+import { doesNotSeal, leftUnsealed, SEAL_BUGS } from '../bugs/seals.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import type { HistoryScript } from '../history-script.ts';
 import type { History } from './history.ts';
+
+type AdminCommand = (access: ClusterAccess, script: HistoryScript) => Promise<unknown>;
 
 const locks = (access: ClusterAccess) => localAdmin(lockHandlers(access));
 const open = (access: ClusterAccess) => locks(access).request('openVolume', { name: 'v', body: { shared: false } });
 const breakLock = (access: ClusterAccess) =>
   locks(access).request('unlockVolume', { name: 'v', body: { force: true } });
+const forceOpen = (access: ClusterAccess) =>
+  locks(access).request('openVolume', { name: 'v', body: { shared: false, force: true } });
+const closeAtA = (access: ClusterAccess) => locks(access).request('closeVolume', { name: 'v', query: { node: 'a' } });
+const disconnect: AdminCommand = (access, { volume }) => disconnectClients(access, volume, null);
 
 function holderA({ volume, cluster }: HistoryScript) {
   return { id: volume.id, node: 'a', livenessEpoch: cluster.node('a').livenessEpoch };
@@ -34,7 +42,7 @@ function openAtA(script: HistoryScript): void {
 function stoppedBy(
   rule: string,
   bug: History['bug'],
-  command: (access: ClusterAccess, script: HistoryScript) => Promise<unknown>,
+  command: AdminCommand,
   prepare: (script: HistoryScript) => unknown = () => undefined,
 ): History {
   return {
@@ -49,6 +57,45 @@ function stoppedBy(
       await script.write('a', 1);
       await script.settle(command(script.access(), script));
       await script.expectStopped('a');
+    },
+  };
+}
+
+/** Runs a command whose node dies right after the commit. A is isolated just before the commit, at the latest. */
+async function interrupt(script: HistoryScript, command: AdminCommand): Promise<void> {
+  const access = script.access();
+  const died = Promise.withResolvers<void>();
+  wrap(access, 'propose', (propose) => async (entry) => {
+    await script.isolate('a');
+    await propose(entry as never);
+    died.resolve();
+    return new Promise<never>(() => undefined);
+  });
+  await script.settle(Promise.race([died.promise, command(access, script)]));
+}
+
+/** A responds to the command, but never applies its entry. B is the leader. */
+function completedByLeader(
+  name: string,
+  what: string,
+  command: AdminCommand,
+  prepare: (script: HistoryScript) => void = () => undefined,
+): History {
+  return {
+    rule: `the leader completes an interrupted ${what}`,
+    bug: leftUnsealed(name, what),
+    async run(script) {
+      script.cluster.raiseLevel();
+      await script.leave('b');
+      await script.lead('b');
+      prepare(script);
+      await interrupt(script, command);
+      await script.write('a', 1);
+      script.expire('a');
+      await script.pass(20);
+      await script.expectStopped('a');
+      // The final reads must find the write that A acknowledged after the commit.
+      await script.attach('c');
     },
   };
 }
@@ -138,12 +185,7 @@ export const SEAL_HISTORIES: readonly History[] = [
     },
   },
   stoppedBy('an open seals the log', doesNotSeal('open', 'an open'), open),
-  stoppedBy(
-    'a forced open seals the log',
-    doesNotSeal('forced-open', 'a forced open'),
-    (access) => locks(access).request('openVolume', { name: 'v', body: { shared: false, force: true } }),
-    openAtA,
-  ),
+  stoppedBy('a forced open seals the log', doesNotSeal('forced-open', 'a forced open'), forceOpen, openAtA),
   stoppedBy('a forced unlock seals the log', doesNotSeal('unlock', 'a forced unlock'), breakLock, lockAtA),
   {
     rule: 'the lock of an unresponsive owner is broken only after the seal',
@@ -153,27 +195,13 @@ export const SEAL_HISTORIES: readonly History[] = [
       await script.leave('b');
       lockAtA(script);
       await script.isolate('a');
-      const access = script.access();
-      const died = Promise.withResolvers<void>();
-      wrap(access, 'propose', (propose) => async (command) => {
-        await propose(command as never);
-        died.resolve();
-        return new Promise<never>(() => undefined);
-      });
-      await script.settle(Promise.race([died.promise, breakLock(access)]));
+      await interrupt(script, breakLock);
       script.expire('a');
       await script.expectStopped('a');
     },
   },
-  stoppedBy(
-    'a remote close seals the log',
-    doesNotSeal('close', 'a remote close'),
-    (access) => locks(access).request('closeVolume', { name: 'v', query: { node: 'a' } }),
-    openAtA,
-  ),
-  stoppedBy('a disconnect seals the log', doesNotSeal('disconnect', 'a disconnect'), (access, { volume }) =>
-    disconnectClients(access, volume, null),
-  ),
+  stoppedBy('a remote close seals the log', doesNotSeal('close', 'a remote close'), closeAtA, openAtA),
+  stoppedBy('a disconnect seals the log', doesNotSeal('disconnect', 'a disconnect'), disconnect),
   stoppedBy(
     'a revert seals the log',
     doesNotSeal('revert', 'a revert'),
@@ -193,4 +221,58 @@ export const SEAL_HISTORIES: readonly History[] = [
   stoppedBy('a recovery seals all logs', doesNotSeal('recovery', 'a recovery'), (_, script) =>
     stopAllOwners(script.node('c').store, 1),
   ),
+  completedByLeader('open', 'exclusive open', open),
+  completedByLeader('forced-open', 'forced open', forceOpen, openAtA),
+  completedByLeader('unlock', 'forced unlock', breakLock, lockAtA),
+  completedByLeader('close', 'remote close', closeAtA, openAtA),
+  completedByLeader('disconnect', 'disconnect', disconnect),
+  stoppedBy(
+    'a new leader completes an interrupted node removal',
+    leftUnsealed('node-removal', 'node removal'),
+    async (access, script) => {
+      const { name, peerId, controlAddresses } = access.registry.node('a')!;
+      await access.propose({ type: 'removeNode', name, peerId, controlAddresses, force: true });
+      await script.lead('b');
+    },
+  ),
+  stoppedBy(
+    'a repeated forced unlock seals the log before it reports that there is no lock',
+    doesNotSeal('repeated-unlock', 'a repeated forced unlock'),
+    (access, script) => script.refused(breakLock(access)),
+    (script) => {
+      lockAtA(script);
+      return interrupt(script, breakLock);
+    },
+  ),
+  {
+    rule: 'a volume that could not be opened admits no I/O during its removal',
+    bug: SEAL_BUGS.opensDuringRemoval,
+    async run(script) {
+      script.cluster.raiseLevel();
+      for (const name of ['a', 'b']) await script.leave(name);
+      const node = script.node('a');
+      await script.settle(node.volumes.release(script.volume.id));
+      let isFull = true;
+      wrap(node.store, 'takeOver', (takeOver) => async (log, epoch, clean) => {
+        if (isFull) throw new ArchipelagoError('no-space', 'the store is full');
+        return takeOver(log, epoch, clean);
+      });
+      const [proposed, delay] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      wrap(node.registry, 'propose', (propose) => (command) => {
+        if (command.type !== 'remove') return propose(command);
+        proposed.resolve();
+        return delay.promise.then(() => propose(command));
+      });
+      script.attempt('a', node.volumes.removeVolume(script.volume.id));
+      await script.settle(proposed.promise);
+      isFull = false;
+      const attaching = node.volumes.attach('v');
+      script.attempt('a', attaching);
+      await script.pass(2000);
+      await script.rest();
+      delay.resolve();
+      const [{ status }] = await script.settle(Promise.allSettled([attaching]));
+      if (status === 'fulfilled') throw new Violation('one-owner', 'node a admitted a client after the in-use check');
+    },
+  },
 ];

@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
-import { SEAL_LEVEL, sealOfAllOwners, sealOfPreviousOwners } from '../../../volume/index.ts';
+import { requestedSeal, SEAL_LEVEL, sealOfAllOwners, sealOfPreviousOwners } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 import { seal } from './sealing.ts';
 
@@ -13,8 +13,9 @@ const END_TIMEOUT_MS = 30_000;
 const RESPONSE_TIMEOUT_MS = 2000;
 
 /**
- * Must precede the commit of a change that `endOwnership` completes, so that an isolated owner stops even if this node
- * dies in between. An owner that responds is spared: it releases the volume in order, which a seal could fail.
+ * Must precede the commit of a change that `endOwnership` completes, so that an isolated owner stops with its lease. An
+ * owner that responds is spared: it releases the volume in order, which a seal could fail. If it is isolated next and
+ * this node dies, the leader executes the seal request of the commit.
  */
 export async function stopIsolatedOwners(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
   if (cluster.registry.level < SEAL_LEVEL) return;
@@ -51,6 +52,12 @@ export async function endOwnership(cluster: ClusterAccess, ended: VolumeRecord):
   });
   if (currentOwnership() === null) return stopPreviousOwners(cluster, cluster.registry.byId(id) ?? ended);
   throw committedButPending(`node ${owner?.node}, the owner of volume '${name}', has not released it: ${reason}`);
+}
+
+/** Completes an earlier command that may have failed after its commit. Does nothing without a seal request. */
+export async function completeSealRequest(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
+  if (record.owner !== null && record.epoch < (record.sealBelow ?? 0)) await endOwnership(cluster, record);
+  else await seal(cluster, requestedSeal(record));
 }
 
 /** Completes a committed change: an isolated owner that has lost the volume would go on serving by the old state. */

@@ -6,10 +6,14 @@ import type { LockView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type LivenessEpoch, retryUntil } from '../../../base/index.ts';
 import type { Command, VolumeRecord } from '../../../registry/index.ts';
-import { sealOfPreviousOwners } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from './cluster-access.ts';
-import { committedButPending, endOwnership, stopIsolatedOwners, stopPreviousOwners } from './ending-ownership.ts';
-import { seal } from './sealing.ts';
+import {
+  committedButPending,
+  completeSealRequest,
+  endOwnership,
+  stopIsolatedOwners,
+  stopPreviousOwners,
+} from './ending-ownership.ts';
 import { holdView } from './volume-views.ts';
 
 /** A dead or paused owner is replaced well within this time. */
@@ -33,10 +37,11 @@ export function lockHandlers(cluster: ClusterAccess) {
       const { id, hold } = record;
       const node = query.node ?? self;
       const holder = hold?.holders.find((each) => each.node === node);
+      // An earlier request may have ended the hold and then failed. The caller takes "not open" for its success.
+      if (holder === undefined) await completeSealRequest(cluster, record);
       if (query.ifOpen && holder === undefined) {
-        // An earlier request may have fenced the node and then failed, or another node has replaced its expired hold.
-        if (record.fenced.includes(node) || cluster.registry.node(node)?.alive === false)
-          await seal(cluster, sealOfPreviousOwners(record));
+        // An expired node may serve a client that has never opened the volume.
+        if (cluster.registry.node(node)?.alive === false) await stopPreviousOwners(cluster, record);
         return lockView(record);
       }
       // A node that the request names may be down or still have clients. If it blocks other nodes, it must be fenced.
@@ -54,8 +59,11 @@ export function lockHandlers(cluster: ClusterAccess) {
       return apply(cluster, { type: 'lock', id, node: self, livenessEpoch: cluster.livenessEpoch() });
     },
     async unlockVolume({ name, body }) {
-      const { id, hold } = await cluster.find(name);
+      const record = await cluster.find(name);
+      const { id, hold } = record;
       const others = hold?.holders.filter(({ node, sticky }) => node !== self && (hold.mode !== 'shared' || sticky));
+      // An earlier request may have broken the lock and then failed.
+      if (body.force && !others?.length) await completeSealRequest(cluster, record);
       if (!body.force || !others?.length) return apply(cluster, { type: 'unlock', id, node: self });
       const views: LockView[] = [];
       for (const { node } of others) views.push(await apply(cluster, { type: 'revoke', id, holder: node }));

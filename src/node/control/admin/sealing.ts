@@ -27,17 +27,13 @@ export async function sealToDiscard(sealing: SealingNode, record: VolumeRecord):
   await seal(sealing, sealOfAllOwners(record));
 }
 
-/**
- * Removes a node by `commit`, and stops it from serving the volumes that it lost with its lease. The registry does not
- * record which those were, so this seals all logs for their previous owners.
- */
+/** Removes a node by `commit`, and stops it from serving the volumes that it lost with its lease. */
 export async function removeSealed(sealing: SealingNode, name: string, commit: () => Promise<unknown>): Promise<void> {
   const { registry } = sealing;
-  const sealAll = () => seal(sealing, registry.sortedRecords().flatMap(sealOfPreviousOwners));
-  const hasExpired = registry.node(name)?.alive === false;
-  const hasVolumes = registry.volumeCountOf(name) > 0;
-  if (hasExpired) await sealAll();
+  const sealLost = () =>
+    seal(sealing, registry.byIds(registry.indexes.byExpiredOwner.ids(name)).flatMap(sealOfPreviousOwners));
+  await sealLost();
   await commit();
-  // The registry refuses to remove a live owner, so the lease may have expired in between.
-  if (!hasExpired && hasVolumes) await sealAll();
+  // The lease may have expired in between.
+  await sealLost();
 }

@@ -50,7 +50,16 @@ function isUpdate(known: VolumeRecord, backedUp: VolumeRecord): boolean {
  */
 export function withoutTransientFields(backedUp: VolumeRecord, level: number): VolumeRecord {
   // Grants stay lost, like tokens: there was no way to revoke them since the recovery.
-  const { logEnd, image, ancestorIds, gcScope: _, access: _access, ...record } = backedUp;
+  const {
+    logEnd,
+    image,
+    ancestorIds,
+    gcScope: _,
+    access: _access,
+    sealBelow: _seal,
+    expiredOwners: _owners,
+    ...record
+  } = backedUp;
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
   return {
     ...record,
