@@ -17,7 +17,7 @@ import {
   type SnapshotMeta,
   type Term,
 } from './core/types.ts';
-import { ForwardedProposals } from './forwarded-proposals.ts';
+import { ForwardedRequests } from './forwarded-requests.ts';
 import { HeldFrames } from './held-frames.ts';
 import { DEFAULTS, type DurablePlace, type RaftOptions, type RaftStatus } from './options.ts';
 import { OutgoingSnapshots } from './outgoing-snapshots.ts';
@@ -65,7 +65,7 @@ export class RaftNode {
   private readonly outgoing: OutgoingSnapshots;
   private readonly notifier: CommitNotifier;
   private readonly batcher = new ProposalBatcher();
-  private readonly forwarded: ForwardedProposals;
+  private readonly forwarded: ForwardedRequests;
   private readonly keepEntries: number;
   private readonly keepBytes: number;
   private state: State = 'running';
@@ -153,7 +153,7 @@ export class RaftNode {
       uniqueNumber: () => this.uniqueNumber(),
       inBackground: (work) => this.inBackground(work),
     });
-    this.forwarded = new ForwardedProposals(clock, (proposals) => this.stepAll(proposals));
+    this.forwarded = new ForwardedRequests(clock, (proposals) => this.stepAll(proposals));
     this.notifier = new CommitNotifier(clock, (message) => this.transmit(message.to, { raft: message }));
     const { leader, term, votedFor, configuration, appliedIndex } = this.core.status();
     this.known = { leader, term };

@@ -2,12 +2,12 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import type { Term } from '../../src/raft/core/types.ts';
-import { ForwardedProposals } from '../../src/raft/forwarded-proposals.ts';
+import { ForwardedRequests } from '../../src/raft/forwarded-requests.ts';
 
 it('batches the proposals of a crowd in order, and never delays two proposers', () => {
   const clock = new ManualClock();
   const batches: string[] = [];
-  const forwarded = new ForwardedProposals(clock, (batch) => batches.push(batch.map(({ from }) => from).join('')));
+  const forwarded = new ForwardedRequests(clock, (batch) => batches.push(batch.map(({ from }) => from).join('')));
   const propose = (members: string) => {
     for (const from of members) forwarded.add({ type: 'propose', from, to: 'leader', term: 1 as Term, entries: [] });
   };

@@ -14,7 +14,7 @@ const MAX_BYTES = 256 * 1024;
 
 type Proposal = MessageOf<'propose'>;
 
-export class ForwardedProposals {
+export class ForwardedRequests {
   private readonly clock: Clock;
   private readonly submit: (proposals: readonly Proposal[]) => void;
   private readonly proposers = new Set<NodeId>();
