@@ -17,7 +17,7 @@ import {
   type SnapshotMeta,
   type Term,
 } from './core/types.ts';
-import { ForwardedRequests } from './forwarded-requests.ts';
+import { BARRIER_BATCHING, ForwardedRequests, PROPOSAL_BATCHING } from './forwarded-requests.ts';
 import { HeldFrames } from './held-frames.ts';
 import { DEFAULTS, type DurablePlace, type RaftOptions, type RaftStatus } from './options.ts';
 import { OutgoingSnapshots } from './outgoing-snapshots.ts';
@@ -65,7 +65,7 @@ export class RaftNode {
   private readonly outgoing: OutgoingSnapshots;
   private readonly notifier: CommitNotifier;
   private readonly batcher = new ProposalBatcher();
-  private readonly forwarded: ForwardedRequests;
+  private readonly forwarded: Record<'propose' | 'readIndex', ForwardedRequests>;
   private readonly keepEntries: number;
   private readonly keepBytes: number;
   private state: State = 'running';
@@ -153,7 +153,10 @@ export class RaftNode {
       uniqueNumber: () => this.uniqueNumber(),
       inBackground: (work) => this.inBackground(work),
     });
-    this.forwarded = new ForwardedRequests(clock, (proposals) => this.stepAll(proposals));
+    this.forwarded = {
+      propose: new ForwardedRequests(clock, PROPOSAL_BATCHING, (requests) => this.stepAll(requests)),
+      readIndex: new ForwardedRequests(clock, BARRIER_BATCHING, (requests) => this.stepAll(requests)),
+    };
     this.notifier = new CommitNotifier(clock, (message) => this.transmit(message.to, { raft: message }));
     const { leader, term, votedFor, configuration, appliedIndex } = this.core.status();
     this.known = { leader, term };
@@ -202,8 +205,10 @@ export class RaftNode {
           'dropped a Raft frame with the wrong sender or recipient',
         );
       } else if ('raft' in decoded) {
-        if (decoded.raft.type === 'propose' && this.core.hasBatchedLearners) this.forwarded.add(decoded.raft);
-        else this.core.step(decoded.raft);
+        const message = decoded.raft;
+        const isForwarded = message.type === 'propose' || message.type === 'readIndex';
+        if (isForwarded && this.core.hasBatchedLearners) this.forwarded[message.type].add(message);
+        else this.core.step(message);
         this.schedulePump();
       } else if ('chunk' in decoded) {
         this.inBackground(this.receiver.receive(from, decoded.chunk));
@@ -661,7 +666,7 @@ export class RaftNode {
     this.timer.cancel();
     this.sliceTimer?.cancel();
     this.notifier.close();
-    this.forwarded.close();
+    for (const requests of Object.values(this.forwarded)) requests.close();
     this.proposals.failAll(reason);
     this.barriers.failAll(reason);
   }

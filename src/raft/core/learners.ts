@@ -52,7 +52,8 @@ export class BatchedLearners {
     const progress = this.members.get(id);
     if (progress === undefined) return;
     progress.dueIndex = committed;
-    this.ready.add(id);
+    // One commit may concern hundreds of proposers.
+    (this.ready.size < SLICE ? this.ready : this.queued).add(id);
   }
 
   /** Starts a round now if there is credit, and otherwise at the next heartbeat interval. */
