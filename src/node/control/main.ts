@@ -179,7 +179,7 @@ class ControlProcess {
     this.diagnostics = new Diagnostics({ ...shared, links, relay, dataPid: () => this.child.pid });
     this.events = new NodeEvents({ ...shared, raft, links });
     this.audit = new AuditLog(shared);
-    this.addresses = new LastAddresses(config.dataDirectory, log);
+    this.addresses = new LastAddresses(config.dataDirectory, () => this.registry.nodes(), log);
     this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
     const membership = () => this.membership ?? null;
     this.invitations = new Invitations({ ...shared, raft: () => this.raft ?? null, links, membership });
@@ -520,9 +520,8 @@ class ControlProcess {
   }
 
   private membershipChanged(): void {
-    this.addresses.note(this.registry.nodes());
-    this.membership.refreshLinks();
-    this.membership.kick();
+    this.addresses.membersChanged();
+    this.membership.membersChanged();
   }
 
   private readonly propose: NodeLivenessOptions['propose'] = (command) =>

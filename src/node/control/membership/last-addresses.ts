@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { Log } from '../../../base/index.ts';
+import { CoalescedRuns, type Log } from '../../../base/index.ts';
 import type { Member } from '../cluster-links.ts';
 
 const FORMAT_VERSION = 1;
@@ -20,11 +20,12 @@ export class LastAddresses {
   private readonly path: string;
   private readonly log: Log;
   private known = '';
-  private written: Promise<void> = Promise.resolve();
+  private readonly writes: CoalescedRuns;
 
-  constructor(dataDirectory: string, log: Log) {
+  constructor(dataDirectory: string, members: () => readonly Member[], log: Log) {
     this.path = join(dataDirectory, 'members.json');
     this.log = log;
+    this.writes = new CoalescedRuns(() => this.write(members()));
   }
 
   /** Returns `members` merged with the cached members and addresses. */
@@ -38,19 +39,20 @@ export class LastAddresses {
     return [...merged.values()];
   }
 
-  note(members: readonly Member[]): void {
-    const shown = members.map(({ name, peerId, controlAddresses }) => ({ name, peerId, controlAddresses }));
-    const text = `${JSON.stringify({ formatVersion: FORMAT_VERSION, members: shown })}\n`;
-    if (text === this.known) return;
-    this.known = text;
-    this.written = this.written.then(() => this.write(text));
+  /** The changes during one write share the next. */
+  membersChanged(): void {
+    void this.writes.run();
   }
 
   /** Writes without fsync: the control process must not wait for the disk, and a damaged file is ignored. */
-  private async write(text: string): Promise<void> {
+  private async write(members: readonly Member[]): Promise<void> {
+    const shown = members.map(({ name, peerId, controlAddresses }) => ({ name, peerId, controlAddresses }));
+    const text = `${JSON.stringify({ formatVersion: FORMAT_VERSION, members: shown })}\n`;
+    if (text === this.known) return;
     try {
       await writeFile(`${this.path}.new`, text);
       await rename(`${this.path}.new`, this.path);
+      this.known = text;
     } catch (error) {
       this.log.warn({ error: String(error) }, 'cannot save the addresses of the members');
     }

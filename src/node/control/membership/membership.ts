@@ -50,6 +50,7 @@ export class Membership {
   private configuration: Configuration | null = null;
   private timer: Timer | null = null;
   private stepPlanned = false;
+  private haveMembersChanged = false;
   private stopped = false;
   private mayDial = false;
 
@@ -88,7 +89,16 @@ export class Membership {
     });
   }
 
-  /** Must be called when the members in the registry or in Raft's configuration change. */
+  /**
+   * Must be called when a node's record changes. A refresh visits all members, so the changes of one event share it:
+   * the leases of a whole zone expire in one batch of entries.
+   */
+  membersChanged(): void {
+    this.haveMembersChanged = true;
+    this.kick();
+  }
+
+  /** Passes the current members to the links at once. */
   refreshLinks(): void {
     const members = this.members();
     this.options.links.setMembers(
@@ -184,7 +194,8 @@ export class Membership {
 
   private step(): void {
     const status = this.options.raft.coreStatus();
-    if (status.configuration !== this.configuration) {
+    if (this.haveMembersChanged || status.configuration !== this.configuration) {
+      this.haveMembersChanged = false;
       this.configuration = status.configuration;
       this.refreshLinks();
     }

@@ -19,6 +19,7 @@ class World {
   readonly memberships = new Map<string, Membership>();
   readonly toldRemoved = new Set<string>();
   cluster!: Cluster;
+  linkRefreshes = 0;
   private made: Registry | null = null;
 
   static async start(seed: number): Promise<World> {
@@ -47,7 +48,7 @@ class World {
     const registry = this.made as Registry;
     this.registries.set(name, registry);
     const links = {
-      setMembers: () => {},
+      setMembers: () => void this.linkRefreshes++,
       isConnected: (other: string) =>
         this.cluster.members.has(other) && !this.hasLeft(name, other) && !this.hasLeft(other, name),
       requestOnce: (asked: { peerId: string }) =>
@@ -67,7 +68,7 @@ class World {
       log: silentLog,
       onRemoved: () => this.toldRemoved.add(name),
     });
-    registry.onChange(() => membership.kick());
+    registry.onChange(() => membership.membersChanged());
     this.memberships.set(name, membership);
   }
 
@@ -210,3 +211,11 @@ it.each([1, 2, 3, 4, 5, 6])(
     expect(world.toldRemoved.size).toBe(2);
   },
 );
+
+it('refreshes the links once for all node changes of one event', async () => {
+  world = await World.start(1);
+  world.linkRefreshes = 0;
+  for (let change = 0; change < 100; change++) world.memberships.get(FIRST[0]!)!.membersChanged();
+  await Promise.resolve();
+  expect(world.linkRefreshes).toBe(1);
+});
