@@ -78,6 +78,11 @@ export async function forEachBounded<Item>(
   if (failed !== null) throw (failed as { readonly error: unknown }).error;
 }
 
+/** Yields consecutive slices of at most `size` items. */
+export function* batchesOf<Item>(items: readonly Item[], size: number): Iterable<Item[]> {
+  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
+}
+
 /** Removes and yields each item once, even with several consumers. Items that were not taken stay in the array. */
 export function* takeAll<Item>(items: Item[]): Iterable<Item> {
   for (let item = items.shift(); item !== undefined; item = items.shift()) yield item;

@@ -13,7 +13,7 @@ export {
 } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
-export { CoalescedRuns, forEachBounded, SerialQueue, takeAll } from './concurrency.ts';
+export { batchesOf, CoalescedRuns, forEachBounded, SerialQueue, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export {
   frontUnitOf,

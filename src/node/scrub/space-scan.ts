@@ -1,5 +1,5 @@
 /** The side of a space scan that runs in the scrub process. */
-import { assert, type Clock } from '../../base/index.ts';
+import { assert, batchesOf, type Clock } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { type RegistryState, type ScanProgress, scanSpace } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -35,9 +35,9 @@ export async function runSpaceScan(
     memoryBytes: config.gc.memoryBytes * MEMORY_FACTOR,
     report,
   });
-  for (const batch of batchesOf(volumes)) await request('measuredVolumes', batch);
+  for (const batch of batchesOf(volumes, SCAN_BATCH)) await request('measuredVolumes', batch);
   for (const [place, key] of labelKeys.entries())
-    for (const batch of batchesOf(groups[place]!)) await request('measuredGroups', { key, batch });
+    for (const batch of batchesOf(groups[place]!, SCAN_BATCH)) await request('measuredGroups', { key, batch });
   return { ...summary, status: coversStore ? await store.status() : null };
 }
 
@@ -46,8 +46,4 @@ async function readRegistry(request: Caller<ScrubParentMethods>): Promise<Regist
   const records: VolumeRecord[] = [];
   while (records.length < count) records.push(...(await request('capturedRecords', { from: records.length })));
   return { records, ...counters };
-}
-
-function* batchesOf<Item>(items: readonly Item[]): Generator<Item[]> {
-  for (let at = 0; at < items.length; at += SCAN_BATCH) yield items.slice(at, at + SCAN_BATCH);
 }

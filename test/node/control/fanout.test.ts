@@ -212,6 +212,19 @@ describe('a request to all members', () => {
     expect(dialled()).toHaveLength(MAX_DIALS);
   });
 
+  test('names the reason why no voter relays', async () => {
+    const { access, faults } = await newCluster();
+    faults.isStalled = (node) => VOTERS.includes(node);
+    const outcomes = await access.atNodes(NAMES, 'settle', () => ({}));
+    expect(outcomes.at(-1)).toMatchObject({ error: { message: 'no voter relays requests to node n299: stalled' } });
+  });
+
+  test('reaches a new member that is missing from the registry of the first relay', async () => {
+    const { access, nodes } = await newCluster();
+    nodes.get('n1')!.links.call = () => Promise.reject(new ArchipelagoError('not-found', 'there is no such node'));
+    expect(await access.tryNodes(['n200'], 'jobs', () => ({ limit: 1 }))).toEqual([[]]);
+  });
+
   test('returns results that exceed one response of the relay', async () => {
     const { access, nodes, calls } = await newCluster();
     const called = NAMES.slice(10, 15);

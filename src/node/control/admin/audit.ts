@@ -1,9 +1,8 @@
 /** The handler that merges the audit logs of all nodes. It needs no quorum. */
 import type { AuditEntry } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
-import { forEachBounded } from '../../../base/index.ts';
+import { batchesOf, forEachBounded } from '../../../base/index.ts';
 import { NODE_METHODS } from '../../protocol.ts';
-import { batchesOf } from '../fanout/relay.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 /** Each response can have a megabyte. */

@@ -2,7 +2,7 @@
  * Calls many members without connecting to them. Only voters have standing links to all members, so a learner passes
  * its calls to other learners through a voter.
  */
-import { ArchipelagoError, type Clock, forEachBounded } from '../../../base/index.ts';
+import { ArchipelagoError, batchesOf, type Clock, forEachBounded } from '../../../base/index.ts';
 import type { Registry } from '../../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import {
@@ -26,6 +26,8 @@ const RELAYS_TRIED = 2;
 const HOP_MS = 500;
 /** If no voter responds, a request dials at most this many members. The others count as unreachable. */
 export const MAX_DIALS = 16;
+/** The errors that may be the relay's own: it has no link to the member, or has not applied its joining yet. */
+const ROUTE_ERRORS: readonly string[] = ['unavailable', 'not-found'];
 
 export interface RelayOptions {
   readonly node: string;
@@ -60,8 +62,8 @@ export async function callDirectly(
 export class Relay {
   private readonly options: RelayOptions;
   private relayedCalls = 0;
-  /** The relay that failed last. It is tried after the others. */
-  private suspect: string | null = null;
+  /** The last failure of a relay. That relay is tried after the others. */
+  private failure: { readonly relay: string; readonly message: string } | null = null;
 
   constructor(options: RelayOptions) {
     this.options = options;
@@ -79,17 +81,19 @@ export class Relay {
       for (const [place, call] of calls.entries()) record(call, outcomes[place]!);
     };
     const isNear = (call: NodeCall) => call.node === node || voters.includes(call.node);
+    const relays = this.relays();
     const callFar = async () => {
       let left = request.calls.filter((call) => !isNear(call));
-      for (const relay of this.relays()) left = await this.callThrough(relay, { ...request, calls: left }, record);
+      for (const relay of relays) left = await this.callThrough(relay, { ...request, calls: left }, record);
       let dials = 0;
       await callAll(
         left.filter(({ node }) => links().isConnected(node) || (!arrivals.has(node) && ++dials <= MAX_DIALS)),
       );
     };
     await Promise.all([callAll(request.calls.filter(isNear)), callFar()]);
+    const cause = relays.length > 0 && this.failure ? this.failure.message : 'none is connected';
     return request.calls.map(({ node }) => {
-      const { outcome, atMs } = arrivals.get(node) ?? { outcome: withoutRelay(node), atMs: 0 };
+      const { outcome, atMs } = arrivals.get(node) ?? { outcome: withoutRelay(node, cause), atMs: 0 };
       return 'error' in outcome ? outcome : { ...outcome, ageMs: outcome.ageMs + clock.nowMs() - atMs };
     });
   }
@@ -116,7 +120,7 @@ export class Relay {
   private relays(): string[] {
     const { raft, links } = this.options;
     const { leader, voters } = raft().status();
-    const rank = (name: string) => (name === this.suspect ? 2 : name === leader ? 1 : 0);
+    const rank = (name: string) => (name === this.failure?.relay ? 2 : name === leader ? 1 : 0);
     return voters
       .filter((name) => links().isConnected(name))
       .sort((a, b) => rank(a) - rank(b))
@@ -135,10 +139,9 @@ export class Relay {
       const sentMs = clock.nowMs();
       const response = await links()
         .call(relay, 'relay', { ...request, calls }, request.timeoutMs + HOP_MS)
-        // The calls go to the next relay.
-        .catch(() => null);
-      if (response === null) {
-        this.suspect = relay;
+        .catch((error: unknown) => ArchipelagoError.from(error, 'relay'));
+      if (response instanceof ArchipelagoError) {
+        this.failure = { relay, message: response.message };
         left.push(...calls);
         return;
       }
@@ -147,7 +150,7 @@ export class Relay {
         const outcome = response.outcomes[place];
         if (!outcome) continue;
         record(call, 'error' in outcome ? outcome : { ...outcome, roundTripMs: outcome.roundTripMs + hopMs });
-        if ('error' in outcome && outcome.error.code === 'unavailable') left.push(call);
+        if ('error' in outcome && ROUTE_ERRORS.includes(outcome.error.code)) left.push(call);
       }
       const omitted = calls.filter((_, place) => response.outcomes[place] === null);
       // Batches of the size that did fit keep the repeated work linear.
@@ -156,10 +159,6 @@ export class Relay {
     await forEachBounded(batchesOf(request.calls, BATCH_CALLS), PARALLEL_BATCHES, send);
     return left;
   }
-}
-
-export function* batchesOf<Item>(items: readonly Item[], size: number): Iterable<Item[]> {
-  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
 }
 
 /** Always keeps the first outcome, so that repeated requests make progress. */
@@ -173,7 +172,8 @@ function withinLimit(outcomes: readonly Outcome[]): (Outcome | null)[] {
   });
 }
 
-function withoutRelay(node: string): Outcome {
+function withoutRelay(node: string, cause: string): Outcome {
   const hint = 'see `archipelago cluster status`';
-  return { error: new ArchipelagoError('unavailable', `no voter relays requests to node ${node}`, { hint }).toBody() };
+  const message = `no voter relays requests to node ${node}: ${cause}`;
+  return { error: new ArchipelagoError('unavailable', message, { hint }).toBody() };
 }
