@@ -8,7 +8,7 @@ import type { AccountView } from '../../../api/admin.ts';
 import { majorityZone } from '../../../api/zones.ts';
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
-import type { Registry } from '../../../registry/index.ts';
+import { type Registry, SMALL_CLUSTER_NODES } from '../../../registry/index.ts';
 import { FAILURES, IO_NAMES, type SeriesReport } from '../../../volume/index.ts';
 import type { GatewayStatistics } from '../../objects/methods.ts';
 import type { DataStatistics, NodeStatus } from '../../protocol.ts';
@@ -179,8 +179,11 @@ export class NodeMetrics {
         .nodes()
         .map(({ name, zone }) => ({ role: voters.includes(name) ? 'voter' : 'learner', ...(zone && { zone }) })),
     );
-    const epochs = registry
-      .nodes()
+    const nodes = registry.nodes();
+    // The series of a large cluster must not grow with the square of its members.
+    const reportsAll = nodes.length <= SMALL_CLUSTER_NODES || voters.includes(node);
+    const epochs = nodes
+      .filter(({ name }) => reportsAll || name === node)
       .map(({ name, livenessEpoch }) => ({ value: livenessEpoch, labels: { node: name } }));
     return [
       // A learner keeps reporting a leader that is gone.

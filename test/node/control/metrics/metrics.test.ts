@@ -155,6 +155,28 @@ it('counts takeovers, unclean volumes and liveness epochs', async () => {
   });
 });
 
+it('leaves the liveness epochs of other nodes to the voters of a large cluster', async () => {
+  const story = new RegistryHarness();
+  story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+  const start = (name: string) =>
+    story.do({
+      type: 'startNode',
+      name,
+      peerId: `peer${name}`,
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '9.0.0',
+    });
+  const links = { memberNames: () => [], ...NO_LINKS, call: never };
+  const seriesAt = async (node: string) =>
+    Object.keys(await values(nodeMetrics(story, { node, links }), 'archipelago_node_lives_total'));
+  for (let place = 1; place <= 64; place++) start(`n${place}`);
+  expect(await seriesAt('n1')).toHaveLength(64);
+  start('a');
+  expect(await seriesAt('n1')).toEqual(['{node="n1"}']);
+  expect(await seriesAt('a')).toHaveLength(65);
+});
+
 it('names the volumes that have lost writes, with the time', async () => {
   const story = new RegistryHarness();
   story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
