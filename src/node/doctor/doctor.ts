@@ -12,7 +12,7 @@ import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
 import { checkModules, checkTools } from './host-checks.ts';
 import { findHostNodes, type HostNode } from './host-nodes.ts';
-import { checkClocks, checkFileLimits, checkLogDisk } from './measurement-checks.ts';
+import { checkClocks, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
 import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
@@ -138,7 +138,10 @@ async function checkCluster(
 function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): Finding[] {
   const measured = diagnostics instanceof ArchipelagoError ? [] : diagnostics.nodes;
   const measurementOf = (node: string) => measured.find(({ name }) => name === node);
-  const limits = view.nodes.flatMap((node) => checkFileLimits(node, measurementOf(node.name), remedies));
+  const limits = view.nodes.flatMap((node) => [
+    ...checkVoterFileLimit(node, measurementOf(node.name), view.nodes.length, remedies),
+    ...checkFileLimits(node, measurementOf(node.name), remedies),
+  ]);
   const upgrade = `Upgrade all nodes, and run ${remedies.command('cluster upgrade --finish')}.`;
   if (diagnostics instanceof ArchipelagoError) {
     const isOld = diagnostics.code === 'not-found';

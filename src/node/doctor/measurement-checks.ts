@@ -12,6 +12,8 @@ const SLOW_MEDIAN_MS = 100;
 const STALL_MS = 250;
 const MIN_STALLS = 3;
 const MIN_OPEN_FILES = 4096;
+/** The descriptors of a control process for its Raft log, admin clients and pending handshakes. */
+const CONTROL_FILES = 256;
 
 /** Returns the upper median for an even count. */
 function median<Value>(values: readonly Value[], key: (value: Value) => number): Value {
@@ -86,4 +88,19 @@ export function checkFileLimits(
     'Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. ' +
     `It should have at least ${MIN_OPEN_FILES}.`;
   return [warning('file-limits', `Node ${name} has a low limit of open files: ${limits}.`, reason, remedy)];
+}
+
+/** A voter has a connection to every member, and any node that may vote can become one at any time. */
+export function checkVoterFileLimit(
+  { name, role, mayVote }: Pick<ClusterView['nodes'][number], 'name' | 'role' | 'mayVote'>,
+  measured: NodeDiagnostics | undefined,
+  members: number,
+  remedies: Remedies,
+): Finding[] {
+  const limit = measured?.openFileLimits.find(({ process }) => process === 'control')?.limit;
+  const needed = members + CONTROL_FILES;
+  if (limit === undefined || limit >= needed || (role === 'learner' && mayVote === false)) return [];
+  const finding = `The control process of node ${name} may open ${limit} files, and needs ${needed} as a voter.`;
+  const reason = `A voter connects to all ${members} members. A member that the leader cannot accept loses its lease.`;
+  return [error('file-limits', finding, reason, remedies.raiseFileLimit(name))];
 }

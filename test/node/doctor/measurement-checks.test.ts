@@ -1,6 +1,11 @@
 import { expect, it } from 'vitest';
 import type { NodeDiagnostics } from '../../../src/api/diagnostics.ts';
-import { checkClocks, checkFileLimits, checkLogDisk } from '../../../src/node/doctor/measurement-checks.ts';
+import {
+  checkClocks,
+  checkFileLimits,
+  checkLogDisk,
+  checkVoterFileLimit,
+} from '../../../src/node/doctor/measurement-checks.ts';
 import { remediesFor } from '../../../src/node/doctor/remedies.ts';
 
 function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnostics {
@@ -42,4 +47,13 @@ it('reports a node that has reached its client limit', () => {
     );
   expect(check(1999)).toEqual([]);
   expect(check(2000)).toMatchObject([{ severity: 'error', remedy: expect.stringContaining('LimitNOFILE') }]);
+});
+
+it('reports a possible voter that cannot connect to all members', () => {
+  const measured = node('n1', { openFileLimits: [{ process: 'control', limit: 1024 }] });
+  const check = (members: number, fields = {}) =>
+    checkVoterFileLimit({ name: 'n1', role: 'learner', ...fields }, measured, members, remediesFor('deb', null, []));
+  expect(check(768)).toEqual([]);
+  expect(check(769)).toMatchObject([{ severity: 'error' }]);
+  expect(check(769, { mayVote: false })).toEqual([]);
 });
