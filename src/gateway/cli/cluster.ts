@@ -22,6 +22,7 @@ import {
 } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
 import { withJobProgress } from './jobs.ts';
+import { briefClusterReport, MAX_LISTED_NODES } from './large-cluster.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { addRecover, type Recover } from './recover.ts';
 import type { Restore } from './restore.ts';
@@ -106,14 +107,17 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   addUpAndDown(program, session, handlers);
   const cluster = addGroup(program, 'cluster', 'Manage cluster membership, upgrades and backups');
   addInit(cluster, session, handlers);
-  addLeaf(cluster, session, {
+  addLeaf<{ all?: true }>(cluster, session, {
     usage: 'status',
     summary: 'Show cluster health: nodes, leader, quorum and store',
-    details: 'Also works without a quorum.',
-    examples: ['cluster status', 'cluster status --node n2 --json'],
-    async run({ api }) {
+    details:
+      `Also works without a quorum. With more than ${MAX_LISTED_NODES} nodes, it lists the voters, some learners ` +
+      'that have a problem, and the totals of each zone. The JSON always has all nodes.',
+    options: [new Option('--all', 'list every node of a large cluster')],
+    examples: ['cluster status', 'cluster status --all', 'cluster status --node n2 --json'],
+    async run({ api, options: { all } }) {
       const view = await api('clusterStatus');
-      return { json: view, text: clusterReport(view) };
+      return { json: view, text: all ? clusterReport(view) : briefClusterReport(view) };
     },
   });
   const node = addGroup(program, 'node', 'Run, drain and recover individual nodes');

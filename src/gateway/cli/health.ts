@@ -1,13 +1,13 @@
 /** The health summary of `cluster status`: problems and their remedies, most severe first. */
 
-import type { ClusterView } from '../../api/admin.ts';
+import type { ClusterView, NodeView } from '../../api/admin.ts';
 import { majorityZone } from '../../api/zones.ts';
 import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
 /** Fraction of free space below which the store counts as nearly full. */
 const LOW_SPACE_FRACTION = 0.15;
-/** More failed nodes are only counted. The table lists them. */
+/** More nodes with the same problem are only counted. */
 const MAX_NAMED_NODES = 5;
 
 /** Returns at least one line. `isService` means that systemd runs the local node, and so probably the others too. */
@@ -69,9 +69,11 @@ function nodeLines(view: ClusterView): string[] {
   const down = view.nodes.filter(({ up }) => !up);
   const { spare, all } = votersOf(view);
   const isLast = spare === 0 && all > 1;
-  const lines = view.nodes
-    .filter(({ up, lease }) => up && !lease)
-    .map(({ name }) => `${name} HAS NO LEASE and cannot open volumes. See its log for the cause.`);
+  const unleased = view.nodes.filter(({ up, lease }) => up && !lease);
+  const lines =
+    unleased.length > MAX_NAMED_NODES
+      ? [`${unleased.length} NODES HAVE NO LEASE and cannot open volumes. See their logs for the cause.`]
+      : unleased.map(({ name }) => `${name} HAS NO LEASE and cannot open volumes. See its log for the cause.`);
   if (down.length === 0) return lines;
   const isMany = down.length > MAX_NAMED_NODES;
   const names = isMany ? `${down.length} NODES` : down.map(({ name }) => name).join(' and ');
@@ -84,13 +86,20 @@ function nodeLines(view: ClusterView): string[] {
   ];
 }
 
+export function needsAttention(node: NodeView): boolean {
+  return !node.up || !node.lease || isAtClientLimit(node);
+}
+
+function isAtClientLimit({ clients }: NodeView): boolean {
+  return clients !== undefined && clients.attached >= clients.limit;
+}
+
 function clientLines({ nodes }: ClusterView): string[] {
-  const full = nodes.filter(({ clients }) => clients !== undefined && clients.attached >= clients.limit);
-  return full.map(
-    ({ name }) =>
-      `${name} IS AT ITS CLIENT LIMIT. ` +
-      'Attach clients to other nodes, or raise its open file limit (LimitNOFILE, or ulimit -Hn).',
-  );
+  const full = nodes.filter(isAtClientLimit);
+  const remedy = (whose: string) =>
+    `Attach clients to other nodes, or raise ${whose} open file limit (LimitNOFILE, or ulimit -Hn).`;
+  if (full.length > MAX_NAMED_NODES) return [`${full.length} NODES ARE AT THEIR CLIENT LIMITS. ${remedy('their')}`];
+  return full.map(({ name }) => `${name} IS AT ITS CLIENT LIMIT. ${remedy('its')}`);
 }
 
 export function isStoreScarce({

@@ -19,6 +19,14 @@ const GAP = 2;
 const MIN_NAME_COLUMNS = 16;
 /** The nodes get at most this part of the rows. */
 const NODES_PART = 1 / 3;
+/** More nodes without a report are only counted. */
+const MAX_NAMED_NODES = 3;
+
+const LOAD_OF: Record<Order, (rates: Rates) => number> = {
+  iops: (rates) => rates.readIops + rates.writeIops,
+  throughput: (rates) => rates.readBytesPerSecond + rates.writeBytesPerSecond,
+  latency: (rates) => Math.max(rates.readLatencyMs ?? 0, rates.writeLatencyMs ?? 0),
+};
 
 interface Row extends Rates {
   readonly name: string;
@@ -56,7 +64,7 @@ const VOLUME_COLUMNS: readonly Column[] = [
 /** Returns at most `size.rows` lines. They exceed `size.columns` only if even one column does not fit. */
 export function loadLines(view: LoadView, order: Order, size = UNLIMITED): ScreenLine[] {
   const maxNodes = Math.floor(size.rows * NODES_PART);
-  const busiest = view.nodes.toSorted((a, b) => b.readIops + b.writeIops - a.readIops - a.writeIops);
+  const busiest = view.nodes.toSorted((a, b) => LOAD_OF[order](b) - LOAD_OF[order](a));
   const nodes = view.nodes.length <= maxNodes ? view.nodes : busiest.slice(0, maxNodes);
   const nodeRows = [...nodes, { name: nodes === view.nodes ? 'total' : `all ${view.nodes.length}`, ...view.total }];
   const warnings = view.missing.length === 0 ? [] : [missingText(view.missing)];
@@ -84,7 +92,8 @@ export function loadLines(view: LoadView, order: Order, size = UNLIMITED): Scree
 
 function missingText(nodes: readonly string[]): string {
   const whose = nodes.length === 1 ? 'its' : 'their';
-  return `No report from ${nodes.join(', ')}: the I/O of ${whose} clients is not counted.`;
+  const names = nodes.length > MAX_NAMED_NODES ? `${nodes.length} nodes` : nodes.join(', ');
+  return `No report from ${names}: the I/O of ${whose} clients is not counted.`;
 }
 
 /** Drops columns, never those of the sort order, until the names have enough space. */

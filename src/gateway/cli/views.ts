@@ -117,7 +117,7 @@ export function checkReport({ name, ok, blocks, pages, problems }: Output<'check
 }
 
 /** Renders `cluster status`, with the health summary first. */
-export function clusterReport(view: ClusterView): string {
+export function clusterReport(view: ClusterView, listed = view.nodes): string {
   const { leader, term, quorum, nodes, volumes, store } = view;
   const available = store.availableBytes === null ? '' : `, ${formatSize(store.availableBytes)} available`;
   const head = sheet([
@@ -130,7 +130,7 @@ export function clusterReport(view: ClusterView): string {
       : []),
   ]).replace(/^: +/gm, (colon) => ' '.repeat(colon.length));
   const hasZones = nodes.some(({ zone }) => zone !== undefined);
-  const rows = nodes.map((node) => [
+  const rows = listed.map((node) => [
     node.name,
     node.role,
     ...(hasZones ? [node.zone ?? NOTHING] : []),

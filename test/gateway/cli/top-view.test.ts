@@ -58,6 +58,14 @@ it.each(LOAD_ORDERS)('fits hostile names into any terminal, and keeps the column
   }
 });
 
+it('chooses the nodes of a large cluster by the sort order, and counts those without a report', () => {
+  const view = viewOf([], 300, ['a', 'b', 'c', 'd']);
+  const nodes = view.nodes.with(7, { ...view.nodes[7]!, writeLatencyMs: 90 });
+  const [warning, , first] = textOf({ ...view, nodes }, 'latency', { columns: 80, rows: 24 });
+  expect(warning).toBe('No report from 4 nodes: the I/O of their clients is not counted.');
+  expect(first).toMatch(/^n8 /);
+});
+
 it('leaves room for volumes in a large cluster, and shows its busiest nodes', () => {
   const view = viewOf(['a', 'b', 'c', 'd', 'e'], 300);
   const names = textOf(view, 'iops', { columns: 80, rows: 9 }).map((line) => line.split('  ')[0]);
