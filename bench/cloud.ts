@@ -1,16 +1,22 @@
 /**
- * Simulates 300 nodes with 2,700 writers, and counts the leader's frames while all nodes start, a zone dies and voters
- * die one by one. Arguments: `[NODES [WRITERS [VOTER_DEATHS [SEED]]]]`.
+ * The leader's frames among 300 simulated nodes with 2,700 writers.
+ *
+ * All nodes start at once, a zone dies, and voters die one by one. The full size needs several GB of memory.
+ * Arguments: `[NODES [WRITERS [VOTER_DEATHS [SEED]]]]`.
  */
-import { Cloud, MAX_FRAME_RATE } from '../chaos/sim/cloud/simulation.ts';
+import { MAX_FRAME_RATE } from '../chaos/sim/cloud/simulation.ts';
+import { runCloudInThread } from '../chaos/sim/cloud/thread.ts';
 
 export async function run(args: readonly string[]): Promise<void> {
   const [nodes = 300, writers = 9 * nodes, voterDeaths = 4, seed = 1] = args.map(Number);
   const row = (name: string, ...cells: string[]) =>
     console.log(name.padEnd(26) + cells.map((cell) => cell.padStart(15)).join(''));
   row('phase', 'simulated s', 'running nodes', 'sent/s/node', 'both ways');
-  await new Cloud(seed, { nodes, writers, voterDeaths }).run(({ name, seconds, runningNodes, sentRate, frameRate }) =>
-    row(name, seconds.toFixed(1), String(runningNodes), sentRate.toFixed(1), frameRate.toFixed(1)),
+  await runCloudInThread(
+    seed,
+    { nodes, writers, voterDeaths },
+    ({ name, seconds, runningNodes, sentRate, frameRate }) =>
+      row(name, seconds.toFixed(1), String(runningNodes), sentRate.toFixed(1), frameRate.toFixed(1)),
   );
-  console.log(`No violation, and no running node lost its lease. The target is ${MAX_FRAME_RATE} frames/s/node.`);
+  console.log(`No violation, and no running node lost its lease. The limit is ${MAX_FRAME_RATE} sent/s/node.`);
 }

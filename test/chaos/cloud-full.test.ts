@@ -1,12 +1,13 @@
 /** The cloud simulation at the size of the mission. `npm run bench -- cloud` prints its figures. */
 import { expect, it } from 'vitest';
-import { Cloud, MAX_FRAME_RATE, type Phase } from '../../chaos/sim/cloud/simulation.ts';
+import { MAX_FRAME_RATE, type Phase } from '../../chaos/sim/cloud/simulation.ts';
+import { runCloudInThread } from '../../chaos/sim/cloud/thread.ts';
 
 it('keeps the leases of 300 nodes with 2,700 writers while a zone and four voters die', async () => {
   const phases: Phase[] = [];
-  await new Cloud(1, { nodes: 300, writers: 2_700, voterDeaths: 4 }).run((phase) => phases.push(phase));
+  await runCloudInThread(1, { nodes: 300, writers: 2_700, voterDeaths: 4 }, (phase) => phases.push(phase));
   expect(phases.at(-1)?.runningNodes).toBe(196);
   expect(phases.filter(({ sentRate }) => sentRate > MAX_FRAME_RATE)).toEqual([]);
-  // While all VMs boot within three seconds, a node's own commands add three frames each.
+  // Each node boots three VMs a second, and the four requests of a boot and their responses alone make 24 frames.
   expect(phases.filter(({ name, frameRate }) => name !== 'all VMs boot' && frameRate > MAX_FRAME_RATE)).toEqual([]);
 }, 1_800_000);

@@ -5,7 +5,9 @@
  */
 import { Prng } from '../../../src/base/index.ts';
 import type { Membership } from '../../../src/node/control/membership/membership.ts';
+import { CurrentNames } from '../../../src/node/data/current-names.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import type { Device } from '../../../src/volume/device.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../checkers/leases-end-first.ts';
 import { BLOCK_BYTES } from '../ownership/cluster.ts';
@@ -20,7 +22,7 @@ import { Writer } from './writer.ts';
 
 const VOTERS = 7;
 const ZONES = 3;
-/** The target for the leader's frames per second and running node. */
+/** The limit on the frames that the leader sends, per second and running node. */
 export const MAX_FRAME_RATE = 20;
 /** VMs boot within this time. */
 const BOOT_MS = 3_000;
@@ -68,7 +70,7 @@ export class Cloud extends SimCluster {
     this.size = size;
     this.writers = Array.from(
       { length: size.writers },
-      (_, at) => new Writer(`m${at}`, this.nodes[at % size.nodes] as SimNode, (error) => this.fail(error)),
+      (_, at) => new Writer(`m${at}`, this.nodes[at % size.nodes] as SimNode, this),
     );
     const send = this.network.send.bind(this.network);
     this.network.send = (from, to, frame, kind) => {
@@ -97,6 +99,15 @@ export class Cloud extends SimCluster {
     }
   }
 
+  /** Attaches by name, as an NBD client does. The client's registration at the leader is only counted. */
+  async attach({ name, control, data }: SimNode, volume: string): Promise<Device> {
+    const { raft } = control!;
+    const device = await new CurrentNames(data!.volumes, (timeoutMs) => raft.readBarrier({ timeoutMs })).attach(volume);
+    const { leader } = raft.status();
+    if (leader !== null && leader !== name) this.countCall(name, leader);
+    return device;
+  }
+
   plantData(): void {}
 
   dataDied(): void {}
@@ -104,8 +115,7 @@ export class Cloud extends SimCluster {
   plantControl(control: ControlProcess): void {
     const isConnected = (peer: string) => this.links.isStanding(control.name, peer);
     const findVoters = async (peer: string) => {
-      this.count(control.name, peer);
-      this.count(peer, control.name);
+      this.countCall(control.name, peer);
       return (this.memberships.get(peer) as Membership).standingOf(control.name);
     };
     const zone = this.zoneOf(control.name);
@@ -151,6 +161,11 @@ export class Cloud extends SimCluster {
     const leads = (name: string) => this.node(name).control?.raft?.status().role === 'leader';
     if (leads(from)) this.sent++;
     else if (leads(to)) this.received++;
+  }
+
+  private countCall(from: string, to: string): void {
+    this.count(from, to);
+    this.count(to, from);
   }
 
   private async measure(name: string, work: () => Promise<void>): Promise<Phase> {

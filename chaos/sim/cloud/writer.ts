@@ -7,6 +7,11 @@ import type { SimNode } from '../ownership/randomized/node.ts';
 const PERIOD_MS = 10_000;
 const RETRY_MS = 200;
 
+export interface WriterContext {
+  attach(node: SimNode, volume: string): Promise<Device>;
+  fail(error: unknown): void;
+}
+
 export class Writer {
   readonly volume: string;
   node: SimNode;
@@ -14,12 +19,12 @@ export class Writer {
   submittedMs = -1;
   writes = 0;
   private device: Device | null = null;
-  private readonly fail: (error: unknown) => void;
+  private readonly context: WriterContext;
 
-  constructor(volume: string, node: SimNode, fail: (error: unknown) => void) {
+  constructor(volume: string, node: SimNode, context: WriterContext) {
     this.volume = volume;
     this.node = node;
-    this.fail = fail;
+    this.context = context;
   }
 
   /** Boots the VM on a node. Its timers and requests end with that node's data process. */
@@ -30,7 +35,7 @@ export class Writer {
   }
 
   private schedule(delayMs: number): void {
-    this.node.dataHost.in(delayMs, () => void this.turn().catch(this.fail));
+    this.node.dataHost.in(delayMs, () => void this.turn().catch((error: unknown) => this.context.fail(error)));
   }
 
   private async turn(): Promise<void> {
@@ -38,7 +43,7 @@ export class Writer {
     if (data?.serving !== true) return this.schedule(RETRY_MS);
     const { nowMs } = dataHost.scheduler;
     if (this.device === null) {
-      this.device = await data.volumes.attach(this.volume);
+      this.device = await this.context.attach(this.node, this.volume);
       this.verify(await read(this.device, 0));
     }
     await write(this.device, 0, (this.writes + 1) % 256);
