@@ -1,8 +1,9 @@
 /**
  * The leader's CPU time with 300 members: three daemons, and 297 light members over real libp2p.
  *
- * A light member has the links, the Raft member and the lease of a control process. They join, and then all start at
- * once. `peer` is the upper limit. Arguments: `--members N` (default 300) and `--seconds N` (default 20).
+ * A light member has the links, the Raft member and the lease of a control process. `peer` is the upper limit.
+ * Arguments: `--members N` (default 300), `--seconds N` (default 20), and `--parallel N` (default 8), the number of
+ * members that each of two processes starts at a time. They share one thread, where hundreds of handshakes time out.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,28 +22,44 @@ const PROCESSES = 2;
 const MAX_LEADER_CORES = 0.5;
 const SETTLE_MS = 3000;
 
+interface Plan {
+  /** The numbers in the names of the light members. */
+  readonly numbers: readonly number[];
+  readonly seconds: number;
+  readonly parallel: number;
+}
+
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
-  const options = { members: { type: 'string', default: '300' }, seconds: { type: 'string', default: '20' } } as const;
+  const options = {
+    members: { type: 'string', default: '300' },
+    seconds: { type: 'string', default: '20' },
+    parallel: { type: 'string', default: '8' },
+  } as const;
   const { values } = parseArgs({ args: [...args], options });
-  const names = Array.from({ length: Number(values.members) - DAEMONS }, (_, place) => `light${place + 1}`);
+  const numbers = Array.from({ length: Number(values.members) - DAEMONS }, (_, place) => place + 1);
   const children = Array.from({ length: PROCESSES }, () => fork(join(import.meta.dirname, 'members/process.ts')));
   return interruptible(({ atEnd, signal }) => {
     for (const child of children) atEnd(() => stopServer(child));
     const interrupted = once(signal, 'abort').then(() => Promise.reject(signal.reason));
-    const body = (cluster: BenchCluster) => joinAndMeasure(cluster, children, names, Number(values.seconds));
+    const body = (cluster: BenchCluster) =>
+      joinAndMeasure(cluster, children, {
+        numbers,
+        seconds: Number(values.seconds),
+        parallel: Number(values.parallel),
+      });
     return inDirectory((directory) => withCluster(directory, (cluster) => Promise.race([body(cluster), interrupted])));
   });
 }
 
-async function joinAndMeasure(cluster: BenchCluster, children: ChildProcess[], names: string[], seconds: number) {
+async function joinAndMeasure(cluster: BenchCluster, children: ChildProcess[], { numbers, seconds, parallel }: Plan) {
   const orderAll = (order: (place: number) => Order) =>
     Promise.all(children.map((child, place) => send(child, order(place))));
   const configFile = nodePaths(cluster.directory, cluster.nodes[0]!.name).config;
-  const share = (place: number) => names.filter((_, index) => index % PROCESSES === place);
-  await orderAll((place) => ({ type: 'join', configFile, names: share(place) }));
-  process.stdout.write(`${names.length} light members have joined\n`);
+  const share = (place: number) => numbers.filter((_, index) => index % PROCESSES === place);
+  await orderAll((place) => ({ type: 'join', configFile, numbers: share(place) }));
+  process.stdout.write(`${numbers.length} light members have joined\n`);
   const began = performance.now();
-  await orderAll(() => ({ type: 'start' }));
+  await orderAll(() => ({ type: 'start', parallel }));
   const started = result('all light members have a lease after', (performance.now() - began) / 1000, null, 's');
   await sleep(SETTLE_MS);
   const lapses = async () => (await orderAll(() => ({ type: 'lapses' }))).reduce((sum, count) => sum + count);

@@ -4,7 +4,7 @@
  */
 import { randomInt } from 'node:crypto';
 import { EMPTY, type LivenessEpoch, Prng, silentLog } from '../../src/base/index.ts';
-import { ephemeralIdentity } from '../../src/net/index.ts';
+import { ephemeralIdentity, type Identity, requestAsNonMember } from '../../src/net/index.ts';
 import { systemClock as clock } from '../../src/node/clock.ts';
 import type { NodeConfig } from '../../src/node/config.ts';
 import { ClusterLinks, type ClusterLinksOptions } from '../../src/node/control/cluster-links.ts';
@@ -26,42 +26,52 @@ export class LightMember {
   /** How often the lease ended before it was renewed. */
   lapses = 0;
   private readonly config: NodeConfig;
+  private readonly identity: Identity;
   private links!: ClusterLinks;
   private raft: RaftNode | null = null;
 
-  private constructor(config: NodeConfig) {
+  private constructor(config: NodeConfig, identity: Identity) {
     this.config = config;
+    this.identity = identity;
   }
 
-  /** `config` is that of a founding member, with another name and address. */
+  /**
+   * `config` is that of a founding member, with another name and address. Like `cluster join`, this does not listen:
+   * the voters would repeat a handshake with every member that has not started.
+   */
   static async join(config: NodeConfig, token: Token): Promise<LightMember> {
-    const member = new LightMember(config);
+    const identity = await ephemeralIdentity();
+    const { cluster, invitation, secret } = token;
+    const { peerId, addresses } = token.members[0]!;
+    const send = (body: Uint8Array) =>
+      requestAsNonMember(identity, 'control', { peerId, addresses, body, timeoutMs: TIMEOUT_MS }, clock);
+    await sendJoinRequest(send, {
+      ...{ ask: 'join', cluster, invitation, secret },
+      ...{ name: config.name, control: config.listen, data: config.listen, version: VERSION },
+    });
+    return new LightMember(config, identity);
+  }
+
+  private startLinks(): Promise<ClusterLinks> {
+    const { config, identity } = this;
     const voters = config.bootstrap!.members.map(({ name }) => name);
-    const links = await ClusterLinks.start({
+    return ClusterLinks.start({
       config,
-      identity: await ephemeralIdentity(),
+      identity,
       clock,
       log: silentLog,
-      raftFrame: (from, frame) => member.raft?.receive(from, frame),
+      raftFrame: (from, frame) => this.raft?.receive(from, frame),
       handlers: {} as ClusterLinksOptions['handlers'],
       nonMembers: { admits: () => false, handle: async () => EMPTY },
       agreement: new StoreHosts(config, { level: () => LATEST_LEVEL, clock, log: silentLog }),
       topology: () => ({ level: LATEST_LEVEL, voters, leader: null }),
       isExpired: () => false,
     });
-    member.links = links;
-    const { cluster, invitation, secret } = token;
-    const { peerId, addresses } = token.members[0]!;
-    const [control = ''] = links.addresses;
-    await sendJoinRequest((body) => links.requestOnce({ peerId, addresses, body, timeoutMs: TIMEOUT_MS }), {
-      ...{ ask: 'join', cluster, invitation, secret },
-      ...{ name: config.name, control, data: control, version: VERSION },
-    });
-    return member;
   }
 
   /** Resolves when the member has a lease. */
   async start(): Promise<void> {
+    this.links = await this.startLinks();
     const { config, links } = this;
     const { name } = config;
     let leases: NodeLeases | null = null;
