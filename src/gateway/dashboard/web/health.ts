@@ -69,7 +69,7 @@ const STARTING: Finding = {
 
 const NODES_LINK = { text: 'Show the nodes', href: '#/nodes' };
 
-function zoneFinding({ majorityZone: crowded }: ClusterView): Finding | null {
+export function zoneFinding({ majorityZone: crowded }: ClusterView): Finding | null {
   if (crowded === undefined) return null;
   return {
     tone: 'warning',

@@ -1,10 +1,11 @@
-/** A data table with optional sorting and selection. It adapts to the width of its container. */
-import { type Signal, useSignal } from '@preact/signals';
-import { useEffect, useRef } from 'preact/hooks';
+/** A data table with optional sorting, paging and selection. It adapts to the width of its container. */
+import { type Signal, signal, useSignal } from '@preact/signals';
+import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { setTimer } from '../clock.ts';
 import { plainText } from '../format.ts';
 import { html, type View } from '../html.ts';
 import { Icon } from './icon.ts';
+import { Pager } from './pager.ts';
 
 export interface Column<Row> {
   header: string;
@@ -33,6 +34,8 @@ interface TableProps<Row> {
   empty?: View;
   /** In a narrow table, each row becomes a block with a labelled line for each column. */
   stacked?: boolean;
+  /** More rows than this are split into pages, after sorting. */
+  pageRows?: number;
   /** Adds checkboxes. The signal holds the keys of the selected rows, and `rowName` names a row's checkbox. */
   selection?: Signal<ReadonlySet<string>> | undefined;
   rowName?(row: Row): string;
@@ -48,9 +51,11 @@ const FIRST_ROWS = 20;
 const OTHER_ROWS_AFTER_MS = 20;
 
 export function Table<Row>(props: TableProps<Row>) {
-  const { label, rows, rowKey, empty, stacked, selection, rowName = rowKey } = props;
+  const { label, rows, rowKey, empty, stacked, selection, rowName = rowKey, pageRows = rows.length } = props;
   const order = useSignal<Order | null>(null);
   const limit = useRowLimit();
+  // Another order or number of rows starts at the first page.
+  const page = useMemo(() => signal(1), [order.value, rows.length]);
   if (rows.length === 0 && empty) return empty;
   const columns = props.columns.filter((column) => column !== false);
   const classes = columns.map(({ kind, hide }) => [kind, hide && `hide-${hide}`].filter(Boolean).join(' '));
@@ -64,15 +69,23 @@ export function Table<Row>(props: TableProps<Row>) {
       </td>`,
     )}
   </tr>`;
+  const shown = sortRows(rows, columns, order.value).slice((page.value - 1) * pageRows, page.value * pageRows);
+  const turn = (target: number) => {
+    page.value = target;
+  };
+  const pager =
+    rows.length > pageRows &&
+    html`<${Pager} label="Pages of ${plainText(label)}" page=${page.value} pageRows=${pageRows} total=${rows.length}
+      onTurn=${turn} />`;
   return html`<${Scroller} label=${label}>
     <table class=${stacked && 'stacked'} aria-label=${plainText(label)}>
       <thead><tr>
         ${selection && html`<td class="select">${checkbox('Select all', rows.map(rowKey))}</td>`}
         ${columns.map((column, index) => html`<${Header} column=${column} classes=${classes[index]} order=${order} />`)}
       </tr></thead>
-      <tbody>${sortRows(rows, columns, order.value).slice(0, limit).map(renderRow)}</tbody>
+      <tbody>${shown.slice(0, limit).map(renderRow)}</tbody>
     </table>
-  <//>`;
+  <//>${pager}`;
 }
 
 /** A new table paints its first rows before it renders the others, which takes most of the time. */

@@ -1,12 +1,15 @@
 /** The members of the cluster: their state, their load and response times, and the invitations for new ones. */
+import { useSignal } from '@preact/signals';
 import type { ClusterView } from '../../../../../api/admin.ts';
 import { formatCount, plural } from '../../format.ts';
+import { zoneFinding } from '../../health.ts';
 import { can } from '../../session.ts';
 import { cluster, connection } from '../../stream.ts';
-import { Button, html, Loading, Notice, Page } from '../../ui.ts';
+import { Button, Empty, html, Loading, Notice, Page, Search } from '../../ui.ts';
 import { confirmFinishUpgrade } from './actions.ts';
 import { Invitations, showInvite } from './invitations.ts';
-import { Members, Performance } from './tables.ts';
+import { byImportance, searchNodes } from './selection.ts';
+import { Members, PAGE_NODES, Performance } from './tables.ts';
 
 export function NodesPage() {
   const view = cluster.value;
@@ -16,10 +19,27 @@ export function NodesPage() {
     html`<${Button} kind="primary" icon="plus" disabled=${!view.quorum} onClick=${showInvite}>Invite a node<//>`;
   return html`<${Page} title="Nodes" description=${summarize(view)} actions=${invite}>
     ${connection.value === 'live' && html`<${Advice} view=${view} />`}
-    <${Members} view=${view} />
-    <${Performance} view=${view} />
+    <${NodeTables} view=${view} />
     ${can('listInvitations') && view.quorum && html`<${Invitations} />`}
   <//>`;
+}
+
+function NodeTables({ view }: { view: ClusterView }) {
+  const search = useSignal('');
+  const setSearch = (text: string) => {
+    search.value = text;
+  };
+  const isLarge = view.nodes.length > PAGE_NODES;
+  const rows = isLarge ? byImportance(searchNodes(view.nodes, search.value)) : view.nodes;
+  return [
+    isLarge &&
+      html`<div class="toolbar" role="search">
+        <${Search} label="Search names, zones, roles and versions" value=${search.value} onChange=${setSearch} />
+      </div>`,
+    rows.length === 0
+      ? html`<${Empty} icon="search" title="No node matches" />`
+      : html`<${Members} view=${view} rows=${rows} /><${Performance} view=${view} rows=${rows} />`,
+  ];
 }
 
 function summarize({ nodes, leader, term, quorum, level }: ClusterView): string {
@@ -30,10 +50,12 @@ function summarize({ nodes, leader, term, quorum, level }: ClusterView): string 
   return `${count} ${leadership} Feature level ${level}.`;
 }
 
-function Advice({ view: { quorum, nodes, level, latestLevel } }: { view: ClusterView }) {
+function Advice({ view }: { view: ClusterView }) {
+  const { quorum, nodes, level, latestLevel } = view;
   // The frame reports the lack of a quorum.
   if (!quorum) return null;
   const down = nodes.filter(({ up }) => !up).length;
+  const zone = zoneFinding(view);
   const isUniform = nodes.every(({ version }) => version === nodes[0]?.version);
   const finish =
     isUniform && can('finishUpgrade') && html`<${Button} small onClick=${confirmFinishUpgrade}>Finish the upgrade<//>`;
@@ -42,6 +64,7 @@ function Advice({ view: { quorum, nodes, level, latestLevel } }: { view: Cluster
       html`<${Notice} tone="warning">
         Restart each node that is down. If one is permanently lost, invite a replacement first, then remove it.
       <//>`,
+    zone && html`<${Notice} tone="warning">${zone.title}: ${zone.detail} ${zone.step}<//>`,
     level < latestLevel &&
       html`<${Notice} action=${finish}>
         Feature level ${latestLevel} is available${isUniform ? '' : ' once all nodes run the new version'}.

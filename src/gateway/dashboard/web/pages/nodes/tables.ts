@@ -12,6 +12,13 @@ const DIAGNOSTICS_EVERY_MS = 5000;
 /** Each request calls all nodes, so a large cluster is measured less often. */
 const DIAGNOSTICS_MS_PER_NODE = 100;
 
+export const PAGE_NODES = 20;
+
+interface TableProps {
+  view: ClusterView;
+  rows: readonly NodeView[];
+}
+
 const nameOf = ({ name }: NodeView) => name;
 const NAME: Column<NodeView> = {
   header: 'Node',
@@ -30,7 +37,7 @@ function NodeState({ node: { name, up, lease } }: { node: NodeView }) {
   return isDraining ? html`<${Status} tone="info">Draining<//>` : html`<${Status} tone="good">Up<//>`;
 }
 
-export function Members({ view }: { view: ClusterView }) {
+export function Members({ view, rows }: TableProps) {
   const leader = view.quorum ? view.leader : null;
   const role = ({ name, role }: NodeView) =>
     name === leader ? html`<${Badge} tone="info">Leader<//>` : role === 'voter' ? 'Voter' : 'Learner';
@@ -63,7 +70,7 @@ export function Members({ view }: { view: ClusterView }) {
     hasActions && { header: 'Actions', kind: 'actions', cell: actions },
   ];
   return html`<${Card} title="Members" flush>
-    <${Table} label="Members" stacked columns=${columns} rows=${view.nodes} rowKey=${nameOf} />
+    <${Table} label="Members" stacked columns=${columns} rows=${rows} rowKey=${nameOf} pageRows=${PAGE_NODES} />
   <//>`;
 }
 
@@ -78,7 +85,7 @@ function figureColumn<Source>(
   return { header, kind: 'number', sortBy, cell: (node) => format(sortBy(node)) };
 }
 
-export function Performance({ view }: { view: ClusterView }) {
+export function Performance({ view, rows }: TableProps) {
   const everyMs = Math.max(DIAGNOSTICS_EVERY_MS, view.nodes.length * DIAGNOSTICS_MS_PER_NODE);
   const diagnostics = useResource((signal) => api('diagnostics', {}, signal), [], { everyMs });
   const isCurrent = diagnostics.error === null && connection.value === 'live';
@@ -99,7 +106,7 @@ export function Performance({ view }: { view: ClusterView }) {
   const origin = measured[0]?.name ?? 'the node that serves this page';
   const missing = load.value?.missing ?? [];
   return html`<${Card} title="Performance" description="The I/O of the clients that are attached to each node." flush>
-    <${Table} label="Performance" stacked columns=${columns} rows=${view.nodes} rowKey=${nameOf} />
+    <${Table} label="Performance" stacked columns=${columns} rows=${rows} rowKey=${nameOf} pageRows=${PAGE_NODES} />
     <p class="card-footer">
       ${missing.length > 0 && `No load report from ${formatList(missing)}. `}
       Round trips are measured from ${origin}. Log sync is the median of the latest syncs of the Raft log.

@@ -3,6 +3,7 @@ import type { NodeView, Rates, VolumeRates } from '../../../../../api/admin.ts';
 import { formatCount, formatLatency, formatList, formatRate, formatThroughput, plural } from '../../format.ts';
 import { cluster, connection, load } from '../../stream.ts';
 import { Badge, Button, Card, type Column, Empty, html, meanLatencyMs, Name, Status, Table } from '../../ui.ts';
+import { byImportance } from '../nodes/selection.ts';
 
 const MAX_VOLUMES = 6;
 const MAX_NODES = 8;
@@ -77,9 +78,8 @@ export function Nodes() {
     throughput!,
     { ...latency!, hide: 'narrow' },
   ];
-  // In a large cluster, the nodes that need attention come first.
   const omitted = nodes.length - MAX_NODES;
-  const rows = omitted > 0 ? nodes.toSorted((a, b) => Number(a.lease) - Number(b.lease)) : nodes;
+  const rows = omitted > 0 ? byImportance(nodes) : nodes;
   const actions = html`<${Button} kind="quiet" small href="#/nodes">All nodes<//>`;
   return html`<${Card} title="Nodes" actions=${actions} flush>
     <${Table} label="Nodes" columns=${columns} rows=${rows.slice(0, MAX_NODES)} rowKey=${({ name }: NodeView) => name}

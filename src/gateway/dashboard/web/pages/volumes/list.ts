@@ -4,7 +4,8 @@ import { useEffect, useLayoutEffect } from 'preact/hooks';
 import type { VolumeRow } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { setTimer } from '../../clock.ts';
-import { formatBytes, formatCount, formatList, plainText } from '../../format.ts';
+import { lastPageOf, Pager } from '../../components/pager.ts';
+import { formatBytes, formatList, plainText } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
@@ -77,7 +78,9 @@ export function VolumesPage() {
     // A row that has left the page must not be selected when it returns.
     const visible = rows.filter(({ id }) => selection.value.has(id));
     if (visible.length < selection.value.size) selection.value = new Set(visible.map(({ id }) => id));
-    if (total !== undefined && !listing.isPrevious && page > lastPageOf(total)) setPage(lastPageOf(total));
+    if (total === undefined || listing.isPrevious) return;
+    const last = lastPageOf(total, PAGE_ROWS);
+    if (page > last) setPage(last);
   }, [listing.data]);
   const wantsCreation = query.value.has('create');
   useEffect(() => {
@@ -98,7 +101,7 @@ export function VolumesPage() {
     ${rows.length > 0 && can('removeVolume') && html`<${SelectionBar} rows=${rows} selection=${selection} />`}
     <${Table} label="Volumes" columns=${columnsWith(statistics)} rows=${rows} rowKey=${({ id }: Row) => id}
       rowName=${({ name }: Row) => name} selection=${can('removeVolume') ? selection : undefined} empty=${empty} />
-    ${rows.length > 0 && html`<${Pager} offset=${pageQuery?.offset} shown=${rows.length} total=${total} />`}`;
+    ${rows.length > 0 && html`<${ListPager} offset=${pageQuery?.offset} total=${total} />`}`;
   return html`<${Page} title="Volumes" actions=${actions}>
     <${MissingNodes} />
     <${Card} flush>
@@ -108,8 +111,6 @@ export function VolumesPage() {
     <//>
   <//>`;
 }
-
-const lastPageOf = (total: number) => Math.max(1, Math.ceil(total / PAGE_ROWS));
 
 function NoVolumes() {
   const action =
@@ -188,20 +189,12 @@ function SelectionBar({ rows, selection }: { rows: readonly Row[]; selection: Se
   </div>`;
 }
 
-function Pager({ offset, shown, total }: { offset: number; shown: number; total: number }) {
-  const [page, last] = [offset / PAGE_ROWS + 1, lastPageOf(total)];
-  const button = (text: string, target: number) => {
-    const turn = () => {
-      setPage(target);
-      document.querySelector<HTMLElement>('main')?.focus({ preventScroll: true });
-      scrollTo(0, 0);
-    };
-    return html`<${Button} small disabled=${target === page || target < 1 || target > last}
-      onClick=${turn}>${text}<//>`;
+function ListPager({ offset, total }: { offset: number; total: number }) {
+  const turn = (page: number) => {
+    setPage(page);
+    document.querySelector<HTMLElement>('main')?.focus({ preventScroll: true });
+    scrollTo(0, 0);
   };
-  const buttons = [button('First', 1), button('Previous', page - 1), button('Next', page + 1), button('Last', last)];
-  return html`<div class="card-footer">
-    <span>${formatCount(offset + 1)}–${formatCount(offset + shown)} of ${formatCount(total)}</span>
-    ${last > 1 && html`<nav class="row" aria-label="Pages">${buttons}</nav>`}
-  </div>`;
+  return html`<${Pager} label="Pages" page=${offset / PAGE_ROWS + 1} pageRows=${PAGE_ROWS} total=${total}
+    onTurn=${turn} />`;
 }
