@@ -1,6 +1,7 @@
 /** The Nodes page in Chromium, on real nodes. */
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
+import { largeClusterView } from '../support/large-cluster.ts';
 import { requireTools } from '../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from './support/browser.ts';
 import { shareCluster } from './support/cluster.ts';
@@ -25,6 +26,34 @@ requireTools(['chromium'])('the Nodes page', () => {
   const cluster = shareCluster();
   const browser = shareBrowser();
   const open = () => openDashboard(browser(), cluster(), { route: '#/nodes' });
+
+  it('pages, sorts and searches 300 nodes, with the failed ones first', async () => {
+    const page = await open();
+    // An event stream that delivers this status and stays open.
+    const message = `event: cluster\ndata: ${JSON.stringify(largeClusterView())}\n\n`;
+    await page.addInitScript(`{
+      const start = (stream) => stream.enqueue(new TextEncoder().encode(${JSON.stringify(message)}));
+      const { fetch } = window;
+      window.fetch = async (url, options) =>
+        String(url).includes('include=load') ? new Response(new ReadableStream({ start })) : fetch(url, options);
+    }`);
+    await page.reload();
+    await page.getByText('Zone rack1 holds the majority').waitFor();
+    const members = page.getByRole('region', { name: 'Members' });
+    const expectFirst = (name: string) =>
+      members.locator('tbody tr').first().getByText(name, { exact: true }).waitFor();
+    await expectFirst('host201');
+    await expectAccessible(page);
+    await members.getByRole('button', { name: 'Next' }).click();
+    await expectFirst('host221');
+    await members.getByRole('button', { name: 'Node', exact: true }).click();
+    await expectFirst('host1');
+    await members.getByRole('button', { name: 'Last' }).click();
+    await members.getByText('281–300 of 300').waitFor();
+    await page.getByRole('searchbox').fill('rack2 Voter');
+    await expectFirst('host101');
+    expect(await members.locator('tbody tr').count()).toBe(2);
+  });
 
   it('shows the load of a node, drains it, moves the leadership, and manages invitations', async () => {
     await cluster().createVolume('disk', '16M', 'n2');
