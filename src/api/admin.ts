@@ -19,6 +19,7 @@ import type { Infer } from './operation.ts';
 import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
 import { tokenOperations } from './tokens.ts';
+import { trashOperations } from './trash.ts';
 import { usageOperations } from './usage.ts';
 import { lockOperations, transferOperations, volumeOperations } from './volumes.ts';
 
@@ -33,6 +34,7 @@ export type * from './object-index.ts';
 export type * from './schedules.ts';
 export type * from './scrub.ts';
 export type * from './tokens.ts';
+export type * from './trash.ts';
 export type * from './usage.ts';
 export type * from './volumes.ts';
 
@@ -43,6 +45,7 @@ export const OPERATIONS = {
   ...ioLimitOperations,
   ...transferOperations,
   ...backupSessionOperations,
+  ...trashOperations,
   ...usageOperations,
   ...gcOperations,
   ...objectIndexOperations,

@@ -1,6 +1,7 @@
 /** Operations on the cluster, its members and its invitations. */
 import { nodeName, queryFlag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
+import { trashView } from './trash.ts';
 
 const MIN_INVITATION_MS = 1000;
 const MAX_INVITATION_MS = 7 * 24 * 3_600_000;
@@ -38,6 +39,7 @@ const clusterView = (z: Zod) =>
     level: z.number().describe('the feature level of the cluster'),
     latestLevel: z.number().describe('the highest feature level that the responding node supports'),
     volumes: z.number(),
+    trash: trashView(z).exactOptional().describe('absent while the trash is off and empty'),
     store: z.object({
       kind: z.string(),
       location: z.string(),

@@ -45,10 +45,11 @@ const usageTotalView = (z: Zod) =>
 export type StoreUsageView = Infer<typeof storeUsageView>;
 const storeUsageView = (z: Zod) =>
   z.object({
-    totalBytes: z.number().describe('all blocks, map pages and logs: the sum of the next four fields'),
+    totalBytes: z.number().describe('all blocks, map pages and logs: the sum of the next five fields'),
     exclusiveBytes: z.number().describe('the sum over all volumes and snapshots'),
     sharedBytes: z.number().describe('what a volume or snapshot shares with another or with an object, counted once'),
     objectBytes: z.number().describe('what only objects and their index use'),
+    trashBytes: z.number().describe('what only the trash uses'),
     unreferencedBytes: z.number().describe('what the next GC cycle frees; includes the data of unreadable maps'),
     usedBytes: z.number().describe('of the whole file system or the pools, as in the cluster status'),
     availableBytes: z.number().nullable(),
@@ -93,6 +94,15 @@ export const usageOperations = {
         maxAgeMs: maxAgeMs(z),
       }),
     response: (z) => z.array(usageTotalView(z)),
+    olderNodeHint,
+  },
+  trashUsage: {
+    route: 'GET /v1/usage/trash',
+    summary: 'Measure what emptying the trash frees',
+    role: 'reader',
+    kind: 'job',
+    query: (z) => z.strictObject({ maxAgeMs: maxAgeMs(z) }),
+    response: (z) => z.object({ reclaimableBytes: z.number().describe('what only the trash uses'), ...quality(z) }),
     olderNodeHint,
   },
   storeUsage: {

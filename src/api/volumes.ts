@@ -20,7 +20,7 @@ export type * from './volume-queries.ts';
 const MAX_PAGE_VOLUMES = 1000;
 
 export type VolumeView = Infer<typeof volumeView>;
-const volumeView = (z: Zod) =>
+export const volumeView = (z: Zod) =>
   z.object({
     name: z.string(),
     id: z.string(),
@@ -159,7 +159,7 @@ export const volumeOperations = {
   },
   removeVolume: {
     route: 'DELETE /v1/volumes/:name',
-    summary: 'Remove a volume or snapshot that has no clients',
+    summary: 'Remove a volume or snapshot that has no clients; it moves to the trash if that is on',
     role: 'operator',
     params: nameOnly,
     query: (z) =>
@@ -167,7 +167,10 @@ export const volumeOperations = {
         ifExists: queryFlag(z, 'return null if it does not exist'),
         permanent: queryFlag(z, 'bypass the trash; since 0.4.0'),
       }),
-    response: (z) => volumeView(z).nullable(),
+    response: (z) =>
+      volumeView(z)
+        .extend({ expiresAt: timestamp(z).optional().describe('only if it was moved to the trash: when it is purged') })
+        .nullable(),
   },
   snapshotVolume: {
     route: 'POST /v1/volumes/:name/snapshot',

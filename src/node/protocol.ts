@@ -32,6 +32,7 @@ import type {
   LoadPending,
   LoadQuery,
   LoadReport,
+  RemovalOptions,
   RemovedVolume,
   Resize,
   Seal,
@@ -178,7 +179,7 @@ const VOLUME_METHODS = {
   /** Acquires the volume if it has no owner. */
   own: method<ById, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
   resize: method<ById & Resize, VolumeRecord>(OPERATION),
-  remove: method<ById, RemovedVolume>(OPERATION),
+  remove: method<ById & RemovalOptions, RemovedVolume>(OPERATION),
   /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
   release: method<ById>({ ...OPERATION, idempotent: true, level: 3 }),
   check: method<ById & TaskName, CheckResult>(SCAN),

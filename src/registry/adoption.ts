@@ -4,12 +4,14 @@
  */
 import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
-import { refusal, update } from './lookup.ts';
+import { refusal } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime } from './names.ts';
 import { hiddenSnapshotEpoch, OBJECT_INDEX_NAME } from './object-index.ts';
 import { gcRecord, type StoredVolume, type VolumeRecord, volumeRecord } from './records.ts';
 import { INCARNATION_RANGE } from './recovery.ts';
 import type { State } from './state.ts';
+import { intoTrash, renewTrash } from './trash.ts';
+import { trashProblem } from './trash-records.ts';
 import { checkFree } from './volumes.ts';
 
 /** The feature level that introduces these commands. */
@@ -44,8 +46,10 @@ export const adoptionCommands = {
       } else {
         checkBlockSize(volume.blockSizeBytes);
         checkSize(volume.sizeBytes, volume.blockSizeBytes);
-        if (hiddenSnapshotEpoch(volume.name) === null) checkFree(state, volume.name);
+        if (hiddenSnapshotEpoch(volume.name) === null && volume.trashed === undefined) checkFree(state, volume.name);
       }
+      const problem = trashProblem(volume);
+      if (problem !== null) throw refusal('invalid-argument', `volume ${volume.id} cannot be adopted: ${problem}`);
       checkLabels(volume.labels);
       checkTime(volume.createdAt);
       const isSnapshot = volume.kind === 'snapshot';
@@ -70,6 +74,7 @@ export const adoptionCommands = {
     gcRecord,
     (state) => {
       const { suspended, ...collection } = state.gc();
+      if (suspended) renewTrash(state);
       return suspended ? state.putGc({ ...collection, wanted: collection.cycle + 1 }) : state.gc();
     },
     LEVEL,
@@ -82,10 +87,21 @@ function firstNumber(state: State): number {
   return nextVolumeId - (nextVolumeId % INCARNATION_RANGE);
 }
 
+/** Returns the record under the backup's name, which may move it into or out of the trash. */
+function withNameOf(state: State, record: VolumeRecord, { name, trashed }: VolumeRecord): VolumeRecord {
+  if (name === record.name) return record;
+  if (trashed !== undefined) {
+    const isUnused = record.kind === 'snapshot' || record.epoch === firstNumber(state);
+    return isUnused ? intoTrash(record, trashed) : record;
+  }
+  checkFree(state, name);
+  const { trashed: _, ...restored } = record;
+  return { ...restored, name };
+}
+
 function updateFromBackup(state: State, known: StoredVolume, volume: VolumeRecord): VolumeRecord {
-  const { name, sizeBytes, root, reverted, logEnd } = volume;
-  const { record } = known;
-  if (name !== record.name) checkFree(state, name);
+  const { sizeBytes, root, reverted, logEnd } = volume;
+  const record = withNameOf(state, known.record, volume);
   // The log from before the revert may be gone. But once opened in this incarnation, it has data that exists nowhere
   // else.
   const isUnused = record.epoch === firstNumber(state);
@@ -93,12 +109,12 @@ function updateFromBackup(state: State, known: StoredVolume, volume: VolumeRecor
     const { logEnd: _, ...kept } = record;
     return state.putVolume({
       ...known,
-      record: { ...kept, name, sizeBytes, root, reverted, ...(logEnd && { logEnd }) },
+      record: { ...kept, sizeBytes, root, reverted, ...(logEnd && { logEnd }) },
     });
   }
   // A volume that was just shrunk cannot grow until the blocks past its end are dropped.
   const grows = record.kind === 'volume' && sizeBytes > record.sizeBytes && record.zeroFromBytes === null;
-  if (name === record.name && !grows) return record;
+  if (record === known.record && !grows) return record;
   if (grows) checkSize(sizeBytes, record.blockSizeBytes);
-  return update(state, known, { name, ...(grows && { sizeBytes }) });
+  return state.putVolume({ ...known, record: grows ? { ...record, sizeBytes } : record });
 }

@@ -20,6 +20,7 @@ import { removalCommands } from './removals.ts';
 import { scheduleCommands } from './schedules.ts';
 import { scrubCommands } from './scrub.ts';
 import { tokenCommands } from './tokens.ts';
+import { trashCommands } from './trash.ts';
 import { userCommands } from './users.ts';
 import { volumeCommands } from './volumes.ts';
 
@@ -28,6 +29,7 @@ export const COMMANDS = {
   ...membershipCommands,
   ...gcCommands,
   ...removalCommands,
+  ...trashCommands,
   ...ownershipCommands,
   ...holdCommands,
   ...groupSnapshotCommands,

@@ -26,6 +26,7 @@ import { type Schedule, scheduleRecord } from './schedule-records.ts';
 import { type ScrubRecord, scrubRecord } from './scrub.ts';
 import type { StoredEntry } from './state.ts';
 import { type Token, tokenRecord } from './tokens.ts';
+import { type TrashRecord, trashRecord } from './trash-records.ts';
 
 interface EntryFormat<Value> {
   readonly schema: z.ZodType;
@@ -45,6 +46,7 @@ export interface Entries {
   readonly s3Secret: SecretRecord;
   readonly token: Token;
   readonly tokenSecret: SecretRecord;
+  readonly trash: TrashRecord;
   readonly user: User;
   readonly volume: StoredVolume;
 }
@@ -61,6 +63,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   s3Secret: { schema: secretRecord, keyOf: () => 'k' },
   token: { schema: tokenRecord, keyOf: ({ tokenId }) => `t/${tokenId}` },
   tokenSecret: { schema: secretRecord, keyOf: () => 's' },
+  trash: { schema: trashRecord, keyOf: () => 'w' },
   user: { schema: userRecord, keyOf: ({ account, name }) => `u/${account}/${name}` },
   volume: { schema: storedVolume, keyOf: ({ record }) => `v/${hex16(record.id)}` },
 };
@@ -78,6 +81,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   t: 'token',
   u: 'user',
   v: 'volume',
+  w: 'trash',
   x: 'removal',
 };
 

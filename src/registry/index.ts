@@ -21,6 +21,7 @@ export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
 export { LATEST_LEVEL } from './levels.ts';
 export { type ExpectedLog, expectedLog, hadLog, LOG_END_LEVEL, ownersOfLog } from './logs.ts';
+export { refuseProtected } from './lookup.ts';
 export { LARGE_CLUSTER_LEVEL, PLACEMENT_LEVEL, SMALL_CLUSTER_NODES } from './membership.ts';
 export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';
@@ -44,6 +45,8 @@ export { SCRUB_LEVEL, type ScrubDamage, type ScrubProgress, type ScrubRecord } f
 export { SEAL_LEVEL } from './seal-requests.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { TOKEN_LEVEL, type Token } from './tokens.ts';
+export { TRASH_LEVEL } from './trash.ts';
+export { isTrashed, type TrashedRecord } from './trash-records.ts';
 export { ROTATION_LEVEL, S3_LEVEL } from './users.ts';
 export type { IdLookup } from './volume-indexes.ts';
 export { ACCOUNT_LABEL, LINEAGE_LEVEL } from './volumes.ts';

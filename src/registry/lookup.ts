@@ -12,15 +12,49 @@ export function nextEpoch(record: VolumeRecord): Epoch {
   return (record.epoch + 1) as Epoch;
 }
 
+/** A record in the trash counts as removed. */
 export function volumeOf(state: State, id: VolumeId): StoredVolume {
+  return notTrashed(storedVolumeOf(state, id));
+}
+
+export function notTrashed(volume: StoredVolume): StoredVolume {
+  const { id, kind, trashed } = volume.record;
+  if (trashed === undefined) return volume;
+  throw refusal('not-found', `${kind} ${quote(trashed.name)} is in the trash`, `archipelago trash restore id:${id}`);
+}
+
+/** Also finds a record in the trash. */
+export function storedVolumeOf(state: State, id: VolumeId): StoredVolume {
   const volume = state.volume(id);
   if (volume === undefined)
     throw refusal('not-found', `there is no volume with id ${id}`, 'it was removed, or never made; list the volumes');
   return volume;
 }
 
-export function mutableVolume(state: State, id: VolumeId): StoredVolume {
+/** `epoch` must be the record's latest epoch, whether or not it has an owner. */
+export function removableVolume(state: State, id: VolumeId, epoch: Epoch): StoredVolume {
   const volume = volumeOf(state, id);
+  const { record } = volume;
+  refuseProtected(record, 'removed');
+  if (epoch !== record.epoch) throw staleEpoch(record, epoch);
+  if (record.hold?.mode === 'locked')
+    throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
+  return volume;
+}
+
+export function refuseProtected(record: VolumeRecord, change: 'removed' | 'reverted' | 'shrunk'): void {
+  if (!record.protected) return;
+  const message = `${record.kind} ${quote(record.name)} is protected, and cannot be ${change}`;
+  throw refusal('conflict', message, 'end the protection first, with `archipelago volume unprotect`');
+}
+
+export function mutableVolume(state: State, id: VolumeId): StoredVolume {
+  return notTrashed(ownableVolume(state, id));
+}
+
+/** Also finds a volume in the trash, whose log GC may need taken over. */
+export function ownableVolume(state: State, id: VolumeId): StoredVolume {
+  const volume = storedVolumeOf(state, id);
   if (volume.record.kind === 'snapshot') {
     throw refusal(
       'read-only',
@@ -33,7 +67,7 @@ export function mutableVolume(state: State, id: VolumeId): StoredVolume {
 
 /** Returns the volume if `epoch` is its current owner's. This rejects entries that commit after a change of owner. */
 export function ownedVolume(state: State, id: VolumeId, epoch: Epoch): StoredVolume {
-  const volume = mutableVolume(state, id);
+  const volume = ownableVolume(state, id);
   if (volume.record.owner?.epoch !== epoch) throw staleEpoch(volume.record, epoch);
   return volume;
 }

@@ -98,8 +98,8 @@ function invalid(message: string, hint: string): ArchipelagoError {
 }
 
 /**
- * Returns true for the names of the object index and of snapshots that back stored objects. They are invalid as volume
- * names and are not shown to users.
+ * Returns true for the names of the object index, of snapshots that back stored objects, and of records in the trash.
+ * They are invalid as volume names and are not shown to users.
  */
 export function isHidden(name: string): boolean {
   return name.startsWith('/');

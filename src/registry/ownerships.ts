@@ -7,7 +7,7 @@ import type { LivenessEpoch } from '../base/index.ts';
 import { command } from './command.ts';
 import { withOpen } from './generations.ts';
 import { checkLock } from './holds.ts';
-import { liveNode, mutableVolume, nextEpoch, ownedVolume, refusal, staleEpoch } from './lookup.ts';
+import { liveNode, nextEpoch, ownableVolume, ownedVolume, refusal, staleEpoch } from './lookup.ts';
 import { lostWriteCommands } from './lost-writes.ts';
 import { quote } from './names.ts';
 import {
@@ -37,7 +37,7 @@ export const ownershipCommands = {
     { id: volumeId, node, livenessEpoch, epoch },
     z.strictObject({ record: volumeRecord, generation, clean: z.boolean() }),
     (state, command) => {
-      const volume = mutableVolume(state, command.id);
+      const volume = ownableVolume(state, command.id);
       const { record, acquired } = volume;
       liveNode(state, command.node, command.livenessEpoch);
       checkImporter(record, command.node);

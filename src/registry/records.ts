@@ -164,7 +164,16 @@ export const volumeRecord = z.strictObject({
   /** Set while removal, revert and shrinking are refused. */
   protected: z.literal(true).optional(),
   /** Set while the record is in the trash, with its previous name. `dueMs` is on the trash clock; see `trash.ts`. */
-  trashed: z.strictObject({ name: z.string(), removedAt: time, retentionMs: counter, dueMs: counter }).optional(),
+  trashed: z
+    .strictObject({
+      name: z.string(),
+      removedAt: time,
+      retentionMs: counter,
+      dueMs: counter,
+      /** The number of mapped blocks. Null if it was unknown at the removal. */
+      blocks: counter.nullable(),
+    })
+    .optional(),
   /** The log must be sealed for each owner with a lower epoch, once it has lost the volume; see `seal-requests.ts`. */
   sealBelow: epoch.optional(),
   /** The nodes that lost the volume with their lease since its last release or handover. */

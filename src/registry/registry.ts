@@ -16,6 +16,7 @@ import type { Schedule } from './schedule-records.ts';
 import type { ScrubRecord } from './scrub.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import type { Token } from './tokens.ts';
+import type { TrashIndex, TrashRecord } from './trash-records.ts';
 import type { VolumeLookups } from './volume-indexes.ts';
 
 /** Commands for which client I/O waits until a node other than the proposer has applied them. */
@@ -134,8 +135,24 @@ export class Registry implements StateMachine {
     return this.state.entries();
   }
 
+  /** A record in the trash counts as removed. */
   byId(id: VolumeId): VolumeRecord | null {
+    const record = this.recordById(id);
+    return record?.trashed === undefined ? record : null;
+  }
+
+  /** Also finds a record in the trash. */
+  recordById(id: VolumeId): VolumeRecord | null {
     return this.state.volume(id)?.record ?? null;
+  }
+
+  /** The records in the trash. */
+  get trashed(): Omit<TrashIndex, 'replace'> {
+    return this.state.trashed;
+  }
+
+  trash(): TrashRecord {
+    return this.state.trash();
   }
 
   /** Returns the record of the object index, or null until it has been created. */
@@ -168,11 +185,11 @@ export class Registry implements StateMachine {
     for (const record of this.records(after)) if (!isHidden(record.name)) yield record;
   }
 
-  /** Like `volumes`, but includes hidden records. */
+  /** Like `volumes`, but includes hidden records, such as those in the trash. */
   *records(after = ''): IterableIterator<VolumeRecord> {
     for (const { name } of this.sortedRecords(after)) {
       const id = this.state.idOfName(name);
-      const record = id === undefined ? null : this.byId(id);
+      const record = id === undefined ? null : this.recordById(id);
       // The volume may have been removed during the iteration.
       if (record !== null) yield record;
     }

@@ -22,6 +22,7 @@ import { retireMap } from './removals.ts';
 import type { Schedule } from './schedule-records.ts';
 import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
 import type { Token } from './tokens.ts';
+import { NO_TRASH, TrashIndex, type TrashRecord, trashProblem } from './trash-records.ts';
 import { VolumeIndexes } from './volume-indexes.ts';
 
 /** A few milliseconds of decoding or indexing. */
@@ -56,6 +57,7 @@ export type RegistryChange =
 
 export class State {
   readonly indexes = new VolumeIndexes();
+  readonly trashed = new TrashIndex();
   private readonly volumes = new Map<VolumeId, StoredVolume>();
   private readonly idsByName = new Map<string, VolumeId>();
   private readonly nodes = new Map<string, NodeRecord>();
@@ -72,6 +74,7 @@ export class State {
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
   private cycles = freeze(INITIAL_GC);
   private scrubs: ScrubRecord | null = null;
+  private trashRecord: TrashRecord | null = null;
   private pendingWrites = new Map<string, Uint8Array | null>();
   private pendingEvents: RegistryChange[] = [];
 
@@ -91,6 +94,7 @@ export class State {
     }
     for (const { kind, value } of stored) if (kind === 'counters') state.counters = value;
     for (const { kind, value } of stored) if (kind === 'collection') state.cycles = freeze(value);
+    for (const { kind, value } of stored) if (kind === 'trash') state.trashRecord = freeze(value);
     for (const { kind, value } of stored) if (kind === 'removal') state.removedMaps.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'scrub') state.scrubs = freeze(value);
     for (const { kind, value } of stored) if (kind === 'node') state.nodes.set(value.name, freeze(value));
@@ -118,6 +122,7 @@ export class State {
     const all: Entry[] = [
       { kind: 'counters', value: this.counters },
       { kind: 'collection', value: this.cycles },
+      ...(this.trashRecord === null ? [] : [{ kind: 'trash', value: this.trashRecord } as const]),
       ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
       ...Array.from(this.schedulesById.values(), (value) => ({ kind: 'schedule', value }) as const),
@@ -261,6 +266,16 @@ export class State {
     return schedule;
   }
 
+  trash(): TrashRecord {
+    return this.trashRecord ?? NO_TRASH;
+  }
+
+  putTrash(trash: TrashRecord): TrashRecord {
+    this.trashRecord = freeze(trash);
+    this.write('trash', trash);
+    return trash;
+  }
+
   scrub(): ScrubRecord {
     return this.scrubs ?? NO_SCRUB;
   }
@@ -287,6 +302,7 @@ export class State {
     assert(volume !== undefined, `volume ${id} to remove is there`);
     this.idsByName.delete(volume.record.name);
     this.indexes.replace(volume.record, null);
+    this.trashed.replace(volume.record, null);
     this.volumes.delete(id);
     this.pendingWrites.set(keyOf('volume', volume), null);
     this.pendingEvents.push({ kind: 'removed', volume: volume.record });
@@ -451,7 +467,7 @@ export class State {
       (owner !== null || epoch !== 0 || importer !== null || zeroFromBytes !== null || record.hold !== null)
     )
       return 'it is a snapshot and was owned or opened';
-    return generationProblem(record, this.counters.nextGeneration);
+    return trashProblem(record) ?? generationProblem(record, this.counters.nextGeneration);
   }
 
   private index(volume: StoredVolume): StoredVolume {
@@ -462,6 +478,7 @@ export class State {
     this.volumes.set(id, frozen);
     this.idsByName.set(name, id);
     this.indexes.replace(previous?.record ?? null, frozen.record);
+    this.trashed.replace(previous?.record ?? null, frozen.record);
     return frozen;
   }
 }

@@ -92,6 +92,7 @@ export class VolumeIndexes {
     if (node !== undefined) this.nodes.set(node, id, isMember);
     for (const holder of hold?.holders ?? []) if (holder.sticky) this.stickyHolders.set(holder.node, id, isMember);
     if (record.revoked) this.traits.set('revoked', id, isMember);
+    if (record.trashed !== undefined) return;
     if (isHidden(name)) {
       this.traits.set('hidden', id, isMember);
       if (record.kind === 'snapshot' && record.root !== null)

@@ -7,7 +7,20 @@ import { type ArchipelagoError, type Epoch, type Generation, volumeIdIn } from '
 import { command } from './command.ts';
 import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from './gc-scopes.ts';
 import { pendingReservation, withOpen } from './generations.ts';
-import { liveNode, mutableVolume, nextEpoch, ownedVolume, refusal, staleEpoch, update, volumeOf } from './lookup.ts';
+import {
+  liveNode,
+  mutableVolume,
+  nextEpoch,
+  notTrashed,
+  ownedVolume,
+  refusal,
+  refuseProtected,
+  removableVolume,
+  staleEpoch,
+  storedVolumeOf,
+  update,
+  volumeOf,
+} from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, checkVolumeName, quote } from './names.ts';
 import {
   epoch,
@@ -124,7 +137,7 @@ export const volumeCommands = {
 
   /** Reserves a generation for a snapshot, replacing any unused reservation. */
   reserveGeneration: command({ id: volumeId, epoch }, generation, (state, { id, epoch }) => {
-    const volume = ownedVolume(state, id, epoch);
+    const volume = notTrashed(ownedVolume(state, id, epoch));
     const generation = state.takeGeneration();
     update(state, volume, { openGenerations: withOpen(volume.record, generation), reservation: { generation, epoch } });
     return generation;
@@ -184,6 +197,7 @@ export const volumeCommands = {
         if (record.zeroFromBytes !== null) throw shrinkPendingError(record);
         return update(state, volume, { sizeBytes });
       }
+      refuseProtected(record, 'shrunk');
       if (!shrink) {
         const hint = 'shrinking drops the data beyond the new end: allow it with --shrink';
         throw refusal(
@@ -228,6 +242,7 @@ export const volumeCommands = {
     volumeRecord,
     (state, { id, epoch, snapshotId }) => {
       const { record } = mutableVolume(state, id);
+      refuseProtected(record, 'reverted');
       const snapshot = volumeOf(state, snapshotId).record;
       if (snapshot.kind !== 'snapshot' || snapshot.originId !== id) {
         const hint = 'only its own snapshots can take its place; make a new volume of any other with `volume clone`';
@@ -268,12 +283,12 @@ export const volumeCommands = {
     return update(state, volume, { name });
   }),
 
-  /** A value of null removes the label. */
+  /** A value of null removes the label. Recovery and the purge of an account also change records in the trash. */
   label: command(
     { id: volumeId, labels: z.record(z.string(), z.string().nullable()) },
     volumeRecord,
     (state, command) => {
-      const volume = volumeOf(state, command.id);
+      const volume = storedVolumeOf(state, command.id);
       const labels = new Map(Object.entries(volume.record.labels));
       for (const [key, value] of Object.entries(command.labels)) {
         if (value === null) labels.delete(key);
@@ -285,14 +300,10 @@ export const volumeCommands = {
     },
   ),
 
-  /** `epoch` must be the volume's latest epoch, whether or not it has an owner. */
-  remove: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) => {
-    const { record } = volumeOf(state, id);
-    if (epoch !== record.epoch) throw staleEpoch(record, epoch);
-    if (record.hold?.mode === 'locked')
-      throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
-    return state.removeVolume(record.id);
-  }),
+  /** Removes a record permanently, whatever the retention of the trash is. */
+  remove: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) =>
+    state.removeVolume(removableVolume(state, id, epoch).record.id),
+  ),
 };
 
 type NewVolume = Pick<

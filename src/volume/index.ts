@@ -26,7 +26,7 @@ export type { SeriesReport } from './load/series.ts';
 export { LOAD_WINDOW_MS, type LoadPending, type LoadQuery, type LoadReport } from './load/windows.ts';
 export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';
-export { type RemovedVolume, type Resize, refuseClients } from './operations.ts';
+export { type RemovalOptions, type RemovedVolume, type Resize, refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';
 export { requestedSeal, SEAL_LEVEL, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';
 export { BlockBudget } from './serving/block-budget.ts';

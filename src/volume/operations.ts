@@ -170,19 +170,29 @@ export interface RemovedVolume {
   readonly blocks: number | null;
 }
 
+export interface RemovalOptions {
+  /** Moves the volume to the trash, from level 4 on. Without it, the removal is permanent. */
+  readonly trash?: { readonly removedAt: string; readonly retentionMs: number };
+}
+
 /** Removes a volume that has no attached clients, either here or on other nodes (`otherClients`). */
 export function removeVolume(
   context: VolumeContext,
   volume: Volume,
   otherClients: () => number,
+  { trash }: RemovalOptions = {},
 ): Promise<RemovedVolume> {
   return volume.exclusively(async () => {
     const { id } = volume.record;
     const propose = async (epoch: Epoch): Promise<VolumeRecord> => {
       refuseClients(volume.record, volume.clients + otherClients());
-      return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
+      if (trash === undefined) return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
+      const isDrained = served !== null && (await drainForTrash(served));
+      return context.registry.propose<'trash'>({ type: 'trash', id, epoch, isDrained, ...trash, blocks });
     };
     await waitForDetach(context, () => volume.clients + otherClients());
+    const { trashed } = volume.record;
+    if (trashed) throw new ArchipelagoError('not-found', `volume '${trashed.name}' was removed`);
     const served = await volume.own(OPEN_TIMEOUT_MS).catch((error: unknown) => {
       // A volume that is damaged, or on a full store without a reserve, cannot be opened, but must still be removable.
       if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
@@ -197,6 +207,7 @@ export function removeVolume(
         await propose(record.epoch);
       });
     } else await volume.whileStopped(served, () => propose(served.epoch));
+    if (trash !== undefined) return { blocks };
     // The volume is removed once the registry has applied the command. A checkpoint in progress may take long, and if
     // this process dies first, GC removes the log.
     removeLogLater(context, volume.record, served).catch((error: unknown) => {
@@ -207,6 +218,19 @@ export function removeVolume(
     });
     return { blocks };
   });
+}
+
+/** Does what a release requires. Returns false if the store cannot take a checkpoint. */
+async function drainForTrash(served: ServedVolume): Promise<boolean> {
+  try {
+    await mapOf(served).checkpoint();
+    await mapOf(served).drain();
+    return true;
+  } catch (error) {
+    // The journal has every acknowledged write, and the next owner replays it.
+    if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return false;
+    throw error;
+  }
 }
 
 /** Waits briefly for the client count to reach zero, because clients that have just detached may still be counted. */

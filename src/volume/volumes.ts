@@ -30,6 +30,7 @@ import { VolumeLoads } from './load/volume-loads.ts';
 import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
 import {
+  type RemovalOptions,
   type RemovedVolume,
   type Resize,
   releaseVolume,
@@ -169,9 +170,10 @@ export class Volumes implements DeviceDirectory {
     if (!volume) throw notFound(name);
     const attachedEpoch = volume.record.epoch;
     volume.clientsChanged(1);
-    if (!(await volume.whenAdmitting(ATTACH_TIMEOUT_MS)) || volume.removed) {
+    if (!(await volume.whenAdmitting(ATTACH_TIMEOUT_MS)) || volume.removed || volume.record.trashed) {
       volume.clientsChanged(-1);
-      if (volume.removed) throw notFound(name);
+      if (volume.record.trashed) await this.closeUnused(volume);
+      if (volume.removed || volume.record.trashed) throw notFound(name);
       throw volume.whyNotServed;
     }
     return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
@@ -179,6 +181,7 @@ export class Volumes implements DeviceDirectory {
 
   reattach({ volumeId, toldOf }: Attachment): Device {
     const record = this.records.get(volumeId);
+    if (record?.trashed) throw notFound(record.trashed.name);
     if (record?.kind === 'snapshot') return this.attachSnapshot(record);
     const volume = this.volumeById(volumeId);
     if (!volume) throw new ArchipelagoError('not-found', `volume ${volumeId} was removed`);
@@ -293,9 +296,11 @@ export class Volumes implements DeviceDirectory {
     return handOverVolume(this.context, this.volumeToChange(id), to);
   }
 
-  /** Acquires the volume if it has no owner. */
+  /** Acquires the volume if it has no owner. A volume in the trash is released again after the takeover. */
   async own(id: VolumeId): Promise<{ epoch: Epoch }> {
-    const { epoch } = await this.volumeToChange(id).own(ATTACH_TIMEOUT_MS);
+    const volume = this.volumeToChange(id);
+    const { epoch } = await volume.own(ATTACH_TIMEOUT_MS);
+    if (volume.record.trashed) await this.closeUnused(volume);
     return { epoch };
   }
 
@@ -311,9 +316,9 @@ export class Volumes implements DeviceDirectory {
     return this.records.get(id) ?? record;
   }
 
-  removeVolume(id: VolumeId): Promise<RemovedVolume> {
+  removeVolume(id: VolumeId, options?: RemovalOptions): Promise<RemovedVolume> {
     const volume = this.volumeToChange(id);
-    return removeVolume(this.context, volume, () => this.sessions.clientsOf(volume));
+    return removeVolume(this.context, volume, () => this.sessions.clientsOf(volume), options);
   }
 
   async check(id: VolumeId, monitor?: CheckMonitor): Promise<CheckResult> {

@@ -126,8 +126,9 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     expect(await host.run('stat -c "%U %a" /run/archipelago/mapped /srv/web/file')).toBe('root 700\nroot 644');
 
     expect(await host.run('systemctl stop archipelago-map@web; ls /srv/web; archipelago volume rm web')).toMatch(
-      /^Removed/,
+      /^Removed .* archipelago trash restore id:/,
     );
+    expect(await host.run('archipelago trash retention')).toContain('for 24h');
 
     await host.run(`      usermod --groups kvm libvirt-qemu; usermod --append --groups kvm archipelago
       install -m 600 -o archipelago <(echo secret-token-of-the-test) /srv/archipelago-data/n1/token

@@ -333,6 +333,12 @@ const TYPES: [Command['type'], number][] = [
   ['removeUser', 2],
   ['grantAccess', 4],
   ['revokeAccess', 4],
+  ['trash', 4],
+  ['restoreFromTrash', 3],
+  ['purgeTrash', 2],
+  ['setTrashRetention', 1],
+  ['advanceTrashClock', 1],
+  ['protect', 3],
   ['rotateSecret', 1],
   ['setS3Secret', 1],
   ['createToken', 3],
@@ -553,6 +559,18 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, id: volume, grant: { client: node, readOnly: flag, snapshots: intent.size % 2 === 0 } };
     case 'revokeAccess':
       return { type, id: volume, client: node };
+    case 'trash':
+      return { type, ...held, isDrained: flag, removedAt: NOON, retentionMs: 1000, blocks: intent.size };
+    case 'restoreFromTrash':
+      return { type, id: registry.trashed.records()[0]?.id ?? volume, name };
+    case 'purgeTrash':
+      return { type, entries: records.map((record) => ({ id: record.id, removedAt: NOON })), isExpiry: flag };
+    case 'setTrashRetention':
+      return { type, retentionMs: flag ? 0 : 1000 };
+    case 'advanceTrashClock':
+      return { type, clockMs: intent.size };
+    case 'protect':
+      return { type, id: records.find((record) => record.protected)?.id ?? volume, isProtected: flag };
     case 'rotateSecret':
       return { type, tokenSecret: hashOf(name) };
     case 'setS3Secret':

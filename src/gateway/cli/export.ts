@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../api/client.ts';
 import { onAbort } from '../../api/job.ts';
+import { removePermanently } from '../../api/permanent-removal.ts';
 import { TransferJob } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
@@ -165,11 +166,10 @@ async function removeSnapshot(name: string, client: AdminClient, clock: Clock): 
   try {
     await retryUntil(
       { clock, timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn: ({ code }) => code === 'in-use' },
-      () => client.request('removeVolume', { name }),
+      () => removePermanently(client.request, name),
     );
   } catch (error) {
     const { code, message } = ArchipelagoError.from(error, 'removing the snapshot');
-    if (code === 'not-found') return;
     const hint = `remove it with \`archipelago volume rm '${name}'\``;
     throw new ArchipelagoError(code, `cannot remove the export's temporary snapshot ${name}: ${message}`, {
       cause: error,

@@ -11,7 +11,7 @@ import { interruptible, progressOf } from './progress.ts';
 
 const POLL_MS = 200;
 const DOUBTFUL_ADVICE =
-  'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm`. ' +
+  'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm --permanent`. ' +
   'For /files, run `objects check`.';
 
 export function addGcCommands(program: Command, session: CliSession): void {

@@ -112,7 +112,7 @@ export function isStoreScarce({
   );
 }
 
-function storeLines({ store }: ClusterView): string[] {
+function storeLines({ store, trash }: ClusterView): string[] {
   if (store.silent)
     return ['THE STORE IS UNRESPONSIVE: client I/O is blocked. Running nodes still vote, but no node can start.'];
   const { availableBytes } = store;
@@ -120,6 +120,7 @@ function storeLines({ store }: ClusterView): string[] {
   return [
     `THE STORE IS ${availableBytes === 0 ? 'FULL' : `NEARLY FULL: ${formatSize(availableBytes)} left`}. ` +
       'Remove volumes and snapshots, then:',
+    ...(trash === undefined ? [] : ['  archipelago trash empty']),
     '  archipelago gc run',
   ];
 }

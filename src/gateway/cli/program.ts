@@ -32,6 +32,7 @@ import { addSyncCommand } from './sync.ts';
 import { addTokenCommands } from './token.ts';
 import { addTopCommand } from './top.ts';
 import { addTransferCommands } from './transfer-commands.ts';
+import { addProtectCommands, addTrashCommands } from './trash.ts';
 import { addUsageCommand } from './usage.ts';
 import { addVolumeCommands } from './volume.ts';
 
@@ -91,6 +92,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addTransferCommands(volume, session);
   addSnapshotGroupCommand(volume, session);
   addLimitCommand(volume, session);
+  addProtectCommands(volume, session);
   addUsageCommand(volume, session);
   addDiffCommand(volume, session);
   addHashCommand(volume, session);
@@ -107,6 +109,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addTopCommand(program, session);
   addJobCommands(program, session);
   addScheduleCommands(program, session);
+  addTrashCommands(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);

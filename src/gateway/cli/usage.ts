@@ -106,6 +106,7 @@ function storeTable(store: StoreUsageView): string {
     ['exclusive to one volume or snapshot', store.exclusiveBytes],
     ['shared, counted once', store.sharedBytes],
     ['objects only', store.objectBytes],
+    ...(store.trashBytes > 0 ? [['trash only', store.trashBytes] as const] : []),
     ['unreferenced, awaiting GC', store.unreferencedBytes],
     ['total', store.totalBytes],
   ] as const;

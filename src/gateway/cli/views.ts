@@ -5,6 +5,7 @@ import type {
   ClusterView,
   HoldView,
   Output,
+  TrashView,
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
@@ -12,6 +13,7 @@ import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { formatRetention, formatTime } from '../../terminal/times.ts';
 import { healthLines } from './health.ts';
 
 const NOTHING = '-';
@@ -31,9 +33,10 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
     volume.owner?.node ?? NOTHING,
     String(volume.clients),
     volume.origin ?? NOTHING,
+    formatTime(volume.createdAt),
     labelsText(volume) || NOTHING,
   ]);
-  return table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'LABELS'], rows, [
+  return table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'CREATED', 'LABELS'], rows, [
     'SIZE',
     'ALLOCATED',
     'CLIENTS',
@@ -60,6 +63,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
       ? [['fencing', `at most ${formatSize(volume.unfencedBytes)} left; a snapshot waits for it`] as const]
       : []),
     ['created', volume.createdAt],
+    ...(volume.protected ? [['protected', 'against removal, revert and shrinking'] as const] : []),
     ['labels', labelsText(volume) || NOTHING],
     ...(volume.lostWritesAt
       ? [['lost writes', `detected ${volume.lostWritesAt}: the store's disk did not persist all writes`] as const]
@@ -84,8 +88,24 @@ function openModeText({ mode, nodes, sticky, fenced }: HoldView): string {
   return `${open}${kept}${fenced.length > 0 ? `; fenced: ${fenced.join(', ')}` : ''}`;
 }
 
-export function volumeLine(verb: string, volume: VolumeView): string {
+export function volumeLine(verb: string, volume: Pick<VolumeView, 'kind' | 'name' | 'size'>): string {
   return `${verb} ${volume.kind} '${visible(volume.name)}', ${formatSize(volume.size)}.`;
+}
+
+export function removalLine(volume: NonNullable<Output<'removeVolume'>>): string {
+  const line = volumeLine('Removed', volume);
+  if (volume.expiresAt === undefined) return line;
+  return `${line} Undo until ${formatTime(volume.expiresAt)}: archipelago trash restore id:${volume.id}`;
+}
+
+export function entriesText(count: number): string {
+  return count === 1 ? '1 entry' : `${count} entries`;
+}
+
+function trashText({ retentionMs, entries, allocatedBytes }: TrashView): string {
+  const retention = `retention ${formatRetention(retentionMs)}`;
+  if (entries === 0) return `empty, ${retention}`;
+  return `${entriesText(entries)}, ${retention}; emptying it frees up to ${formatSize(allocatedBytes)}`;
 }
 
 export function cloneLine(verb: string, clone: CloneView): string {
@@ -123,6 +143,7 @@ export function clusterReport(view: ClusterView, listed = view.nodes): string {
   const head = sheet([
     ['leader', leader === null || !quorum ? 'none' : `${leader}, term ${term}`],
     ['volumes', String(volumes)],
+    ...(view.trash ? [['trash', trashText(view.trash)] as const] : []),
     ['store', `${store.kind} ${store.location}`.trimEnd()],
     ['', `${formatSize(store.usedBytes)} used${available}`],
     ...((store.copyBehindMs ?? 0) > BACKUP_LAG_WARNING_MS
@@ -158,7 +179,10 @@ export function upgradeReport({ nodes, level, latestLevel }: ClusterView): strin
 }
 
 /** `allocatedBytes` counts whole blocks, also a last block that extends beyond the end of the volume. */
-export function allocatedText({ allocatedBytes, size }: VolumeView, format: (bytes: number) => string): string {
+export function allocatedText(
+  { allocatedBytes, size }: Pick<VolumeView, 'allocatedBytes' | 'size'>,
+  format: (bytes: number) => string,
+): string {
   return allocatedBytes === null ? NOTHING : format(Math.min(allocatedBytes, size));
 }
 
@@ -166,7 +190,7 @@ function exactSize(bytes: number): string {
   return bytes < 1000 ? `${bytes} bytes` : `${formatSize(bytes)} (${bytes} bytes)`;
 }
 
-function labelsText({ labels }: VolumeView): string {
+export function labelsText({ labels }: Pick<VolumeView, 'labels'>): string {
   return Object.entries(labels)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ');

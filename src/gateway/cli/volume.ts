@@ -18,6 +18,7 @@ import {
   cloneLine,
   disconnectLine,
   migrationLine,
+  removalLine,
   resizeLine,
   volumeLine,
   volumeSheet,
@@ -55,6 +56,7 @@ export function addVolumeCommands(volume: Command, session: CliSession): void {
   addListCommand(volume, session);
   addInspectCommands(volume, session);
   addModifyCommands(volume, session);
+  addRemoveCommand(volume, session);
   addServeCommands(volume, session);
   addLockCommands(volume, session);
   addDisconnect(volume, session);
@@ -307,17 +309,24 @@ function addModifyCommands(volume: Command, session: CliSession): void {
       return { json: view, text: volumeSheet(view) };
     },
   });
-  addLeaf<{ ifExists?: true }>(volume, session, {
+}
+
+function addRemoveCommand(volume: Command, session: CliSession): void {
+  addLeaf<{ ifExists?: true; permanent?: true }>(volume, session, {
     usage: 'rm <volume>',
     summary: 'Remove a volume or snapshot that has no attached clients',
-    options: [new Option('--if-exists', 'succeed if it does not exist')],
-    examples: ['volume rm disk1'],
+    details: 'If the trash is on, `trash restore` undoes the removal, and the space is freed only after the retention.',
+    options: [new Option('--if-exists', 'succeed if it does not exist'), new Option('--permanent', 'bypass the trash')],
+    examples: ['volume rm disk1', 'volume rm scratch --permanent'],
     async run({ args, options, api }) {
       const name = checkedName(args[0]!);
-      const view = await api('removeVolume', { name, query: { ifExists: options.ifExists } });
+      const view = await api('removeVolume', {
+        name,
+        query: { ifExists: options.ifExists, permanent: options.permanent },
+      });
       return {
         json: view,
-        text: view === null ? `There is no volume or snapshot '${visible(name)}'.` : volumeLine('Removed', view),
+        text: view === null ? `There is no volume or snapshot '${visible(name)}'.` : removalLine(view),
       };
     },
   });

@@ -232,7 +232,7 @@ def create():
         except Failure as failure:
             # Only what is new is surely empty.
             if text is None:
-                ask("DELETE", path + "?ifExists=true")
+                request_removal(path, permanent=True)
             raise Failure(failure.code, str(failure), "give the disk another name, or take that volume with reuse_data=true") from failure
 
 
@@ -370,7 +370,8 @@ def remove():
     # Ganeti also calls this to undo a failed `gnt-instance add`. Earlier versions set no label, and the snapshot of an export inherits the parameter.
     if ADOPTED_LABEL in labels or (there["kind"] == "volume" and wants_old_data()):
         return give_back(path, labels)
-    delete(path)
+    # Ganeti takes snapshots only for its exports.
+    delete(path, permanent=there["kind"] == "snapshot")
 
 
 def give_back(path, labels):
@@ -381,27 +382,37 @@ def give_back(path, labels):
     print("archipelago: remove: volume '%s' was adopted with reuse_data=true, and is kept" % kept["name"], file=sys.stderr)
 
 
-def delete(path):
+def request_removal(path, permanent):
     try:
-        return ask("DELETE", path + "?ifExists=true")
+        return ask("DELETE", path + "?ifExists=true" + ("&permanent=true" if permanent else ""))
+    except Failure as failure:
+        # A node of version 0.3 refuses the parameter, and has no trash.
+        if not permanent or failure.code != "invalid-argument":
+            raise
+    return request_removal(path, permanent=False)
+
+
+def delete(path, permanent):
+    try:
+        return request_removal(path, permanent)
     except Failure as failure:
         if failure.code != "in-use":
             raise
     # Ganeti attaches a disk on hosts where it never closes or detaches it, for example before a migration that fails.
     ask("POST", path + "/labels", {REMOVING_LABEL: "ganeti"})
     try:
-        return delete_when_unused(path)
+        return delete_when_unused(path, permanent)
     except Failure as failure:
         if failure.code == "in-use":
             ask("POST", path + "/labels", {REMOVING_LABEL: None})
         raise
 
 
-def delete_when_unused(path):
+def delete_when_unused(path, permanent):
     deadline = time.monotonic() + LEAVING
     while True:
         try:
-            return ask("DELETE", path + "?ifExists=true")
+            return request_removal(path, permanent)
         except Failure as failure:
             if failure.code != "in-use":
                 raise
@@ -434,7 +445,7 @@ def snapshot():
         if stale["kind"] != "snapshot" or volume("id:%s" % stale["originId"]) != path or LABEL in stale["labels"]:
             raise
         unmap(stale["id"])
-        delete(volume("id:" + stale["id"]))
+        delete(volume("id:" + stale["id"]), permanent=True)
         ask("POST", path + "/snapshot", {"name": name})
 
 

@@ -288,12 +288,13 @@ function supersededBy(logs: Iterable<LogSummary>): SupersededLimits {
 }
 
 /** The references of an unreadable map are unknown, and their targets may be needed once the map is restored. */
-function unreadable({ kind, name }: VolumeRecord, error: unknown): ArchipelagoError {
+function unreadable({ id, kind, name, trashed }: VolumeRecord, error: unknown): ArchipelagoError {
   if (error instanceof ArchipelagoError && error.code !== 'corrupt' && error.code !== 'not-found') return error;
   const { message } = ArchipelagoError.from(error, 'reading a map');
   const what = kind === 'table' ? 'the object index' : `the map of ${kind} '${name}'`;
+  const removal = trashed ? `run \`archipelago trash rm id:${id}\`` : `remove '${name}' with --permanent`;
   const hint =
-    kind === 'table' ? DAMAGE_HINT : `restore the damaged page, header or journal in the store, or remove '${name}'`;
+    kind === 'table' ? DAMAGE_HINT : `restore the damaged page, header or journal in the store, or ${removal}`;
   return new ArchipelagoError('corrupt', `nothing can be collected: ${what} cannot be read: ${message}`, {
     cause: error,
     hint,

@@ -20,7 +20,7 @@ export interface SpaceScanOptions extends MarkingOptions {
 export interface VolumeSpace extends SpaceUsage {
   readonly id: VolumeId;
   readonly logId: VolumeId;
-  /** True for the object index and the snapshots that it keeps. Their figures are 0. */
+  /** True for the trash, the object index and the snapshots that it keeps. Their figures are 0. */
   readonly isHidden: boolean;
   /** Why the map cannot be read. The figures are too low then. */
   problem: string | null;
@@ -36,6 +36,7 @@ export interface GroupSpace extends SpaceUsage {
 
 /** Without `coversStore`, the last two figures are incomplete. */
 export interface StoreSpace extends SpaceUsage {
+  trashBytes: number;
   objectBytes: number;
   unreferencedBytes: number;
 }
@@ -79,7 +80,13 @@ function halvesOf({ divisor, remainder }: StoreShare): StoreShare[] {
 class Totals {
   private readonly volumes = new Map<VolumeId, VolumeSpace>();
   private readonly groupings: Map<string, Map<string | null, GroupSpace>>;
-  private readonly store: StoreSpace = { exclusiveBytes: 0, sharedBytes: 0, objectBytes: 0, unreferencedBytes: 0 };
+  private readonly store: StoreSpace = {
+    exclusiveBytes: 0,
+    sharedBytes: 0,
+    trashBytes: 0,
+    objectBytes: 0,
+    unreferencedBytes: 0,
+  };
   private isFirstPass = true;
   private isConsistent = true;
 
@@ -89,19 +96,22 @@ class Totals {
 
   add(footprints: readonly Footprint[], sizes: Float64Array): void {
     const visible = footprints.filter(({ record }) => !isHidden(record.name));
-    const ofObjects = footprints.flatMap(({ record, sets }) => (isHidden(record.name) ? sets : []));
+    const ofTrash = footprints.flatMap(({ record, sets }) => (record.trashed ? sets : []));
+    const ofObjects = footprints.flatMap(({ record, sets }) => (isHidden(record.name) && !record.trashed ? sets : []));
+    const others = [ofTrash, ofObjects];
     this.addRecords(footprints);
-    const { groups, sharedBytes, unusedBytes } = tally([...visible.map(({ sets }) => sets), ofObjects], sizes);
+    const { groups, sharedBytes, unusedBytes } = tally([...visible.map(({ sets }) => sets), ...others], sizes);
     for (const [place, { record }] of visible.entries()) {
       addUsage(this.volumes.get(logOf(record))!, groups[place]!);
       this.store.exclusiveBytes += groups[place]!.exclusiveBytes;
     }
     this.store.sharedBytes += sharedBytes;
+    this.store.trashBytes += groups.at(-2)!.exclusiveBytes;
     this.store.objectBytes += groups.at(-1)!.exclusiveBytes;
     this.store.unreferencedBytes += unusedBytes;
     for (const [key, totals] of this.groupings) {
       const members = [...Map.groupBy(visible, ({ record }) => labelOf(record, key))];
-      const usages = tally([...members.map(([, each]) => each.flatMap(({ sets }) => sets)), ofObjects], sizes).groups;
+      const usages = tally([...members.map(([, each]) => each.flatMap(({ sets }) => sets)), ...others], sizes).groups;
       for (const [place, [value, each]] of members.entries()) {
         const total = totals.get(value) ?? { value, volumes: 0, exclusiveBytes: 0, sharedBytes: 0, unreadableId: null };
         totals.set(value, total);
@@ -114,7 +124,9 @@ class Totals {
 
   private addRecords(footprints: readonly Footprint[]): void {
     const { volumes } = this;
-    const isSame = footprints.length === volumes.size && footprints.every(({ record }) => volumes.has(logOf(record)));
+    const isSame =
+      footprints.length === volumes.size &&
+      footprints.every(({ record }) => volumes.get(logOf(record))?.isHidden === isHidden(record.name));
     this.isConsistent &&= this.isFirstPass || isSame;
     this.isFirstPass = false;
     for (const { record, problem } of footprints) {

@@ -55,6 +55,7 @@ import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
 import { ScrubSchedule } from './jobs/scrub-schedule.ts';
 import { SealSchedule } from './jobs/seal-schedule.ts';
+import { TrashExpiry } from './jobs/trash-expiry.ts';
 import { NodeLeases } from './leases/leases.ts';
 import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
 import { topologyOf } from './link-plan.ts';
@@ -145,6 +146,7 @@ class ControlProcess {
   private readonly events: NodeEvents;
   private readonly addresses: LastAddresses;
   private readonly jobs: JobTable;
+  private readonly trashExpiry: TrashExpiry;
   private readonly gcSchedule: GcSchedule;
   private readonly scrubSchedule: ScrubSchedule;
   private scheduler: Scheduler | null = null;
@@ -213,6 +215,7 @@ class ControlProcess {
       stateOf: (name) => this.links.call(name, 'drainState', {}),
     });
     const livenessEpoch = () => this.liveness.livenessEpoch;
+    this.trashExpiry = new TrashExpiry({ ...shared, propose });
     this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, links, propose, jobs });
     this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose, jobs });
     this.backup = new BackupWriter({
@@ -291,6 +294,7 @@ class ControlProcess {
         node.counts.leaderChanged(leader);
         if (node.membership) node.links.replan();
         node.membership?.kick();
+        node.trashExpiry.leaderChanged(leader === config.name);
         node.gcSchedule.leaderChanged(leader === config.name);
         node.scrubSchedule.leaderChanged(leader === config.name);
         node.scheduler?.leaderChanged(leader === config.name);
@@ -606,6 +610,7 @@ class ControlProcess {
     this.objectGateway.stop();
     this.events.recorder.stop();
     this.backupSweeper?.stop();
+    this.trashExpiry.leaderChanged(false);
     this.gcSchedule.stop();
     this.scrubSchedule.stop();
     this.scheduler?.leaderChanged(false);

@@ -115,7 +115,7 @@ export function serviceMethods(
     handOver: ({ id, to }) => data().volumes.handOver(id, data().peers.record(to)),
     own: ({ id }) => (data().routes.isIndex(id) ? data().index.call('own', {}) : data().volumes.own(id)),
     resize: ({ id, ...resize }) => data().volumes.resize(id, resize),
-    remove: ({ id }) => data().volumes.removeVolume(id),
+    remove: ({ id, ...options }) => data().volumes.removeVolume(id, options),
     check: (request) =>
       tasks.run(request, (task) =>
         data().volumes.check(request.id, {

@@ -39,6 +39,7 @@ type InitOptions = Parameters<CliHandlers['init']>[0];
  * finish a later upgrade unintentionally.
  */
 const UNFINISHED_FILE = 'init-unfinished';
+const TRASH_RETENTION_HOURS = 24;
 
 export async function initCommand(
   options: InitOptions,
@@ -168,8 +169,12 @@ async function createNode(
 /** Completes the setup. The node raises the feature level by itself, unless it was restarted before it could. */
 async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnvironment): Promise<void> {
   const client = new AdminClient(http.socket, clock);
-  const { level, latestLevel, nodes } = await client.request('clusterStatus');
+  const { level, latestLevel, nodes, trash } = await client.request('clusterStatus');
   if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
+  const hasTrash = level === latestLevel || nodes.length === 1;
+  // An operator may have set another retention since an interrupted run.
+  if (hasTrash && trash === undefined)
+    await client.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_HOURS * 3_600_000 } });
   rmSync(join(dataDirectory, UNFINISHED_FILE));
 }
 

@@ -28,6 +28,7 @@ import { withoutTransientFields } from './registry-backup/update-known.ts';
 export interface Step {
   readonly command:
     | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' | 'removeToken' }>
+    | Extract<Command, { type: 'protect' | 'purgeTrash' | 'restoreFromTrash' | 'setTrashRetention' }>
     | UserChange;
   /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;
@@ -150,9 +151,7 @@ export class AdoptionDraft {
     // If this incarnation had opened and then removed the volume, it must resume above the epochs used then.
     const epoch =
       record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
-    let { name } = record;
-    for (let attempt = 1; this.registry.isTaken(name); attempt++)
-      name = withSuffix(record.name, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
+    const name = this.freeName(record.name);
     const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
     const volume = { ...withoutTransientFields(record, this.registry.level), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
@@ -165,6 +164,20 @@ export class AdoptionDraft {
       from,
     });
     return added;
+  }
+
+  freeName(wanted: string): string {
+    let name = wanted;
+    for (let attempt = 1; this.registry.isTaken(name); attempt++)
+      name = withSuffix(wanted, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
+    return name;
+  }
+
+  /** Removes a record permanently, also one that is protected or in the trash. */
+  async remove({ id, epoch, trashed, protected: isProtected }: VolumeRecord): Promise<void> {
+    if (isProtected) await this.change({ type: 'protect', id, isProtected: false });
+    if (trashed === undefined) await this.change({ type: 'remove', id, epoch });
+    else await this.change({ type: 'purgeTrash', entries: [{ id, removedAt: trashed.removedAt }], isExpiry: false });
   }
 
   private async apply<Type extends Step['command']['type']>(
@@ -180,13 +193,13 @@ export class AdoptionDraft {
   /** Marks a registered volume as doubtful. */
   async doubt(record: VolumeRecord, reason: string): Promise<void> {
     // Keep this reason: it prevents an empty log from replacing the missing one.
-    if (doubtOf(this.registry.byId(record.id) ?? record) === LOG_IS_MISSING) return;
+    if (doubtOf(this.registry.recordById(record.id) ?? record) === LOG_IS_MISSING) return;
     const labels = this.markOf(record, reason);
     if (labels !== null) await this.label(record, labels);
   }
 
   async label({ id }: VolumeRecord, labels: Record<string, string>): Promise<void> {
-    const steps = this.options.registry.byId(id) === null ? this.result.marks : this.result.ordered;
+    const steps = this.options.registry.recordById(id) === null ? this.result.marks : this.result.ordered;
     await this.apply<'label'>(steps, { type: 'label', id, labels });
   }
 
@@ -219,7 +232,7 @@ export class AdoptionDraft {
   }
 }
 
-function withSuffix(name: string, suffix: string): string {
+export function withSuffix(name: string, suffix: string): string {
   let kept = name;
   while (Buffer.byteLength(kept) + suffix.length > MAX_VOLUME_NAME_BYTES) kept = [...kept].slice(0, -1).join('');
   return kept + suffix;

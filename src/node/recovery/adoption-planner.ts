@@ -35,6 +35,7 @@ import {
   userChanges,
 } from './registry-backup/newer-changes.ts';
 import { updateKnown } from './registry-backup/update-known.ts';
+import { TrashAdoption } from './trash-adoption.ts';
 
 /** The block size assumed for a volume that is found by its log, which does not record it. */
 const DEFAULT_BLOCK_BYTES = 4 << 20;
@@ -71,7 +72,9 @@ export class AdoptionPlanner {
   async plan({ backups, mayBeOutdated, since, usersLostSince }: Backups): Promise<Plan> {
     const { registry, draft } = this;
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
-    const { backedUp, missedReverts, doubtful, unknown } = planAdoption(registry, backups, [...this.logs], outdated);
+    const trash = new TrashAdoption(draft, this.options.request, backups);
+    const found = await trash.review(planAdoption(registry, backups, [...this.logs], outdated), [...outdated.values()]);
+    const { backedUp, missedReverts, doubtful, unknown } = found;
     for (const record of doubtful) await this.planRemoved(record);
     const updates = await updateKnown(registry, backedUp, (volume) =>
       this.draft.change<'adopt'>({ type: 'adopt', volume }),
@@ -80,7 +83,11 @@ export class AdoptionPlanner {
       if (after.name !== before.name || after.sizeBytes !== before.sizeBytes || logOf(after) !== logOf(before))
         this.draft.reportChange(before.name, after);
     }
-    for (const states of since.values()) await this.planNewer({ ...states, current: registry });
+    await trash.restoreRemaining(found);
+    for (const states of since.values()) {
+      await trash.applySettings({ ...states, current: registry });
+      await this.planNewer({ ...states, current: registry });
+    }
     await this.planFoundLogs(backedUp);
     for (const record of backedUp) if (!isHiddenSnapshot(record)) await this.planBackedUp(record, mayBeOutdated);
     for (const record of missedReverts) await this.planMissedRevert(record);
@@ -128,7 +135,7 @@ export class AdoptionPlanner {
     const hasNoLog = record.kind === 'volume' && !this.logs.has(logOf(record));
     const problem = hasNoLog && record.root === null ? 'it has no data any more' : (await this.inspect(record)).problem;
     if (problem !== null) {
-      await this.draft.change<'remove'>({ type: 'remove', id: record.id, epoch: record.epoch });
+      await this.draft.remove(record);
       this.draft.giveUp(record, `it had been removed, and ${problem}`);
     } else if (hasNoLog && doubtOf(record) === null)
       await this.draft.doubt(
@@ -138,7 +145,7 @@ export class AdoptionPlanner {
   }
 
   private async planBackedUp(backedUp: VolumeRecord, mayBeOutdated: boolean): Promise<void> {
-    const known = this.registry.byId(backedUp.id);
+    const known = this.registry.recordById(backedUp.id);
     if (known !== null && wasOpenedSinceRecovery(known)) await this.planMissedRevert(backedUp);
     if (known === null && backedUp.kind === 'table' && this.registry.table() !== null)
       return this.loseSecondIndex(backedUp);
@@ -160,12 +167,12 @@ export class AdoptionPlanner {
    * revert becomes a separate volume.
    */
   private async planMissedRevert({ reverted, ...backedUp }: VolumeRecord): Promise<void> {
-    const known = this.registry.byId(backedUp.id);
+    const known = this.registry.recordById(backedUp.id);
     if (
       known === null ||
       reverted === undefined ||
       reverted.logId <= logOf(known) ||
-      this.registry.byId(reverted.logId) !== null
+      this.registry.recordById(reverted.logId) !== null
     )
       return;
     const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy');
@@ -218,7 +225,7 @@ export class AdoptionPlanner {
     for (const record of known.filter(isUnnamed)) {
       const { problem } = await this.inspect(record);
       if (problem === null) continue;
-      await this.draft.change<'remove'>({ type: 'remove', id: record.id, epoch: record.epoch });
+      await this.draft.remove(record);
       this.draft.giveUp(record, `its object had been deleted, and ${problem}`);
     }
     for (const record of backedUp) if (!isUnnamed(record)) await this.planBackedUp(record, mayBeOutdated);

@@ -129,7 +129,13 @@ describe('a command', () => {
       { name: 'd' },
       "Reverted volume 'd', 10G, to 'd@1'.",
     ],
-    ['volume rm d', 'removeVolume', { name: 'd', query: { ifExists: false } }, { name: 'd' }, "Removed volume 'd'"],
+    [
+      'volume rm d',
+      'removeVolume',
+      { name: 'd', query: { ifExists: false, permanent: false } },
+      { name: 'd' },
+      "Removed volume 'd'",
+    ],
     [
       'volume uri d',
       'volumeUri',
@@ -275,9 +281,9 @@ describe('a command', () => {
   it('aligns its tables', async () => {
     expect((await run('volume ls')).stdout).toBe(
       [
-        'NAME  KIND      SIZE  ALLOCATED  OWNER  CLIENTS  ORIGIN  LABELS',
-        'd     volume     10G          0  -            0  -       tier=fast',
-        'd@1   snapshot   10G          0  -            0  d       -',
+        'NAME  KIND      SIZE  ALLOCATED  OWNER  CLIENTS  ORIGIN  CREATED               LABELS',
+        'd     volume     10G          0  -            0  -       2026-01-02T03:04:05Z  tier=fast',
+        'd@1   snapshot   10G          0  -            0  d       2026-01-02T03:04:05Z  -',
         '',
       ].join('\n'),
     );

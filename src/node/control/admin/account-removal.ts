@@ -66,7 +66,7 @@ export class AccountRemoval {
     }
     if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
     if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
-    const remains = describeRemains(record, this.byAccount.count(account));
+    const remains = describeRemains(record, this.byAccount.count(account), registry.trashed.ofAccount(account).length);
     if (remains === '') return record === null ? undefined : this.endTenancy(account);
     const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
     throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
@@ -135,8 +135,10 @@ export class AccountRemoval {
 
   private async unlabelVolumes(account: string): Promise<number> {
     let count = 0;
+    // A volume that is restored from the trash must not pass to a later account of the same name.
+    const labelled = () => [...this.byAccount.ids(account), ...this.cluster.registry.trashed.ofAccount(account)];
     // A snapshot that is taken meanwhile inherits the label.
-    for (let ids = this.byAccount.ids(account); ids.length > 0; ids = this.byAccount.ids(account)) {
+    for (let ids = labelled(); ids.length > 0; ids = labelled()) {
       for (const id of ids)
         await ignoreMissing(this.cluster.propose({ type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }));
       count += ids.length;
@@ -252,11 +254,12 @@ function removalOf(headers: Headers, names: RegExp): Headers | null {
 }
 
 /** Returns, for example, "2 objects, 1 container, metadata", or an empty string if the account has no data. */
-function describeRemains(record: AccountRecord | null, volumes: number): string {
+function describeRemains(record: AccountRecord | null, volumes: number, trashed = 0): string {
   const counts = Object.entries({
     object: countOf(record, 'objects'),
     container: record?.containers ?? 0,
     volume: volumes,
+    'trashed volume': trashed,
   });
   const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? '' : 's'}`));
   return [...parts, ...(Object.keys(record?.headers ?? {}).length > 0 ? ['metadata'] : [])].join(', ');

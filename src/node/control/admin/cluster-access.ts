@@ -68,8 +68,10 @@ export class ClusterAccess {
     await this.barrier();
     const record = this.registry.byName(name);
     if (record !== null) return record;
+    const id = this.registry.idOf(name) ?? this.registry.trashed.named(name).at(-1);
+    const isInTrash = id !== undefined && this.registry.recordById(id)?.trashed !== undefined;
     throw new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, {
-      hint: 'list them with `archipelago volume ls`',
+      hint: isInTrash ? 'it is in the trash; see `archipelago trash ls`' : 'list them with `archipelago volume ls`',
     });
   }
 

@@ -16,6 +16,7 @@ import type { MemberOperations } from '../membership/member-operations.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { summarize } from './summary.ts';
+import { trashView } from './trash.ts';
 
 export interface ClusterOptions {
   readonly config: NodeConfig;
@@ -79,6 +80,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     };
   });
   const unknownStore = { kind: config.store.kind, location: '', usedBytes: 0, availableBytes: null };
+  const trash = trashView(registry);
   const crowded = majorityZone(nodes);
   const copyBehindMs = statuses.get(leader ?? '')?.store?.copyBehindMs;
   return {
@@ -91,6 +93,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     level: registry.level,
     latestLevel: LATEST_LEVEL,
     volumes: volumes + snapshots,
+    ...((trash.retentionMs > 0 || trash.entries > 0) && { trash }),
     store: {
       ...(statuses.get(cluster.node)?.store ?? unknownStore),
       ...(copyBehindMs !== undefined && { copyBehindMs }),

@@ -63,13 +63,13 @@ export class ExportSnapshots {
     for (const snapshot of leftovers) await this.remove(snapshot);
   }
 
-  /** Keeps a snapshot that the operator has renamed, and any other volume that has its name now. Never rejects. */
+  /** Keeps a snapshot that the operator has renamed or protected, and any other volume with its name. Never rejects. */
   private async remove({ id, name }: VolumeRecord, isCancelled = false): Promise<void> {
     const { cluster } = this;
     await retryUntil({ clock: cluster.clock, ...REMOVAL }, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
-      if (record?.name !== name) return;
+      if (record?.name !== name || record.protected) return;
       await removeUnowned(cluster, record).catch(async (error: unknown) => {
         // The client may be suspended, or blocked on its destination.
         if (isCancelled) await disconnectClients(cluster, record, null);

@@ -23,6 +23,7 @@ import { lockHandlers } from './locks.ts';
 import { scheduleHandlers } from './schedules.ts';
 import { scrubHandlers } from './scrub.ts';
 import { tokenHandlers } from './tokens.ts';
+import { trashHandlers } from './trash.ts';
 import { usageHandlers } from './usage.ts';
 import { volumeHandlers } from './volumes.ts';
 
@@ -44,6 +45,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...backupSessionHandlers(cluster, options.config, imports),
+    ...trashHandlers(cluster),
     ...usageHandlers(cluster, options.config),
     ...gcHandlers(cluster, options),
     ...jobHandlers(cluster, options.jobs),

@@ -3,7 +3,7 @@
  * first. The volume must have no clients, because their caches would no longer match it.
  */
 import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
-import { DOUBT_LABEL, doubtOf, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
+import { DOUBT_LABEL, doubtOf, refuseDoubtful, refuseProtected, type VolumeRecord } from '../../../registry/index.ts';
 import { refuseClients } from '../../../volume/index.ts';
 import { type ClusterAccess, hadNoEffect } from './cluster-access.ts';
 import { sealToDiscard } from './sealing.ts';
@@ -40,6 +40,7 @@ export async function revertVolume(cluster: ClusterAccess, name: string, snapsho
 async function attempt(cluster: ClusterAccess, record: VolumeRecord, snapshotId: VolumeId): Promise<VolumeRecord> {
   const { registry } = cluster;
   const { id, epoch, name, owner } = record;
+  refuseProtected(record, 'reverted');
   // A node whose lease has expired disconnects its clients before they can continue.
   const alive = cluster.members().filter((node) => registry.node(node)?.alive);
   const stats = (await cluster.atNodes(alive, 'stats', () => ({ ids: [id] }), STATS_TIMEOUT_MS)).map((outcome) => {

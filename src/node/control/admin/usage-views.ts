@@ -1,5 +1,5 @@
 /** Converts the result of a space scan to the views of the admin API, and states how accurate each still is. */
-import type { StoreUsageView, UsageTotalView, UsageView } from '../../../api/admin.ts';
+import type { Output, StoreUsageView, UsageTotalView, UsageView } from '../../../api/admin.ts';
 import { assert, type VolumeId } from '../../../base/index.ts';
 import type { GroupSpace, VolumeSpace } from '../../../mapper/index.ts';
 import { isHidden, logOf, type Registry, type VolumeRecord } from '../../../registry/index.ts';
@@ -10,7 +10,7 @@ const CHANGED = 'volumes or snapshots were created, removed or reverted during o
 const UNADOPTED = 'the store may have volumes that the recovered registry lacks; run `archipelago gc adopt`';
 
 type Quality = Pick<UsageView, 'accuracy' | 'note' | 'measuredAt'>;
-type ScanRegistry = Pick<Registry, 'byId' | 'collection' | 'sortedRecords'>;
+type ScanRegistry = Pick<Registry, 'collection' | 'recordById' | 'sortedRecords'>;
 
 export class UsageViews {
   private readonly scan: ScanResult;
@@ -73,12 +73,17 @@ export class UsageViews {
     const { store, status } = this.scan;
     assert(status !== null, 'the scan has covered the store');
     return {
-      totalBytes: store.exclusiveBytes + store.sharedBytes + store.objectBytes + store.unreferencedBytes,
+      totalBytes:
+        store.exclusiveBytes + store.sharedBytes + store.trashBytes + store.objectBytes + store.unreferencedBytes,
       ...store,
       usedBytes: status.usedBytes,
       availableBytes: status.availableBytes,
       ...this.quality(this.hasAdditions || this.hasRemovals),
     };
+  }
+
+  trash(): Output<'trashUsage'> {
+    return { reclaimableBytes: this.scan.store.trashBytes, ...this.quality(this.hasAdditions || this.hasRemovals) };
   }
 
   private volume(volume: VolumeSpace, record: VolumeRecord): UsageView {
@@ -115,16 +120,17 @@ export class UsageViews {
   }
 
   private describe({ id }: VolumeSpace): string {
-    const record = this.registry.byId(id);
+    const record = this.registry.recordById(id);
     if (record === null) return `the map of a removed volume (id:${id})`;
+    if (record.trashed) return `the map of ${record.kind} '${record.trashed.name}' in the trash (id:${id})`;
     if (record.kind === 'table') return 'the object index';
     return isHidden(record.name) ? 'the map of a copied snapshot' : `the map of ${record.kind} '${record.name}'`;
   }
 
-  /** Returns null if the volume has been removed or reverted. */
-  private recordOf({ id, logId }: VolumeSpace): VolumeRecord | null {
-    const record = this.registry.byId(id);
-    return record !== null && logOf(record) === logId ? record : null;
+  /** Returns null if the volume has been removed, restored or reverted. */
+  private recordOf({ id, logId, isHidden: wasHidden }: VolumeSpace): VolumeRecord | null {
+    const record = this.registry.recordById(id);
+    return record !== null && logOf(record) === logId && isHidden(record.name) === wasHidden ? record : null;
   }
 }
 

@@ -27,7 +27,7 @@ export function usageHandlers(cluster: ClusterAccess, config: NodeConfig) {
           (key === undefined || labels[key] === value) &&
           (account === undefined || labels[ACCOUNT_LABEL] === account);
         const accepts = ({ volumes }: ScanResult) =>
-          named === null || volumes.some(({ logId }) => logId === logOf(named));
+          named === null || volumes.some(({ logId, isHidden }) => logId === logOf(named) && !isHidden);
         const views = await (await scan(job, { maxAgeMs, accepts })).volumes(matches, limit);
         if (named === null || views.length > 0 || !matches(await cluster.find(`id:${named.id}`))) return views;
         throw new ArchipelagoError('unavailable', `volume '${named.name}' was reverted during the scan`, {
@@ -39,6 +39,8 @@ export function usageHandlers(cluster: ClusterAccess, config: NodeConfig) {
         const key = by === 'account' ? ACCOUNT_LABEL : by.slice('label:'.length);
         return (await scan(job, { labelKeys: [key], maxAgeMs })).totals(key, limit);
       }),
+    trashUsage: ({ query: { maxAgeMs } }) =>
+      startJob('usage', null, async (job) => (await scan(job, { maxAgeMs })).trash()),
     storeUsage: ({ query: { maxAgeMs } }) =>
       startJob('usage', null, async (job) => (await scan(job, { coversStore: true, maxAgeMs })).store()),
   } satisfies Partial<AdminHandlers>;

@@ -24,6 +24,7 @@ const IS_IN_STATE: Record<VolumeState, Predicate> = {
   locked: ({ hold }) => hold?.mode === 'locked',
   doubtful: (record) => doubtOf(record) !== null,
   'lost-writes': ({ lostWrites }) => lostWrites !== undefined,
+  protected: (record) => record.protected === true,
 };
 
 export function statesOf(record: VolumeRecord): VolumeState[] {

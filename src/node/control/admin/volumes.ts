@@ -5,8 +5,8 @@ import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/job.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { attachText } from '../../../gateway/nbd/attaching.ts';
-import { ACCOUNT_LABEL, type Command, checkSize, type VolumeRecord } from '../../../registry/index.ts';
-import { refuseClients } from '../../../volume/index.ts';
+import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../../registry/index.ts';
+import { type RemovalOptions, refuseClients } from '../../../volume/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { runTask } from '../../tasks.ts';
 import { acceptVolume } from './accepting.ts';
@@ -40,7 +40,7 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
       return { ...view, attached, hold: holdView(record), lostWritesAt: record.lostWrites?.noticedAt ?? null };
     },
     removeVolume: ({ name, query }) =>
-      removeVolume(cluster, name).catch((error: unknown) => {
+      removeVolume(cluster, name, query).catch((error: unknown) => {
         const isMissing = ArchipelagoError.from(error, 'removing').code === 'not-found' && !registry.byName(name);
         if (query.ifExists && isMissing) return null;
         throw error;
@@ -48,7 +48,9 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     snapshotVolume: ({ name: origin, query, body: { name } }) =>
       createIfMissing(cluster, { name, kind: 'snapshot', origin }, query, () => takeSnapshot(cluster, origin, name)),
     async resizeVolume({ name, body: { size: sizeBytes, shrink, force } }) {
-      checkSize(sizeBytes, (await cluster.find(name)).blockSizeBytes);
+      const record = await cluster.find(name);
+      checkSize(sizeBytes, record.blockSizeBytes);
+      if (sizeBytes < record.sizeBytes) refuseProtected(record, 'shrunk');
       return viewVolume(cluster, await cluster.atOwner(name, 'resize', ({ id }) => ({ id, sizeBytes, shrink, force })));
     },
     revertVolume: async ({ name, body }) => volumeView(registry, await revertVolume(cluster, name, body.snapshot)),
@@ -114,23 +116,51 @@ export async function labelVolume(cluster: ClusterAccess, name: string, labels: 
   return viewVolume(cluster, await cluster.propose({ type: 'label', id, labels }));
 }
 
-async function removeVolume(cluster: ClusterAccess, name: string): Promise<VolumeView> {
+async function removeVolume(
+  cluster: ClusterAccess,
+  name: string,
+  { permanent }: Input<'removeVolume'>['query'],
+): Promise<Output<'removeVolume'>> {
   const record = await cluster.find(name);
+  // The registry would refuse it too, but only after a seal has stopped the guest of an isolated owner.
+  refuseProtected(record, 'removed');
+  const { retentionMs } = cluster.registry.trash();
+  if (permanent || retentionMs === 0 || record.importer !== null) return removeRecord(cluster, name, record, {});
+  const removedAt = cluster.now();
+  const view = await removeRecord(cluster, name, record, { trash: { removedAt, retentionMs } });
+  return { ...view, expiresAt: new Date(Date.parse(removedAt) + retentionMs).toISOString() };
+}
+
+async function removeRecord(
+  cluster: ClusterAccess,
+  name: string,
+  record: VolumeRecord,
+  options: RemovalOptions,
+): Promise<VolumeView> {
   if (record.owner === null && record.importer === null) {
-    const view = await removeUnowned(cluster, record);
+    const view = await removeUnowned(cluster, record, options);
     if (view !== null) return view;
   }
-  const { blocks } = await cluster.atOwner(name, 'remove', ({ id }) => ({ id }), record);
+  // The id is fixed, so that a retry cannot remove a volume that has taken the name.
+  const { blocks } = await cluster.atOwner(name, 'remove', () => ({ id: record.id, ...options }), record);
   return volumeView(cluster.registry, record, new Map([[record.id, { clients: 0, blocks }]]));
 }
 
 /** Removes a volume without opening it; GC deletes its log. Returns null if a node has acquired it meanwhile. */
-export async function removeUnowned(cluster: ClusterAccess, record: VolumeRecord): Promise<VolumeView | null> {
+export async function removeUnowned(
+  cluster: ClusterAccess,
+  record: VolumeRecord,
+  { trash }: RemovalOptions = {},
+): Promise<VolumeView | null> {
+  const { id, epoch, clean, blockSizeBytes } = record;
   const view = await viewVolume(cluster, record, { isInUseCheck: true });
   refuseClients(record, view.clients);
   await sealToDiscard(cluster, record);
+  // The count lacks the journal of an owner that has failed.
+  const blocks = clean && view.allocatedBytes !== null ? view.allocatedBytes / blockSizeBytes : null;
   try {
-    await cluster.propose({ type: 'remove', id: record.id, epoch: record.epoch });
+    if (trash === undefined) await cluster.propose({ type: 'remove', id, epoch });
+    else await cluster.propose({ type: 'trash', id, epoch, isDrained: false, ...trash, blocks });
     return view;
   } catch (error) {
     // A client that attached after the count either made its node the owner, under a new epoch, or finds no volume.

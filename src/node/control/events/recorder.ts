@@ -9,10 +9,11 @@ import { type Describer, type Describers, type Description, fieldsOf } from './d
 import { EventHistory, type HistoryPage, seriesOf } from './history.ts';
 import { type LostOwner, LostOwners } from './lost-owners.ts';
 import { SCHEDULE_EVENTS } from './schedule-events.ts';
+import { TRASH_EVENTS } from './trash-events.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
 
 /** A new command needs an entry, or this is a type error. */
-const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...CLUSTER_EVENTS, ...SCHEDULE_EVENTS };
+const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...TRASH_EVENTS, ...CLUSTER_EVENTS, ...SCHEDULE_EVENTS };
 /** The history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
 const LIMITS = { capacity: 10_000, pageEvents: 500 };
 const MAX_PEERS = 4;

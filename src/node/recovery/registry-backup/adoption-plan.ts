@@ -52,7 +52,7 @@ export function planAdoption(
   return {
     backedUp: [...backedUp.values()].filter(({ importer }) => importer === null).sort((a, b) => a.id - b.id),
     missedReverts: [...missed.values()],
-    doubtful: [...here.volumes()].filter(({ id }) => isOlder(id) && wasKnown(id)),
+    doubtful: [...here.volumes(), ...here.trashed.records()].filter(({ id }) => isOlder(id) && wasKnown(id)),
     unknown: logs.filter((id) => isOlder(id) && !wasKnown(id) && !used.has(id)).sort((a, b) => a - b),
   };
 }
@@ -64,7 +64,7 @@ function mergeBackups(backups: readonly Registry[], outdated: ReadonlyMap<number
   for (const backup of backups.toReversed()) {
     const base = outdated.get(backup.incarnation);
     for (const record of backup.records()) {
-      const [earlier, before] = [backedUp.get(record.id), base?.byId(record.id) ?? undefined];
+      const [earlier, before] = [backedUp.get(record.id), base?.recordById(record.id) ?? undefined];
       if (isUntouched(record, before)) continue;
       if (earlier !== undefined && logOf(earlier) > logOf(record)) missed.set(record.id, earlier);
       backedUp.set(
@@ -80,9 +80,13 @@ function mergeBackups(backups: readonly Registry[], outdated: ReadonlyMap<number
 function withChanges(record: VolumeRecord, base: VolumeRecord, newer: VolumeRecord): VolumeRecord {
   const hasGrown =
     logOf(newer) === logOf(record) && record.sizeBytes === base.sizeBytes && newer.sizeBytes > record.sizeBytes;
+  // The name also says whether the record is in the trash.
+  const { name, trashed } = record.name === base.name && !newer.trashed ? newer : record;
+  const { trashed: _, ...kept } = record;
   return {
-    ...record,
-    name: record.name === base.name ? newer.name : record.name,
+    ...kept,
+    name,
+    ...(trashed && { trashed }),
     sizeBytes: hasGrown ? newer.sizeBytes : record.sizeBytes,
   };
 }

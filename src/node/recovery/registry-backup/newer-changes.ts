@@ -65,7 +65,7 @@ const mapOf = (labels: Readonly<Record<string, string>>) => new Map(Object.entri
 
 export function labelChanges({ base, newer, current }: States): LabelChange[] {
   return [...base.records()].flatMap(({ id, labels: before }): LabelChange[] => {
-    const [wanted, now] = [newer.byId(id)?.labels, current.byId(id)?.labels];
+    const [wanted, now] = [newer.recordById(id)?.labels, current.recordById(id)?.labels];
     if (wanted === undefined || now === undefined) return [];
     const [was, wants, has] = [mapOf(before), mapOf(wanted), mapOf(now)];
     const keys = [...new Set([...was.keys(), ...wants.keys()])].filter(

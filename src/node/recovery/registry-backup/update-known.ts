@@ -14,9 +14,9 @@ export async function updateKnown(
 ): Promise<Update[]> {
   const updates: Update[] = [];
   let waiting = backedUp.flatMap((record) => {
-    const before = registry.byId(record.id);
+    const before = registry.recordById(record.id);
     // An earlier adoption has turned that log into a volume, and two volumes must never share a log.
-    if (record.reverted !== undefined && registry.byId(record.reverted.logId) !== null) return [];
+    if (record.reverted !== undefined && registry.recordById(record.reverted.logId) !== null) return [];
     return before !== null && isUpdate(before, record) ? [{ before, record }] : [];
   });
   // One rename may free the name for another.

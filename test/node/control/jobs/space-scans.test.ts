@@ -104,7 +104,7 @@ it('a removal outdates only the rows that share blocks, and a recovery makes all
     const { id } = harness.create(`v${place}`);
     return { id, logId: id, isHidden: false, exclusiveBytes: 1, sharedBytes, problem: null };
   });
-  const store = { exclusiveBytes: 3, sharedBytes: 1, objectBytes: 0, unreferencedBytes: 0 };
+  const store = { exclusiveBytes: 3, sharedBytes: 1, trashBytes: 0, objectBytes: 0, unreferencedBytes: 0 };
   const scan = { volumes, groups: new Map(), store, status: null, isConsistent: true, measuredAt: '' };
   const accuracies = async (of = registry) =>
     (await (await UsageViews.of(scan, of)).volumes(() => true)).map(({ accuracy }) => accuracy);

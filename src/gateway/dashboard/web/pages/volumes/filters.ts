@@ -14,6 +14,7 @@ const STATES: Record<VolumeState, string> = {
   locked: 'Locked',
   doubtful: 'Doubtful',
   'lost-writes': 'Lost writes',
+  protected: 'Protected',
 };
 
 /** The filters that have no control in the toolbar. */
