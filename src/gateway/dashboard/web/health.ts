@@ -134,7 +134,7 @@ function storeFinding(store: ClusterView['store']): Finding | null {
   }
   if (!isStoreScarce(store)) return null;
   const remedy = {
-    step: 'Enlarge the store, or remove volumes and snapshots and then run garbage collection.',
+    step: 'Enlarge the store, or remove volumes and snapshots, empty the trash and then run garbage collection.',
     link: { text: 'Show what uses the space', href: '#/space' },
   };
   return store.availableBytes === 0

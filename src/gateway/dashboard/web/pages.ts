@@ -10,6 +10,7 @@ import { NodesPage } from './pages/nodes/page.ts';
 import { OverviewPage } from './pages/overview.ts';
 import { SpacePage } from './pages/space.ts';
 import { TokensPage } from './pages/tokens.ts';
+import { TrashPage } from './pages/trash.ts';
 import { VolumePage } from './pages/volumes/detail.ts';
 import { FamilyPage } from './pages/volumes/family.ts';
 import { VolumesPage } from './pages/volumes/list.ts';
@@ -33,6 +34,7 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/jobs', view: JobsPage, link: { text: 'Jobs', icon: 'job' } },
   { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
   { path: '/space', view: SpacePage, link: { text: 'Space', icon: 'space' } },
+  { path: '/trash', view: TrashPage, link: { text: 'Trash', icon: 'remove' } },
   { path: '/accounts', view: AccountsPage, link: { text: 'Accounts', icon: 'account' } },
   { path: '/tokens', view: TokensPage, link: { text: 'Tokens', icon: 'token' }, needs: 'listTokens' },
 ];

@@ -81,10 +81,11 @@ function ScanProgress() {
 function StoreCard({ store }: { store: StoreUsageView }) {
   const { totalBytes, usedBytes, availableBytes, note, accuracy } = store;
   const items = [
-    ['Total', formatBytes(totalBytes), 'the sum of the other four'],
+    ['Total', formatBytes(totalBytes), 'the sum of the others'],
     ['Exclusive', formatBytes(store.exclusiveBytes), 'one volume or snapshot uses it'],
     ['Shared', formatBytes(store.sharedBytes), 'counted once'],
     ['Objects', formatBytes(store.objectBytes), 'no volume uses it'],
+    store.trashBytes > 0 && ['Trash', formatBytes(store.trashBytes), 'emptying it frees this'],
     ['Unreferenced', formatBytes(store.unreferencedBytes), 'garbage collection frees it'],
   ];
   const otherBytes = Math.max(0, usedBytes - totalBytes);

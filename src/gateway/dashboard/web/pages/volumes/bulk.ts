@@ -27,6 +27,7 @@ import {
 import { migrate } from './changing.ts';
 import { timeSuffix } from './creating.ts';
 import { NodeField } from './fields.ts';
+import { removalEffect } from './protecting.ts';
 import { addressOf, type Target } from './target.ts';
 import { parseLabels } from './texts.ts';
 
@@ -214,8 +215,9 @@ export function migrateAll(targets: readonly Target[]): void {
   }));
 }
 
-export function removeAll(targets: readonly Target[]): void {
+export async function removeAll(targets: readonly Target[]): Promise<void> {
   const what = describeTargets(targets);
+  const effect = await removalEffect(what, 'their');
   const apply = async (target: Target) => {
     await api('removeVolume', { name: await addressOf(target) });
     return 'removed it';
@@ -223,8 +225,8 @@ export function removeAll(targets: readonly Target[]): void {
   confirmAction({
     title: `Remove ${what}?`,
     body: html`<p>
-      This destroys ${what} and their data. It cannot be undone. Those that have clients are not removed. Snapshots and
-      clones that are not selected keep their data.
+      ${effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
+      keep their data.
     </p>
     ${targetList(targets)}`,
     action: 'Remove',

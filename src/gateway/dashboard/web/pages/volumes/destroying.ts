@@ -5,16 +5,19 @@ import { formatBytes, formatDateTime, formatList, plural } from '../../format.ts
 import { navigate, path } from '../../router.ts';
 import { confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
 import { strongName } from './changing.ts';
+import { refuseProtected, removalEffect } from './protecting.ts';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 
 export async function removeVolume({ id }: Target): Promise<void> {
   const [volume, { clones, members }] = await Promise.all([fetchInfo(id), fetchFamily(id, 1)]);
   const { kind, clients, attached } = volume;
   // The removal would fail, and only after it has disconnected the clients.
+  refuseProtected(volume);
   if (volume.hold.mode === 'locked')
     throw new ApiError('in-use', `volume '${volume.name}' is locked by ${volume.hold.holder}`, 'break the lock first');
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
   const addresses = attached.length > 0 ? ` (${formatList(attached.map(({ address }) => address))})` : '';
+  const effect = await removalEffect(html`${strongName(volume)} (${formatBytes(volume.size)})`, 'its');
   const remove = async () => {
     const name = await addressOf(volume);
     // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
@@ -25,8 +28,7 @@ export async function removeVolume({ id }: Target): Promise<void> {
   };
   confirmAction({
     title: `Remove the ${kind}?`,
-    body: html`<p>This destroys ${strongName(volume)} (${formatBytes(volume.size)}) and its data.
-      It cannot be undone.</p>
+    body: html`<p>${effect}</p>
       ${clients > 0 && html`<p>It is in use: ${plural(clients, 'client')}${addresses} will be disconnected first.</p>`}
       ${clones > 0 && html`<p>It is the ancestor of ${plural(clones, 'clone')}. Clones keep their data.</p>`}
       ${kind === 'volume' && hasChildren && html`<p>Its snapshots are kept.</p>`}`,
@@ -46,6 +48,7 @@ export interface RevertPoint {
 /** Of several snapshots none is preselected, so that a repeated Enter key destroys nothing. */
 export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readonly RevertPoint[]): Promise<void> {
   const volume = await fetchInfo(id);
+  refuseProtected(volume);
   const only = snapshots.length === 1 ? snapshots[0] : undefined;
   const submit = async (values: FormValues) => {
     const snapshot = only ?? snapshots.find((each) => each.id === values['snapshot'])!;

@@ -20,6 +20,7 @@ import { cloneSnapshot, takeSnapshot } from './creating.ts';
 import { disconnectClients, removeVolume, revertVolume } from './destroying.ts';
 import { editLimits } from './limits.ts';
 import { MissingNodes } from './list.ts';
+import { toggleProtection } from './protecting.ts';
 import { DOUBT_LABEL, fetchFamily, fetchInfo, isNotFound } from './target.ts';
 
 /** Attaching and detaching cause no event. */
@@ -42,7 +43,8 @@ export function VolumeGone({ id }: { id: string }) {
   return html`<${Page} title="Volume not found" parents=${[VOLUMES_PARENT]}>
     <${Card}>
       <${Empty} icon="volume" title="No volume or snapshot has the id ${id}" action=${action}>
-        It was removed, or never existed. A new volume with the same name has another id.
+        It was removed, or never existed. A new volume with the same name has another id. A recent removal may be in
+        the <a href="#/trash">trash</a>.
       <//>
     <//>
   <//>`;
@@ -77,12 +79,13 @@ export function VolumePage({ id }: { id: string }) {
   <//>`;
 }
 
-function badgesOf({ kind, labels, lostWritesAt, hold }: VolumeInfoView) {
+function badgesOf({ kind, labels, lostWritesAt, hold, protected: isProtected }: VolumeInfoView) {
   return [
     kind === 'snapshot' && html`<${Badge}>Snapshot<//>`,
     DOUBT_LABEL in labels && stateBadges(['doubtful']),
     lostWritesAt !== null && stateBadges(['lost-writes']),
     hold.mode === 'locked' && stateBadges(['locked']),
+    isProtected && stateBadges(['protected']),
   ];
 }
 
@@ -105,6 +108,7 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
     can('labelVolume') && item('Edit labels', editLabels),
     isVolume && can('limitVolume') && item('Limit I/O', editLimits),
     can('checkVolume') && item('Check', checkVolume),
+    can('protectVolume') && item(volume.protected ? 'Unprotect' : 'Protect', toggleProtection),
     can('revertVolume') && snapshots.length > 0 && item('Revert', () => revertVolume(volume, snapshots), true),
     can('revertVolume') && origin !== null && item('Revert its volume', () => revertVolume(origin, [volume]), true),
     // Also without known clients: those of a node that does not respond are not listed.

@@ -1,0 +1,23 @@
+/** Protection against removal, revert and shrinking, and what the trash means for a removal. */
+import type { VolumeView } from '../../../../../api/admin.ts';
+import { ApiError, api } from '../../api.ts';
+import { formatDuration } from '../../format.ts';
+import { html, toast, type View } from '../../ui.ts';
+import { addressOf } from './target.ts';
+
+export async function toggleProtection(volume: VolumeView): Promise<void> {
+  await api(volume.protected ? 'unprotectVolume' : 'protectVolume', { name: await addressOf(volume) });
+  toast(`${volume.name} is ${volume.protected ? 'no longer' : 'now'} protected against removal, revert and shrinking.`);
+}
+
+export function refuseProtected({ kind, name, protected: isProtected }: VolumeView): void {
+  if (isProtected) throw new ApiError('conflict', `${kind} '${name}' is protected`, 'unprotect it first');
+}
+
+/** Says what the removal of `subject` does under the current retention. */
+export async function removalEffect(subject: View, pronoun: 'its' | 'their'): Promise<View> {
+  const { retentionMs } = await api('trashStatus');
+  return retentionMs === 0
+    ? html`This destroys ${subject} and ${pronoun} data. It cannot be undone.`
+    : html`This moves ${subject} to the trash. It can be undone for ${formatDuration(retentionMs)}.`;
+}
