@@ -9,6 +9,7 @@ import type { Node } from './cluster/node.ts';
 import type { Disk, StoredObject } from './model.ts';
 import { checkUpload } from './multipart.ts';
 import { FAILED, type Property, type Run } from './run.ts';
+import { checkTrash } from './trash.ts';
 import { checkVersions } from './versions.ts';
 
 export const CONTAINER = 'box';
@@ -123,9 +124,12 @@ function checkUsers(run: Run): void {
 export function checkRegistry(run: Run): void {
   const { registry, model } = run;
   checkUsers(run);
+  checkTrash(run);
   for (const disk of model.disks.values()) {
     const stored =
       registry.byId(disk.id) ?? run.violate('nothing-removed', `${disk.kind} ${disk.name} (id ${disk.id}) is gone`);
+    if (!stored.protected !== !disk.isProtected)
+      run.violate('newest-state-wins', `${disk.name} (id ${disk.id}) is ${stored.protected ? '' : 'not '}protected`);
     const record = { ...stored, labels: labelsOf(stored) };
     for (const field of ['name', 'sizeBytes', 'labels'] as const) {
       if (isDeepStrictEqual(record[field], disk[field])) continue;

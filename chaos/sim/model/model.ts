@@ -22,6 +22,8 @@ export interface Content {
    * record that the log exists.
    */
   loggedAt: number | null;
+  /** The registry position of the last acknowledged write. */
+  writtenAt?: number;
 }
 
 export interface Disk {
@@ -33,6 +35,13 @@ export interface Disk {
   labels: Readonly<Record<string, string>>;
   /** The key of its content: its own id, or that of the log that its last revert began. */
   logId: VolumeId;
+  isProtected?: boolean;
+}
+
+export interface TrashedDisk {
+  readonly disk: Disk;
+  /** The simulated time before which it must not expire. */
+  readonly keptUntilMs: number;
 }
 
 export interface StoredObject {
@@ -67,6 +76,8 @@ class VersionsModel {
 export class Model {
   /** Volumes and snapshots. */
   disks = new Map<VolumeId, Disk>();
+  trash = new Map<VolumeId, TrashedDisk>();
+  retentionMs = 0;
   /** Includes removed and reverted disks, because an old registry can bring their records back. */
   readonly contents = new Map<VolumeId, Content>();
   /** The possible states of the container: several while the outcome of a failed request is unknown. */
@@ -94,6 +105,11 @@ export class Model {
 
   contentOf({ logId }: Pick<Disk, 'logId'>): Content {
     return this.contents.get(logId)!;
+  }
+
+  /** Includes those in the trash. */
+  allDisks(): Disk[] {
+    return [...this.disks.values(), ...Array.from(this.trash.values(), ({ disk }) => disk)];
   }
 
   ofKind(kind: Disk['kind']): Disk[] {

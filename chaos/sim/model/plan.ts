@@ -10,6 +10,7 @@ import type { Settings } from './cluster/config.ts';
 import { OPERATIONS } from './operations/index.ts';
 import { backUp, collect, raiseLevel, SCOPED_CYCLE } from './operations/maintenance.ts';
 import { endStoreFaults } from './operations/store-faults.ts';
+import { restoreAll } from './operations/trash.ts';
 import { type Operation, Run } from './run.ts';
 import { watchScopedCycles } from './scoped-cycles.ts';
 
@@ -61,7 +62,8 @@ export function planOf(seed: number, mix = OPERATIONS): Plan {
 
 /** A quarter of the removals stay pending, for a later batch, a full scan or a disaster. */
 function withScopedCycle(step: Step): Step[] {
-  const isCollected = ['remove', 'revert'].includes(step.operation.name) && step.seed % 4 !== 0;
+  const isCollected =
+    ['remove', 'revert', 'trash rm', 'trash empty'].includes(step.operation.name) && step.seed % 4 !== 0;
   return isCollected ? [step, { operation: SCOPED_CYCLE, seed: step.seed }] : [step];
 }
 
@@ -99,6 +101,7 @@ export async function execute(plan: Plan): Promise<Execution> {
     await endStoreFaults(run);
     await collect(run);
     scopedCycles.check();
+    await restoreAll(run);
     await checkEverything(run);
     return { run, error: null };
   } catch (error) {

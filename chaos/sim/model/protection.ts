@@ -7,21 +7,27 @@ import { DISASTERS } from './operations/disasters.ts';
 import { MAINTENANCE } from './operations/maintenance.ts';
 import { SCHEDULE_BUGS, SCHEDULE_OPERATIONS } from './operations/schedules.ts';
 import { STORE_FAULTS } from './operations/store-faults.ts';
+import { TRASH_OPERATIONS } from './operations/trash.ts';
 import { VOLUME_OPERATIONS } from './operations/volumes.ts';
 import { planOf } from './plan.ts';
 import type { ModelBug } from './planting.ts';
 import type { Operation } from './run.ts';
 import { modelScenario } from './scenario.ts';
+import { TRASH_BUGS } from './trash-bugs.ts';
+
+/** Changes that the newest registry backup may lack. */
+const PRELUDE = ['move to trash', 'cluster backup', 'wait', 'trash restore', 'move to trash', 'protect', 'gc run'];
 
 const OPERATIONS: readonly Operation[] = [
   ...VOLUME_OPERATIONS,
   ...MAINTENANCE,
   ...SCHEDULE_OPERATIONS,
   ...STORE_FAULTS,
-  ...DISASTERS,
+  ...TRASH_OPERATIONS,
+  ...DISASTERS.map((disaster) => ({ ...disaster, prelude: PRELUDE })),
 ];
 
-const BUGS: readonly ModelBug[] = [...SCHEDULE_BUGS];
+const BUGS: readonly ModelBug[] = [...SCHEDULE_BUGS, ...TRASH_BUGS];
 
 export const MODEL_PROTECTION = modelScenario(
   'model-protection',

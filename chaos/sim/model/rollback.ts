@@ -13,12 +13,14 @@ import type { Run } from './run.ts';
 
 function diskOf(record: VolumeRecord): Disk {
   const { id, kind, originId, name, sizeBytes } = record;
-  return { id, kind, originId, name, sizeBytes, labels: labelsOf(record), logId: logOf(record) };
+  const disk = { id, kind, originId, sizeBytes, labels: labelsOf(record), logId: logOf(record) };
+  return { ...disk, name: record.trashed?.name ?? name, isProtected: record.protected === true };
 }
 
 export class Rollback {
   /**
-   * The disks at the time of the disaster, by log. Any other log or snapshot had been removed or reverted by its user.
+   * The disks at the time of the disaster, by log, including those in the trash. Any other log or snapshot had been
+   * removed or reverted by its user.
    */
   readonly live: ReadonlyMap<VolumeId, Disk>;
   /** Volumes that clients have attached before the adoption, and whether a write was acknowledged. */
@@ -33,13 +35,13 @@ export class Rollback {
 
   constructor(run: Run, newest: RegistryState) {
     this.run = run;
-    this.live = new Map(Array.from(run.model.disks.values(), (disk) => [disk.logId, disk]));
+    this.live = new Map(run.model.allDisks().map((disk) => [disk.logId, disk]));
     this.goBackTo(newest);
   }
 
   /** A backup that the recovery could not read is in the store again. */
   turnUp(newer: RegistryState): void {
-    this.outdated = this.run.model.disks;
+    this.outdated = new Map(this.run.model.allDisks().map((disk) => [disk.id, disk]));
     this.goBackTo(newer);
   }
 
@@ -53,11 +55,15 @@ export class Rollback {
     run.model.users = usersOf(registry);
     run.model.tokenSecret = registry.tokenSecret;
     run.model.disks = new Map();
+    run.model.trash = new Map();
+    run.model.retentionMs = registry.trash().retentionMs;
     this.sound.clear();
     this.position = state.position;
-    for (const record of registry.volumes()) {
+    for (const record of [...registry.volumes(), ...registry.trashed.records()]) {
       const disk = diskOf(record);
-      run.model.disks.set(disk.id, disk);
+      // Nothing expires before the adoption.
+      if (record.trashed) run.model.trash.set(disk.id, { disk, keptUntilMs: Number.POSITIVE_INFINITY });
+      else run.model.disks.set(disk.id, disk);
       const live = this.live.get(disk.logId);
       if (live === undefined) this.allowDeletedData(record, state);
       else if (live.sizeBytes <= disk.sizeBytes && doubtOf(record) === null) this.sound.add(disk.id);
@@ -81,23 +87,41 @@ export class Rollback {
   compare(): void {
     const { run } = this;
     const { model, registry } = run;
+    const removed = new Map(Array.from(model.trash, ([id, { disk }]) => [id, disk]));
+    model.trash.clear();
     // Allowance: a disk whose removal the recovery did not know may stay.
-    for (const disk of this.outdated.values()) if (!model.disks.has(disk.id)) model.disks.set(disk.id, disk);
+    for (const [id, disk] of this.outdated) if (!model.disks.has(id) && !removed.has(id)) removed.set(id, disk);
+    for (const [id, disk] of removed) model.disks.set(id, disk);
     for (const disk of [...model.disks.values()]) {
-      const record = registry.byId(disk.id);
+      const record = registry.recordById(disk.id);
       if (record !== null) this.compareKnown(disk, record);
       else if (!this.live.has(disk.logId) && this.attached.get(disk.id) !== true) model.disks.delete(disk.id);
+      if (record !== null && removed.has(disk.id)) this.compareRemoved(disk, record);
     }
     for (const record of registry.volumes()) if (!model.disks.has(record.id)) this.compareFound(record);
     checkRegistry(run);
     // The record that a log exists is lost with the registry states that had it.
     for (const content of model.contents.values()) if ((content.loggedAt ?? 0) > this.position) content.loggedAt = null;
-    const logs = new Set(Array.from(model.disks.values(), ({ logId }) => logId));
+    const logs = new Set(model.allDisks().map(({ logId }) => logId));
     for (const [logId, { name }] of this.live) {
       const isWritten = model.contentOf({ logId }).written.size > 0;
       if (isWritten && !logs.has(logId))
         run.violate('nothing-removed', `no volume has log ${logId}, with the writes to ${name}`);
     }
+  }
+
+  /** Checks a disk that the newest state has in the trash, or does not have. */
+  private compareRemoved(disk: Disk, record: VolumeRecord): void {
+    const { run } = this;
+    const { trashed } = record;
+    // Allowance: the adoption restores a disk that may have been used since, under a free name.
+    Object.assign(disk, { name: trashed?.name ?? record.name, isProtected: record.protected === true });
+    if (trashed === undefined) return;
+    if (this.live.has(disk.logId) && (run.model.contentOf(disk).writtenAt ?? 0) > this.position)
+      run.violate('nothing-removed', `${disk.name} was written after its removal, but is left to expire in the trash`);
+    run.count('trash survives a recovery');
+    run.model.disks.delete(disk.id);
+    run.model.trash.set(disk.id, { disk, keptUntilMs: run.cluster.time.scheduler.nowMs + trashed.retentionMs - 1 });
   }
 
   private compareKnown(disk: Disk, record: VolumeRecord): void {

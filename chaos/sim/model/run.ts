@@ -1,5 +1,5 @@
 /** One run of the model scenario: the cluster, the model, the history, and what operations need to act on them. */
-import { ArchipelagoError, Prng, type VolumeId } from '../../../src/base/index.ts';
+import { ArchipelagoError, type ErrorCode, Prng, type VolumeId } from '../../../src/base/index.ts';
 import type { Registry } from '../../../src/registry/index.ts';
 import { Violation } from '../../checkers/checker.ts';
 import type { Cluster } from './cluster/cluster.ts';
@@ -25,6 +25,8 @@ export type Property =
    * users.
    */
   | 'closed-account-stays-closed'
+  /** A protected disk is not destroyed, a disk in the trash is not served, and a restore does not overwrite. */
+  | 'refused'
   /** A request fails only because of a fault. */
   | 'available';
 
@@ -139,6 +141,17 @@ export class Run {
       this.remark(`${what} fails with ${error.code}: ${error.message}`);
       return FAILED;
     }
+  }
+
+  async expectRefusal(request: Promise<unknown>, code: ErrorCode): Promise<void> {
+    const outcome = await this.succeed(
+      request.then(
+        () => 'success',
+        (error: ArchipelagoError) => error.code,
+      ),
+    );
+    if (outcome !== code) this.violate('refused', `the request ends with ${outcome}, not ${code}`);
+    this.count(`refusal with ${code}`);
   }
 
   /** Waits for a request that no fault excuses. */

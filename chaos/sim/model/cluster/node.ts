@@ -13,6 +13,7 @@ import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
+import { TrashExpiry } from '../../../../src/node/control/jobs/trash-expiry.ts';
 import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
 import { Scheduler } from '../../../../src/node/control/schedules/scheduler.ts';
 import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
@@ -42,6 +43,7 @@ export class Node {
   private readonly host: Host;
   private readonly registry: Registry;
   private readonly life: NodeLiveness;
+  private readonly trashExpiry: TrashExpiry;
   private readonly schedule: GcSchedule;
   private readonly draining: Draining;
 
@@ -71,6 +73,7 @@ export class Node {
       route: (fileRequest) => this.data.services.routes.route(fileRequest),
     });
     this.life = new NodeLiveness({ ...shared, propose, leases: () => null, restartData: () => undefined });
+    this.trashExpiry = new TrashExpiry({ ...shared, propose });
     this.schedule = new GcSchedule({
       ...shared,
       config: config.gc,
@@ -138,6 +141,7 @@ export class Node {
 
   leaderChanged(isLeader: boolean): void {
     this.scheduler.leaderChanged(isLeader);
+    this.trashExpiry.leaderChanged(isLeader);
     this.schedule.leaderChanged(isLeader);
     this.backups.leaderChanged(isLeader);
   }

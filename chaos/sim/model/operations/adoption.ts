@@ -5,6 +5,7 @@ import { checkDisk, withDevice } from '../checks.ts';
 import type { Rollback } from '../rollback.ts';
 import { FAILED, type Run } from '../run.ts';
 import { endStoreFaults } from './store-faults.ts';
+import { purge, restore, toggleProtection } from './trash.ts';
 import { remove, resize } from './volumes.ts';
 
 /** Kills the only node after one of the first commands of the adoption, and starts it again. */
@@ -46,7 +47,7 @@ export async function adopt(run: Run): Promise<boolean> {
   }
   if (!isDeepStrictEqual({ ...plan, collects: true }, adoption))
     run.violate('dry-run-is-the-plan', `the dry run printed ${JSON.stringify(plan)}`);
-  const gone = before.filter((record) => 'id' in record && run.registry.byId(record.id) === null);
+  const gone = before.filter((record) => 'id' in record && run.registry.recordById(record.id) === null);
   const unreported = gone.find(({ name }) => !plan.gone.some((entry) => entry.name === name));
   if (unreported !== undefined)
     run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
@@ -60,6 +61,12 @@ export async function adopt(run: Run): Promise<boolean> {
  * they had.
  */
 export async function finishRecovery(run: Run, { live }: Rollback): Promise<void> {
+  for (const [id, entry] of [...run.model.trash]) {
+    const sizeBytes = live.get(entry.disk.logId)?.sizeBytes;
+    if (sizeBytes === undefined) await purge(run, entry);
+    else if (sizeBytes !== entry.disk.sizeBytes || doubtOf(run.registry.recordById(id)!) !== null)
+      await restore(run, entry, `restored-${run.uniqueNumber()}`);
+  }
   for (const disk of [...run.model.disks.values()]) {
     const isDoubtful = doubtOf(run.registry.byId(disk.id)!) !== null;
     const sizeBytes = live.get(disk.logId)?.sizeBytes;
@@ -72,6 +79,7 @@ export async function finishRecovery(run: Run, { live }: Rollback): Promise<void
     if (isDoubtful || sizeBytes !== disk.sizeBytes) await endStoreFaults(run);
     if (sizeBytes === undefined) {
       if (run.random.chance(0.5)) await checkDisk(run, disk);
+      if (disk.isProtected) await toggleProtection(run, disk);
       await remove(run, disk);
       continue;
     }

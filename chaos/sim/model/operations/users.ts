@@ -112,7 +112,7 @@ export async function checkClosedAccounts(run: Run): Promise<void> {
  * `--reuse`.
  */
 export async function purgeAccount(run: Run): Promise<void> {
-  const { users, disks } = run.model;
+  const { users } = run.model;
   const account = run.pick(ACCOUNTS.filter((each) => hasUser(run, each) || run.model.accounts.has(each)));
   if (account === undefined || run.mayFail('read')) return;
   const hasUsers = hasUser(run, account);
@@ -132,7 +132,7 @@ export async function purgeAccount(run: Run): Promise<void> {
     run.violate('correct-or-error', `the purge has left the container of account ${account}`);
   forgetLostUsers(run);
   for (const name of NAMES) users.delete(`${account}:${name}`);
-  for (const disk of disks.values()) {
+  for (const disk of run.model.allDisks()) {
     const { [ACCOUNT_LABEL]: owner, ...others } = disk.labels;
     if (owner === account) disk.labels = others;
   }

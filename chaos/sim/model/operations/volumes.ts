@@ -69,6 +69,7 @@ export async function write(run: Run, disk = run.pick(run.model.ofKind('volume')
   }
   content.cells = content.cells.with(cell, [value]);
   run.count('acknowledged write');
+  content.writtenAt = run.position;
   content.written.add(cell);
   content.unshared.add(cell);
   if (isLogRecorded) content.loggedAt ??= run.position;
@@ -125,13 +126,9 @@ async function revert(run: Run): Promise<void> {
   if (origin === undefined) return;
   const volume = model.disks.get(origin.originId!)!;
   run.note('revert', `${volume.name} to ${origin.name}`);
-  if (
-    (await run.attempt(
-      run.anyNode().admin.request('revertVolume', { name: volume.name, body: { snapshot: origin.name } }),
-      run.mayFail('write'),
-    )) === FAILED
-  )
-    return;
+  const request = run.anyNode().admin.request('revertVolume', { name: volume.name, body: { snapshot: origin.name } });
+  if (volume.isProtected) return run.expectRefusal(request, 'conflict');
+  if ((await run.attempt(request, run.mayFail('write'))) === FAILED) return;
   volume.logId = logOf(run.registry.byId(volume.id)!);
   volume.sizeBytes = origin.sizeBytes;
   model.addContent(volume.logId, model.contentOf(origin).cells);
@@ -141,10 +138,10 @@ async function revert(run: Run): Promise<void> {
 export async function resize(run: Run, volume: Disk, size: number): Promise<void> {
   if (size === volume.sizeBytes) return;
   run.note(size > volume.sizeBytes ? 'grow' : 'shrink', `${volume.name} to ${size / BLOCK_BYTES} blocks`);
-  const result = await run.attempt(
-    run.anyNode().admin.request('resizeVolume', { name: volume.name, body: { size, shrink: true, force: false } }),
-    run.mayFail('write'),
-  );
+  const body = { size, shrink: true, force: false };
+  const request = run.anyNode().admin.request('resizeVolume', { name: volume.name, body });
+  if (volume.isProtected && size < volume.sizeBytes) return run.expectRefusal(request, 'conflict');
+  const result = await run.attempt(request, run.mayFail('write'));
   if (result === FAILED && run.registry.byId(volume.id)?.sizeBytes !== size) return;
   const content = run.model.contentOf(volume);
   content.cells = content.cells.map((values, cell) => (offsetOf(cell) < size ? values : [0]));
@@ -184,10 +181,10 @@ async function label(run: Run): Promise<void> {
 export async function remove(run: Run, disk = run.pick(run.model.disks.values())): Promise<void> {
   if (disk === undefined) return;
   run.note('remove', disk.name);
-  const result = await run.attempt(
-    run.anyNode().admin.request('removeVolume', { name: disk.name, query: { ifExists: false, permanent: true } }),
-    run.mayFail('read'),
-  );
+  const query = { ifExists: false, permanent: true };
+  const request = run.anyNode().admin.request('removeVolume', { name: disk.name, query });
+  if (disk.isProtected) return run.expectRefusal(request, 'conflict');
+  const result = await run.attempt(request, run.mayFail('read'));
   if (result !== FAILED || run.registry.byId(disk.id) === null) run.model.disks.delete(disk.id);
 }
 
