@@ -2,7 +2,6 @@
  * The scrub process runs one scrub or one space scan, or hashes one snapshot. It reads the store directly and at a low
  * priority, away from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
  */
-import { flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import { checkFileStore } from '../../blocker/index.ts';
 import { PageCache, type ScanProgress } from '../../mapper/index.ts';
@@ -17,15 +16,13 @@ import {
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock as clock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
-import { lowerCpuPriority } from '../cpu-priority.ts';
+import { becomeJobProcess, throttled } from '../job-process.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { IndexClient } from '../objects/index-client.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import { openStore } from '../open-store.ts';
 import { SCRUB_PARENT, type ScrubParentMethods, type ScrubProcessMethods } from './methods.ts';
 import { runSpaceScan } from './space-scan.ts';
-
-const NOTICE_MS = 250;
 
 /** Stands in for an object index that does not exist or must not be used. Any call would create it. */
 const NO_INDEX = {
@@ -72,27 +69,11 @@ const handlers: Handlers<ScrubProcessMethods> = {
 };
 const channel: Channel<ScrubProcessMethods, ScrubParentMethods> = new Channel(process, handlers, SCRUB_PARENT, clock);
 
-lowerCpuPriority();
-// Node would write the cache only at a normal exit.
-flushCompileCache();
-
-// A read that the store does not complete would delay a normal exit.
-process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-// These signals may reach the whole process group. The control process handles them.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
+becomeJobProcess();
 
 async function open(config: NodeConfig) {
   const log = openLog(config, 'scrub');
   dieOnBugs(log);
   const { call } = new IndexClient(join(config.dataDirectory, FILES_SOCKET), clock);
   return { blockStore: await openStore(config, true, log), pageCache: new PageCache(), call, log };
-}
-
-function throttled<Value>(send: (value: Value) => void): (value: Value) => void {
-  let sentMs = Number.NEGATIVE_INFINITY;
-  return (value) => {
-    if (clock.nowMs() - sentMs < NOTICE_MS) return;
-    sentMs = clock.nowMs();
-    send(value);
-  };
 }

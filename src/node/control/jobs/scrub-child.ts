@@ -1,10 +1,8 @@
 /** Runs one call in a scrub process of its own. */
-import { fork } from 'node:child_process';
-import { getCompileCacheDir } from 'node:module';
 import { onAbort } from '../../../api/job.ts';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import { Channel, type Handlers, type ParametersOf, type ResultOf } from '../../../rpc/index.ts';
-import { BYTES_ENVIRONMENT, DATA_NODE_FLAGS } from '../../runtime.ts';
+import { forkJobProcess } from '../../job-process.ts';
 import { SCRUB_PROCESS, type ScrubParentMethods, type ScrubProcessMethods } from '../../scrub/methods.ts';
 
 /** Longer than the retries of a call to the object index, and than one block takes at the lowest rate. */
@@ -16,11 +14,7 @@ export async function runScrubProcess<Name extends keyof ScrubProcessMethods>(
   parameters: ParametersOf<ScrubProcessMethods, Name>,
   { handlers, clock, signal }: { handlers: Partial<Handlers<ScrubParentMethods>>; clock: Clock; signal: AbortSignal },
 ): Promise<ResultOf<ScrubProcessMethods, Name>> {
-  const cache = getCompileCacheDir();
-  const child = fork(new URL('../../scrub/main.ts', import.meta.url), {
-    execArgv: [...DATA_NODE_FLAGS],
-    env: { ...BYTES_ENVIRONMENT, ...process.env, ...(cache && { NODE_COMPILE_CACHE: cache }) },
-  });
+  const child = forkJobProcess(new URL('../../scrub/main.ts', import.meta.url));
   const { promise: failure, reject } = Promise.withResolvers<never>();
   child.on('error', (error) => reject(ArchipelagoError.from(error, `starting ${SCRUB_PROCESS.name}`)));
   onAbort(signal, () => reject(new ArchipelagoError('unavailable', `${SCRUB_PROCESS.name} was stopped`)));
