@@ -6,6 +6,7 @@
 import { accessOperations } from './access.ts';
 import { accountOperations } from './accounts.ts';
 import { backupSessionOperations } from './backup-sessions.ts';
+import { backupOperations } from './backups.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
@@ -49,6 +50,7 @@ export const OPERATIONS = {
   ...usageOperations,
   ...gcOperations,
   ...objectIndexOperations,
+  ...backupOperations,
   ...scheduleOperations,
   ...scrubOperations,
   ...clusterOperations,

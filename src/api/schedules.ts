@@ -1,4 +1,5 @@
 /** Operations on schedules, which take snapshots or backups of the volumes with given labels. */
+import { backupTarget } from './backups.ts';
 import { errorBody, labelMap, labelValue, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
@@ -68,10 +69,12 @@ export const scheduleOperations = {
           .describe('the schedule covers the volumes that have all of them'),
         cron: cron(z),
         keep: keep(z),
+        target: backupTarget(z).nullable().default(null),
       }),
     response: (z) =>
       scheduleView(z).extend({
         volumes: z.number().describe('the volumes that have the labels now'),
+        uncheckedNodes: z.array(z.string()).describe('voters that did not respond to the check of the target'),
       }),
   },
   scheduleInfo: {

@@ -305,6 +305,12 @@ export const NODE_METHODS = {
   findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: 4 }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
   removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000 }),
+  /** Returns why the node cannot write to the backup target with this id, or null. */
+  checkBackupTarget: method<{ location: string; id: string }, ErrorBody | null>({
+    ...SMALL_QUERY,
+    timeoutMs: 30_000,
+    level: 4,
+  }),
   collectNow: method<None>(QUERY),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
   releaseGenerations: method<None>({ ...SMALL_QUERY, level: 4 }),

@@ -88,13 +88,20 @@ export function auditRecordOf(
 
 const printable = (text: string, maxLength: number) => abbreviate(redactTokens(text), maxLength);
 
+/** A user's key, or a backup target into which the caller may have written credentials. */
+function isSecret(name: string, value: unknown): boolean {
+  return (
+    Boolean(value) && (name === 'key' || (name === 'target' && (typeof value !== 'string' || /[@?#]/.test(value))))
+  );
+}
+
 /**
- * Returns the start of a body, with user keys redacted. Limits the number of values, so that deep nesting cannot
+ * Returns the start of a body, with secrets redacted. Limits the number of values, so that deep nesting cannot
  * overflow the stack.
  */
 function excerpt(body: unknown): string {
   let values = 0;
   const replacer = (name: string, value: unknown) =>
-    ++values > MAX_BODY_CHARACTERS || (name === 'key' && value) ? '…' : value;
+    ++values > MAX_BODY_CHARACTERS || isSecret(name, value) ? '…' : value;
   return redactTokens(JSON.stringify(body, replacer)).slice(0, MAX_BODY_CHARACTERS);
 }

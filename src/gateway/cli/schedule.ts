@@ -1,8 +1,9 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ScheduleView } from '../../api/admin.ts';
+import { parseLocation } from '../../backup/location.ts';
 import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
-import { sheet, table } from '../../terminal/output.ts';
+import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type Leaf } from './leaf.ts';
 import { counted } from './progress.ts';
 
@@ -69,25 +70,36 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   });
 }
 
-function createCommand(): Leaf<{ label: [string, string][]; cron: string; keep: number }> {
+function createCommand(): Leaf<{ label: [string, string][]; cron: string; keep: number; to?: string }> {
   return {
     usage: 'create <name>',
     summary: 'Create a schedule for the volumes with a label',
     details:
       'Each run takes a snapshot of every such volume or, with --to, a backup. Where that succeeds, it permanently ' +
-      'removes the older ones that this schedule has created, except protected and attached snapshots. Requires ' +
-      'feature level 4.',
+      'removes the older ones that this schedule has created, except protected and attached snapshots. The nodes ' +
+      'access the target, with the S3 credentials in their own AWS_* environment or in the file aws-credentials in ' +
+      'their directories. Requires feature level 4.',
     options: [
       new Option('--label <key=value>', 'cover the volumes with this label; if repeated, with all of them')
         .argParser(addLabel)
         .makeOptionMandatory(),
       cronOption().makeOptionMandatory(),
       keepOption().makeOptionMandatory(),
+      new Option('--to <target>', 'back up to s3://BUCKET/PREFIX, or to a directory that all hosts share'),
     ],
-    examples: ['schedule create hourly --label tier=gold --cron @hourly --keep 24'],
-    async run({ args, options: { label, cron, keep }, api }) {
-      const body = { name: args[0]!, labels: Object.fromEntries(label), cron, keep };
-      const view = await api('createSchedule', { body });
+    examples: [
+      'schedule create hourly --label tier=gold --cron @hourly --keep 24',
+      "schedule create nightly --label tier=gold --cron '30 2 * * *' --keep 14 --to s3://backups/site1",
+    ],
+    async run({ args, options: { label, cron, keep, to }, client, asJson }) {
+      const location = to === undefined ? null : parseLocation(to);
+      const node = await client();
+      // A remote node refuses a relative path.
+      const target = location?.kind === 'directory' && !node.isRemote ? location.path : to;
+      const body = { name: args[0]!, labels: Object.fromEntries(label), cron, keep, target };
+      const view = await node.request('createSchedule', { body });
+      if (view.uncheckedNodes.length > 0 && !asJson)
+        printDiagnostic(`warning: the target could not be checked on ${view.uncheckedNodes.join(', ')}`, 'warn');
       const text =
         `Created schedule '${view.name}', which covers ${counted(view.volumes, 'volume')} now. ` +
         `The first run is at ${toSecond(view.nextRunAt)}.`;

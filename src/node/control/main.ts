@@ -49,6 +49,7 @@ import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { NodeEvents } from './events/events.ts';
 import { Fanout } from './fanout/fanout.ts';
+import { BackupProcesses } from './jobs/backup-processes.ts';
 import { BackupSweeper } from './jobs/backup-sweeper.ts';
 import { drainCandidates } from './jobs/drain-candidates.ts';
 import { Draining } from './jobs/draining.ts';
@@ -149,6 +150,7 @@ class ControlProcess {
   private readonly trashExpiry: TrashExpiry;
   private readonly gcSchedule: GcSchedule;
   private readonly scrubSchedule: ScrubSchedule;
+  private readonly backupProcesses: BackupProcesses;
   private scheduler: Scheduler | null = null;
   private readonly backup: BackupWriter;
   private readonly sealSchedule: SealSchedule;
@@ -218,6 +220,7 @@ class ControlProcess {
     this.trashExpiry = new TrashExpiry({ ...shared, propose });
     this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, links, propose, jobs });
     this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose, jobs });
+    this.backupProcesses = new BackupProcesses(config, systemClock);
     this.backup = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
@@ -391,6 +394,7 @@ class ControlProcess {
       exports,
       jobs: this.jobs,
       links,
+      backupProcesses: this.backupProcesses,
       invitations: this.invitations,
       members: this.members,
       diagnostics: this.diagnostics,
@@ -415,7 +419,7 @@ class ControlProcess {
       log,
       version: VERSION,
     });
-    this.scheduler = new Scheduler({ cluster, jobs: this.jobs, log });
+    this.scheduler = new Scheduler({ cluster, jobs: this.jobs, backupProcesses: this.backupProcesses, log });
     this.scheduler.leaderChanged(raft.status().leader === config.name);
     warnOfUnreachableSockets(config, log);
     return exports;
@@ -551,6 +555,7 @@ class ControlProcess {
         reaches: ({ node }) => this.links.isConnected(node),
         findVoters: ({ node }) => this.membership?.standingOf(node) ?? { removed: false },
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
+        checkBackupTarget: (target) => this.backupProcesses.problemOf(target),
         collectNow: () => this.gcSchedule.collectNow(),
         releaseGenerations: () => this.objectGateway.releaseGenerations(),
         heartbeat: (heartbeat) => {

@@ -11,6 +11,7 @@ import type { NodeConfig } from '../../../../src/node/config.ts';
 import { AccountRemoval } from '../../../../src/node/control/admin/account-removal.ts';
 import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import { BackupProcesses } from '../../../../src/node/control/jobs/backup-processes.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
 import { TrashExpiry } from '../../../../src/node/control/jobs/trash-expiry.ts';
@@ -110,7 +111,8 @@ export class Node {
       livenessEpoch: () => this.life.livenessEpoch,
     });
     this.admin = this.createAdmin(access);
-    this.scheduler = new Scheduler({ cluster: access, jobs: { add: () => 'schedule' }, log });
+    const backupProcesses = new BackupProcesses(config, clock);
+    this.scheduler = new Scheduler({ cluster: access, jobs: { add: () => 'schedule' }, backupProcesses, log });
     this.accountRemoval = new AccountRemoval(access, this.gateway.ask);
   }
 

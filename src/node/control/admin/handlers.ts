@@ -9,6 +9,7 @@ import { guardAccounts } from './account-guard.ts';
 import { type AccountOptions, accountHandlers } from './accounts.ts';
 import { auditHandlers } from './audit.ts';
 import { backupSessionHandlers } from './backup-sessions.ts';
+import { backupHandlers } from './backups.ts';
 import { type CloneOptions, cloneHandlers } from './clones.ts';
 import { type ClusterOptions, clusterHandlers } from './cluster.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -20,14 +21,14 @@ import { ioLimitHandlers } from './io-limits.ts';
 import { jobHandlers } from './jobs.ts';
 import { loadHandlers } from './load.ts';
 import { lockHandlers } from './locks.ts';
-import { scheduleHandlers } from './schedules.ts';
+import { type ScheduleOptions, scheduleHandlers } from './schedules.ts';
 import { scrubHandlers } from './scrub.ts';
 import { tokenHandlers } from './tokens.ts';
 import { trashHandlers } from './trash.ts';
 import { usageHandlers } from './usage.ts';
 import { volumeHandlers } from './volumes.ts';
 
-export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions {
+export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions, ScheduleOptions {
   readonly exports: ExportSnapshots;
   readonly jobs: JobTable;
   readonly events: NodeEvents;
@@ -51,7 +52,8 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...jobHandlers(cluster, options.jobs),
     ...indexHandlers(cluster),
     ...eventHandlers(options.events),
-    ...scheduleHandlers(cluster),
+    ...backupHandlers(options.backupProcesses),
+    ...scheduleHandlers(cluster, options),
     ...scrubHandlers(cluster, options.config),
     ...clusterHandlers(cluster, options),
     ...accessHandlers(cluster, options),

@@ -4,12 +4,20 @@ import type { ScheduleView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { type Principal, requireRole } from '../../../api/roles.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
+import type { RaftNode } from '../../../raft/index.ts';
 import { SCHEDULE_LEVEL, type Schedule } from '../../../registry/index.ts';
+import type { BackupProcesses } from '../jobs/backup-processes.ts';
 import { checkCron, dueMs, overdueMs } from '../schedules/cron.ts';
 import { beginRun, volumesOf } from '../schedules/run.ts';
+import { targetAt } from './backups.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
-export function scheduleHandlers(cluster: ClusterAccess) {
+export interface ScheduleOptions {
+  readonly raft: RaftNode;
+  readonly backupProcesses: BackupProcesses;
+}
+
+export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOptions) {
   const { registry, clock } = cluster;
   const view = (schedule: Schedule) => scheduleView(schedule, clock.wallMs());
   return {
@@ -17,7 +25,8 @@ export function scheduleHandlers(cluster: ClusterAccess) {
       await cluster.barrier();
       return [...registry.schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map(view);
     },
-    async createSchedule({ body }) {
+    async createSchedule({ body }, { principal, signal }) {
+      if (body.target !== null) requireRole(principal, 'admin', 'choosing a backup target');
       checkCron(body.cron, clock.wallMs());
       await cluster.barrier();
       if (registry.level < SCHEDULE_LEVEL)
@@ -26,11 +35,13 @@ export function scheduleHandlers(cluster: ClusterAccess) {
           `schedules need feature level ${SCHEDULE_LEVEL}, and the cluster is at ${registry.level}`,
           { hint: 'update all nodes, then run `archipelago cluster upgrade --finish`' },
         );
+      const { target = null, uncheckedNodes = [] } =
+        body.target === null ? {} : await prepareTarget(cluster, options, body.target, signal);
       const schedule = await cluster.propose({
         type: 'createSchedule',
-        schedule: { ...body, scheduleId: randomBytes(8).toString('hex'), target: null, createdAt: cluster.now() },
+        schedule: { ...body, scheduleId: randomBytes(8).toString('hex'), target, createdAt: cluster.now() },
       });
-      return { ...view(schedule), volumes: volumesOf(registry, schedule).length };
+      return { ...view(schedule), volumes: volumesOf(registry, schedule).length, uncheckedNodes };
     },
     scheduleInfo: async ({ name }) => view(await find(cluster, name)),
     async updateSchedule({ name, body: { cron = null, keep = null } }, { principal }) {
@@ -46,6 +57,17 @@ export function scheduleHandlers(cluster: ClusterAccess) {
       return view(await cluster.propose({ type: 'removeSchedule', scheduleId }));
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+/** Initializes a target. Throws if a voter cannot use it, because any voter can become the leader. */
+async function prepareTarget(cluster: ClusterAccess, options: ScheduleOptions, location: string, signal: AbortSignal) {
+  const id = await options.backupProcesses.run('prepare', { target: targetAt(location) }, { signal });
+  const target = { location, id };
+  const voters = options.raft.status().voters.filter((node) => node !== cluster.node);
+  const checks = await Promise.allSettled(voters.map((node) => cluster.atNode(node, 'checkBackupTarget', target)));
+  for (const check of checks)
+    if (check.status === 'fulfilled' && check.value !== null) throw ArchipelagoError.fromBody(check.value);
+  return { target, uncheckedNodes: voters.filter((_, index) => checks[index]!.status === 'rejected') };
 }
 
 async function find(cluster: ClusterAccess, name: string): Promise<Schedule> {

@@ -81,6 +81,14 @@ export class Run {
     return succeeded;
   }
 
+  /** Returns the current settings. Throws if the run has ended, which a deposed leader may not have noticed. */
+  async currentSchedule(): Promise<Schedule> {
+    await this.cluster.barrier();
+    const schedule = this.cluster.registry.schedules.get(this.id.scheduleId);
+    if (schedule?.runningSince === this.id.startedAt) return schedule;
+    throw new ArchipelagoError('cancelled', 'the run has already ended');
+  }
+
   /** Repeats a step while a node or the target is unavailable. */
   retry<Result>(step: () => Promise<Result>): Promise<Result> {
     const retryOn = (error: ArchipelagoError) => hadNoEffect(error) || error.code === 'timeout';

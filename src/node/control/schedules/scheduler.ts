@@ -4,6 +4,8 @@ import { ArchipelagoError, type Log, pause, type Timer } from '../../../base/ind
 import type { JobTable } from '../../../gateway/admin/job-table.ts';
 import type { RunOutcome, Schedule } from '../../../registry/index.ts';
 import type { ClusterAccess } from '../admin/cluster-access.ts';
+import type { BackupProcesses } from '../jobs/backup-processes.ts';
+import { runBackups } from './backup-run.ts';
 import { dueMs } from './cron.ts';
 import { beginRun, Run } from './run.ts';
 import { runSnapshots } from './snapshot-run.ts';
@@ -15,6 +17,7 @@ const RETRY_MS = 500;
 export interface SchedulerOptions {
   readonly cluster: ClusterAccess;
   readonly jobs: Pick<JobTable, 'add'>;
+  readonly backupProcesses: BackupProcesses;
   readonly log: Log;
 }
 
@@ -86,15 +89,13 @@ export class Scheduler {
   }
 
   private async perform(schedule: Schedule, job: JobControl): Promise<RunOutcome> {
-    const { cluster, log } = this.options;
+    const { cluster, backupProcesses, log } = this.options;
     const run = new Run(cluster, schedule, job, log);
-    await cluster.barrier();
-    if (cluster.registry.schedules.get(schedule.scheduleId)?.runningSince !== run.id.startedAt)
-      throw new ArchipelagoError('cancelled', 'the run has already ended');
+    const { target } = await run.currentSchedule();
     try {
       // Opening a volume before its adoption would keep an outdated state, and a protection may have been lost.
       if (cluster.registry.collection().suspended) throw adoptionPending();
-      await runSnapshots(run);
+      await (target === null ? runSnapshots(run) : runBackups(run, target, backupProcesses));
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
       if (job.signal.aborted && job.signal.reason.code !== 'cancelled') throw job.signal.reason;

@@ -1,12 +1,11 @@
 /** The steps of a snapshot schedule. */
-import { MAX_VOLUME_NAME_BYTES, nextTurn, type VolumeId } from '../../../base/index.ts';
+import { MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../../base/index.ts';
 import { expiredSnapshots, snapshotOfRun, type VolumeRecord } from '../../../registry/index.ts';
 import { viewVolume } from '../admin/volume-lists.ts';
 import type { Run } from './run.ts';
 
 export async function runSnapshots(run: Run): Promise<void> {
   for (const volume of await run.forEachVolume(({ id }) => takeOnce(run, id))) {
-    await nextTurn();
     await run
       .retry(() => prune(run, volume.id))
       .catch((error: unknown) => {
@@ -38,8 +37,8 @@ async function takeOnce(run: Run, id: VolumeId): Promise<void> {
 
 async function prune(run: Run, id: VolumeId): Promise<void> {
   const { cluster } = run;
-  await cluster.barrier();
-  for (const snapshot of expiredSnapshots(snapshotsOf(run, id), run.id, run.schedule.keep)) {
+  const { keep } = await run.currentSchedule();
+  for (const snapshot of expiredSnapshots(snapshotsOf(run, id), run.id, keep)) {
     const { clients } = await viewVolume(cluster, snapshot, { isInUseCheck: true });
     run.signal.throwIfAborted();
     if (clients === 0 && (await cluster.propose({ type: 'pruneSnapshot', id: snapshot.id, run: run.id })) !== null)

@@ -1,0 +1,68 @@
+/** Operations on a backup target. The node that receives the request accesses the target, with its own credentials. */
+import { backupId, backupList, backupRemoval, backupVerification, createdBackup } from './backup-views.ts';
+import { accountName, flag, volumeName } from './fields.ts';
+import type { Operations, Zod } from './operation.ts';
+import { volumeView } from './volumes.ts';
+
+const MAX_IDS = 1000;
+
+export const backupTarget = (z: Zod) =>
+  z
+    .string()
+    .regex(/^(\/|s3:\/\/)/, 'a target is an absolute path on the node, or s3://BUCKET/PREFIX')
+    .describe('an absolute path on the node, or s3://BUCKET/PREFIX');
+
+const backupIds = (z: Zod) => z.array(backupId(z)).max(MAX_IDS);
+
+export const backupOperations = {
+  createBackup: {
+    route: 'POST /v1/backups',
+    summary: 'Back up a volume or a snapshot',
+    kind: 'job',
+    body: (z) =>
+      z.strictObject({
+        volume: volumeName(z),
+        target: backupTarget(z),
+        full: flag(z, 'read all data, even if there is a base'),
+      }),
+    response: createdBackup,
+  },
+  listBackups: {
+    route: 'GET /v1/backups',
+    summary: 'List the backups in a target',
+    query: (z) =>
+      z.strictObject({
+        target: backupTarget(z),
+        volume: volumeName(z).optional().describe('only backups that were made under this volume name'),
+      }),
+    response: backupList,
+  },
+  verifyBackups: {
+    route: 'POST /v1/backups/verify',
+    summary: 'Read backups, and name their damaged chunks',
+    kind: 'job',
+    body: (z) => z.strictObject({ target: backupTarget(z), ids: backupIds(z).default([]).describe('default: all') }),
+    response: backupVerification,
+  },
+  removeBackups: {
+    route: 'POST /v1/backups/remove',
+    summary: 'Remove backups, and the chunks that no other backup needs',
+    kind: 'job',
+    body: (z) =>
+      z.strictObject({ target: backupTarget(z), ids: backupIds(z).describe('if empty, only chunks are removed') }),
+    response: backupRemoval,
+  },
+  restoreBackup: {
+    route: 'POST /v1/backups/restore',
+    summary: 'Restore a backup as a new volume',
+    kind: 'job',
+    body: (z) =>
+      z.strictObject({
+        target: backupTarget(z),
+        id: backupId(z),
+        name: volumeName(z),
+        account: accountName(z).optional().describe('default: none'),
+      }),
+    response: volumeView,
+  },
+} as const satisfies Operations;
