@@ -37,6 +37,7 @@ const LONG_ONLY = [
     'e2e/{deduplication,image-clones,pithos-cluster,s3-sync,scrub-faults,upgraded-objects,versions-and-quotas}',
     'blocker/file-{read-helper,variants}',
     'e2e/dashboard-{jobs,nodes,pages,space,volume-states}',
+    'e2e/{dashboard-backups,schedule-faults}',
     'e2e/learner-{links,requests}',
     'e2e/voters',
     'e2e/{events-history,gc-resume,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',

@@ -1,5 +1,5 @@
 /** The typed client of the admin API. */
-import type { Contract, OperationId, Output, StreamId } from '../../../api/admin.ts';
+import type { Contract, JobView, OperationId, Output, StreamId } from '../../../api/admin.ts';
 import type { ClientInput } from '../../../api/operation.ts';
 import { ApiError, requestJson } from './http.ts';
 import { OPERATIONS } from './operations.ts';
@@ -19,10 +19,16 @@ export function api<Id extends Exclude<OperationId, StreamId>>(id: Id, ...[input
   return call(id, input ?? {}, signal) as Promise<Output<Id>>;
 }
 
+/** Starts an operation of the kind `job`, without waiting for its result. */
+export function startJob<Id extends OperationId>(id: Id, input: ClientInput<Contract[Id]>) {
+  return call(id, input as object, undefined, { prefer: 'respond-async' }) as Promise<JobView>;
+}
+
 async function call(
   id: OperationId,
   input: { query?: object; body?: unknown },
   signal: AbortSignal | undefined,
+  headers: Record<string, string> = {},
 ): Promise<unknown> {
   const [method, template] = OPERATIONS[id].route.split(' ') as [string, string];
   const path = template.replace(/:(\w+)/g, (_, name) => encodeSegment(String(Reflect.get(input, name))));
@@ -36,7 +42,7 @@ async function call(
     return await requestJson({
       method,
       path: query === '' ? path : `${path}?${query}`,
-      headers: sessionHeaders(secret),
+      headers: { ...headers, ...sessionHeaders(secret) },
       body: input.body,
       signal,
       // A job or a change, such as a migration, may take long.

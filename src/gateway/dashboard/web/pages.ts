@@ -4,10 +4,12 @@ import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.ts';
 import type { View } from './html.ts';
 import { AccountsPage } from './pages/accounts/list.ts';
+import { BackupsPage } from './pages/backups/list.ts';
 import { EventsPage } from './pages/events.ts';
 import { JobsPage } from './pages/jobs.ts';
 import { NodesPage } from './pages/nodes/page.ts';
 import { OverviewPage } from './pages/overview.ts';
+import { SchedulesPage } from './pages/schedules/list.ts';
 import { SpacePage } from './pages/space.ts';
 import { TokensPage } from './pages/tokens.ts';
 import { TrashPage } from './pages/trash.ts';
@@ -31,6 +33,8 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/volumes/:id', view: VolumePage },
   { path: '/volumes/:id/family', view: FamilyPage },
   { path: '/nodes', view: NodesPage, link: { text: 'Nodes', icon: 'node' } },
+  { path: '/schedules', view: SchedulesPage, link: { text: 'Schedules', icon: 'schedule' } },
+  { path: '/backups', view: BackupsPage, link: { text: 'Backups', icon: 'backup' }, needs: 'listBackups' },
   { path: '/jobs', view: JobsPage, link: { text: 'Jobs', icon: 'job' } },
   { path: '/events', view: EventsPage, link: { text: 'Events', icon: 'event' } },
   { path: '/space', view: SpacePage, link: { text: 'Space', icon: 'space' } },

@@ -11,6 +11,8 @@ const PATHS = {
   family: 'M3 2.5h6v4H3zM11 8.5h6v3.5h-6zM11 14h6v3.5h-6zM6 6.5v9.3h5M6 10.3h5',
   node: 'M3 3.5h14v5.5H3zM3 11h14v5.5H3zM6 6.3h.5M6 13.8h.5',
   job: `${RING}M10 6v4.3l2.8 1.7`,
+  schedule: 'M3 4.5h14V17H3zM3 8.5h14M7 2.5V6M13 2.5V6',
+  backup: 'M2.5 3.5h15v4h-15zM4 7.5v9h12v-9M8 11h4',
   event: 'M3 5h.5M7 5h10M3 10h.5M7 10h10M3 15h.5M7 15h7',
   space: 'M8.5 4a6.8 6.8 0 1 0 7.5 7.5H8.5zM11.5 2.5v6h6a6.5 6.5 0 0 0-6-6z',
   account: 'M10 3a3.3 3.3 0 1 0 0 6.6A3.3 3.3 0 0 0 10 3zM3.5 17c.6-6 12.4-6 13 0',

@@ -20,6 +20,7 @@ const TONES: Partial<Record<EventView['type'], Tone>> = {
   'scrub.damaged': 'danger',
   'node.failed': 'danger',
   'gc.failed': 'warning',
+  'schedule.failed': 'warning',
   'scrub.stalled': 'warning',
   'volume.takenOver': 'warning',
   'volume.lockBroken': 'warning',
@@ -33,6 +34,7 @@ const KINDS = [
   ['volumes', 'Volumes', (type) => type.startsWith('volume.')],
   ['cluster', 'Nodes and cluster', (type) => /^(node|cluster)\./.test(type)],
   ['maintenance', 'GC and scrub', (type) => /^(gc|scrub)\./.test(type)],
+  ['schedules', 'Schedules', (type) => type.startsWith('schedule.')],
   ['access', 'Users and tokens', (type) => /^(user|token|invitation)\.|secretRotated/.test(type)],
 ] as const satisfies readonly (readonly [string, string, (type: string) => boolean])[];
 const KIND_OPTIONS = KINDS.map(([value, text]) => [value, text] as const);

@@ -1,7 +1,7 @@
 /** The dialog with the facts and the result of one job. */
 import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount, formatDuration, plainText } from '../../format.ts';
+import { formatBytes, formatCount, formatDuration, plainText, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { hasRole } from '../../session.ts';
 import { jobs } from '../../stream.ts';
@@ -32,6 +32,8 @@ interface Outcome {
   advice?: string;
 }
 
+const warningFact = (warning: string): [string, View] => ['Warning', plainText(warning)];
+
 const OUTCOMES = new Map<string, (result: never) => Outcome>([
   [
     'check',
@@ -45,10 +47,41 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
   [
     'clone',
     ({ id, name, warnings }: Output<'cloneFile'>) => ({
+      facts: [['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`], ...warnings.map(warningFact)],
+    }),
+  ],
+  [
+    'backup-create',
+    ({ id, readBytes, transferredBytes, warnings }: Output<'createBackup'>) => ({
       facts: [
-        ['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`],
-        ...warnings.map((warning): [string, View] => ['Warning', plainText(warning)]),
+        ['Backup', html`<span class="mono">${id}</span>`],
+        ['Read', formatBytes(readBytes)],
+        ['Transferred', formatBytes(transferredBytes)],
+        ...warnings.map(warningFact),
       ],
+    }),
+  ],
+  [
+    'backup-restore',
+    ({ id, name }: Output<'restoreBackup'>) => ({
+      facts: [['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`]],
+    }),
+  ],
+  [
+    'backup-verify',
+    ({ backups, chunks, warnings }: Output<'verifyBackups'>) => ({
+      facts: [
+        ['Verified', `${plural(backups.length, 'backup')}, ${plural(chunks, 'chunk')}`],
+        ...warnings.map(warningFact),
+      ],
+      problems: backups.flatMap(({ id, problems }) => problems.map((problem) => `Backup ${id}: ${problem}`)),
+      advice: 'Back up the volumes again. That resends the damaged chunks whose data they still have.',
+    }),
+  ],
+  [
+    'backup-remove',
+    ({ freedBytes, warnings }: Output<'removeBackups'>) => ({
+      facts: [['Freed', formatBytes(freedBytes)], ...warnings.map(warningFact)],
     }),
   ],
   ['objects-check', describeIndex],

@@ -19,6 +19,11 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['restore', ['Restore', 'The incomplete volume is removed. The backup is not changed.']],
   ['gc', ['Garbage collection', 'The next cycle reclaims the remaining space.']],
   ['scrub', ['Scrub', 'The next scrub starts from the beginning.']],
+  ['schedule', ['Scheduled run', 'The run counts as failed. Its finished snapshots and backups stay.']],
+  ['backup-create', ['Backup request', 'No backup is created. Finished backups stay complete.']],
+  ['backup-restore', ['Restore request', 'The incomplete volume is removed.']],
+  ['backup-verify', ['Backup verification', 'No backup is changed.']],
+  ['backup-remove', ['Backup removal', 'The backups may be gone already. The next removal frees their space.']],
   ['usage', ['Space measurement', 'A measurement changes nothing.']],
 ]);
 

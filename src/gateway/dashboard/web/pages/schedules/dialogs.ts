@@ -1,0 +1,75 @@
+/** The dialogs that create, edit, run and remove a schedule. Its events refresh the list. */
+import type { ScheduleView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatList, plural } from '../../format.ts';
+import { can } from '../../session.ts';
+import { confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
+
+export const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
+
+function SettingFields({ cron, keep }: Pick<ScheduleView, 'cron' | 'keep'>) {
+  return html`<${Field} label="Cron expression" name="cron" required initial=${cron}
+      hint="Minute, hour, day, month and weekday, in UTC; or @hourly, @daily, @weekly or @monthly." />
+    <${Field} label="Keep" name="keep" type="number" min="1" max="1000" required initial=${String(keep)}
+      hint="The number for each volume. A run permanently removes older ones that this schedule has created." />`;
+}
+
+export function showCreate(): void {
+  const submit = async ({ name = '', label = '', cron = '', keep, target }: FormValues) => {
+    const [, key, value = ''] = /^([^=]+)=(.*)$/.exec(label.trim()) ?? [];
+    if (key === undefined) throw new Error('the label must have the form KEY=VALUE');
+    const body = {
+      name: name.trim(),
+      labels: { [key]: value },
+      cron,
+      keep: Number(keep),
+      target: target?.trim() || null,
+    };
+    const { volumes, uncheckedNodes } = await api('createSchedule', { body });
+    toast(`Created ${body.name}, which covers ${plural(volumes, 'volume')} now.`, volumes === 0 ? 'warning' : 'good');
+    if (uncheckedNodes.length > 0)
+      toast(`The target could not be checked on ${formatList(uncheckedNodes)}.`, 'warning');
+  };
+  const target = html`<${Field} label="Backup target" name="target"
+    hint="s3://BUCKET/PREFIX, or a directory that all hosts share. Leave it empty to take snapshots." />`;
+  showDialog(html`<${FormDialog} title="Create a schedule" action="Create" onSubmit=${submit}>
+    <${Field} label="Name" name="name" required maxlength="63" hint="Use letters, digits and . _ -" />
+    <${Field} label="Label" name="label" required hint="KEY=VALUE. Each run covers the volumes that have it then." />
+    <${SettingFields} cron="0 2 * * *" keep=${7} />
+    ${can('createBackup') && target}
+  <//>`);
+}
+
+export function showEdit({ name, cron, keep }: ScheduleView): void {
+  const submit = async ({ cron, keep }: FormValues) => {
+    await api('updateSchedule', { name, body: { cron, keep: Number(keep) } });
+    toast(`Updated ${name}.`);
+  };
+  showDialog(html`<${FormDialog} title="Edit ${name}" action="Save" onSubmit=${submit}>
+    <${SettingFields} cron=${cron} keep=${keep} />
+  <//>`);
+}
+
+export function confirmRun(schedule: ScheduleView): void {
+  const { name, keep } = schedule;
+  confirmAction({
+    title: `Run ${name} now?`,
+    body: html`<p>The run prunes like any other: it keeps ${plural(keep, nounOf(schedule))} of each volume.</p>`,
+    action: 'Run',
+    run: () => api('runSchedule', { name }),
+  });
+}
+
+export function confirmRemoval(schedule: ScheduleView): void {
+  const { name } = schedule;
+  confirmAction({
+    title: `Remove ${name}?`,
+    body: html`<p>Its ${nounOf(schedule)}s stay. No other schedule prunes them, not even one of the same name.</p>`,
+    action: 'Remove',
+    danger: true,
+    async run() {
+      await api('removeSchedule', { name });
+      toast(`Removed ${name}.`);
+    },
+  });
+}
