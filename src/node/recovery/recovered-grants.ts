@@ -17,7 +17,9 @@ export function unconfirmedGrants(
   incarnation: number,
 ): UnconfirmedGrant[] {
   const records = [...state.registry.records()];
-  const grants = records.flatMap(({ id, name, access = [] }) => access.map((grant) => ({ id, name, grant })));
+  const grants = records.flatMap(({ id, name, trashed, access = [] }) =>
+    access.map((grant) => ({ id, name: trashed?.name ?? name, grant })),
+  );
   if (grants.length === 0) return [];
   const newer = newerStates(state, parts, incarnation);
   const isConfirmed = ({ id, grant }: (typeof grants)[number]) =>
