@@ -74,6 +74,11 @@ requireTools(['nbdsh', 'nbdcopy', 'nbdinfo', 'qemu-img', 'qemu-io', 'openssl'])(
     await nbdsh(atOwner, 'h.trim(4096, 13 << 20); h.cache(32 << 20, 0)');
     const changedBytes = 4 * MIB + 2 * 65_536;
     for (const uri of [atOwner, forwarded]) expect(await update('disk@1', 'disk', uri)).toBe(changedBytes);
+    // QEMU shows dirty ranges as those without data.
+    const options = { ...JSON.parse(attachText('qemu', forwarded, 0)), 'x-dirty-bitmap': 'qemu:dirty-bitmap:disk@1' };
+    const map = await run('qemu-img', ['map', '--output=json', `json:${JSON.stringify(options)}`]);
+    const dirty = (JSON.parse(map) as { start: number; data: boolean }[]).filter(({ data }) => !data);
+    expect(dirty.map(({ start }) => start / MIB)).toEqual([1, 8, 13]);
     await snapshot('disk@2');
     expect(await update('disk@1', 'disk@2', cluster().uri('disk@2', 'n2'))).toBe(changedBytes);
 

@@ -35,6 +35,7 @@ it('generates valid, distinct QEMU node names', () => {
 });
 
 it('uses the host and port of a TCP URI', () => {
+  expect(attachText('libvirt', 'nbds://10.0.0.5/v', 7)).toContain("<source protocol='nbd' name='v' tls='yes'>");
   expect(JSON.parse(attachText('qemu', 'nbd://10.0.0.5:10809/v', 7))).toMatchObject({
     server: { type: 'inet', host: '10.0.0.5', port: '10809' },
     export: 'v',

@@ -277,6 +277,20 @@ describe('an attached client', () => {
     expect(received.subarray((LENGTHS.length + 1) * nbd.SIMPLE_REPLY_BYTES).equals(DATA)).toBe(true);
   });
 
+  it.each(['end', 'resetAndDestroy', 'write'] as const)(
+    'frees its place after a call of %s on its TCP socket',
+    async (method) => {
+      const { greeted, server } = await setUp({ maxConnections: 2 });
+      for (let count = 0; count < 3; count++) {
+        const plain = await greeted();
+        await (await startTls(plain)).ask(nbd.OPT_GO, infoRequest('v'));
+        if (method === 'write') plain.send(noise(100, 1));
+        else plain.socket[method]();
+        await until(() => server.buffersInUse === 0);
+      }
+    },
+  );
+
   it('is not passed to the next process, but gets the replies in flight', async () => {
     const { attached, greeted, server, volume } = await setUp();
     const [client, pending, next] = [await attached(), await greeted(), vi.fn()];

@@ -486,6 +486,29 @@ describe('the new node', () => {
   });
 });
 
+it.each([
+  ['is missing', false, []],
+  ['is of an unfinished recovery', true, ['kept']],
+])('only confirmed NBD grants survive if the backup in the store %s', async (_, hasBackup, kept: string[]) => {
+  await lost.apply({ type: 'raiseLevel', level: 4 });
+  const { id } = await lost.addVolume('granted', MIB);
+  const grant = (client: string, readOnly = false) =>
+    lost.apply({ type: 'grantAccess', id, grant: { client, readOnly, snapshots: false } });
+  const clients = ['kept', 'leaked', 'reduced'];
+  for (const client of clients) await grant(client);
+  const file = await lost.backUp();
+  await lost.apply({ type: 'revokeAccess', id, client: 'leaked' });
+  await grant('reduced', true);
+  if (hasBackup) {
+    await lost.apply({ type: 'recover', incarnation: 1 });
+    await store.beginIncarnation(1);
+    await lost.copyToStore({ incarnation: 1 });
+  }
+  const revoked = clients.filter((client) => !kept.includes(client));
+  expect((await run(file)).revokedGrants).toEqual(revoked.map((client) => ({ volume: 'granted', client })));
+  expect((await restored()).byId(id)!.access?.map(({ client }) => client) ?? []).toEqual(kept);
+});
+
 describe('admin API tokens', () => {
   /** Returns a backup file from before the revocation of `leaked`. */
   async function backUpThenRevoke(): Promise<string> {

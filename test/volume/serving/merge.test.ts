@@ -144,6 +144,17 @@ class Clone {
   }
 }
 
+test('a change stays dirty against the base during a merge, which then widens it to its block', async () => {
+  const clone = await Clone.make();
+  const base = await clone.cut(4);
+  await clone.write(BLOCK + SUB, 512, 2);
+  const lengths = async () => (await clone.served.extents(0, 3 * BLOCK, 9, base)).map(({ lengthBytes }) => lengthBytes);
+  await clone.turns(5);
+  expect(await lengths()).toEqual([BLOCK + SUB, SUB, 2 * BLOCK - 2 * SUB]);
+  await clone.turns(100);
+  expect(await lengths()).toEqual([BLOCK, BLOCK, BLOCK]);
+});
+
 test('a block is merged once it is idle, not while it gains sub-blocks', async () => {
   const clone = await Clone.make();
   await clone.write(BLOCK, 512, 2);
