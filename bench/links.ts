@@ -10,6 +10,7 @@ import { retryUntil } from '../src/base/index.ts';
 import { DEFAULT_TIMING } from '../src/net/index.ts';
 import { systemClock } from '../src/node/clock.ts';
 import type { BenchResult } from './main.ts';
+import { interruptible } from './support/interruptible.ts';
 import { BenchCluster, run as execute, inDirectory, sleep } from './support/processes.ts';
 
 const VOTERS = 7;
@@ -24,7 +25,7 @@ async function countTraffic(pids: readonly number[]): Promise<{ connections: num
 
 async function grow(cluster: BenchCluster, size: number): Promise<void> {
   for (let count = cluster.nodes.length; count < size; count++) {
-    const { token } = (await cluster.cli(0, 'cluster', 'invite')) as { token: string };
+    const { token } = (await cluster.admin(0).call('POST', '/v1/invitations', {})) as { token: string };
     await cluster.join(token, `n${count + 1}`);
   }
   await cluster.up(null);
@@ -43,20 +44,28 @@ async function measure(cluster: BenchCluster, seconds: number): Promise<{ connec
   const before = await countTraffic(processes);
   await sleep(seconds * 1000);
   const after = await countTraffic(processes);
-  return { connections: after.connections, packets: (after.packets - before.packets) / seconds };
+  const { connections } = after;
+  // The counters of a connection end with it.
+  if (connections !== before.connections) throw new Error('the links have changed: repeat this on an idle machine');
+  const packets = (after.packets - before.packets) / seconds;
+  process.stdout.write(`${cluster.nodes.length} daemons: ${connections} connections, ${packets} packets/s\n`);
+  return { connections, packets };
 }
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const options = { seconds: { type: 'string', default: '10' }, nodes: { type: 'string', default: '16' } } as const;
   const { values } = parseArgs({ args: [...args], options });
-  return inDirectory(async (directory) => {
+  const compare = async (directory: string, signal: AbortSignal) => {
     const cluster = new BenchCluster(join(directory, 'data'));
     await cluster.up(VOTERS);
     try {
-      await grow(cluster, VOTERS + 1);
-      const small = await measure(cluster, Number(values.seconds));
-      await grow(cluster, Number(values.nodes));
-      const large = await measure(cluster, Number(values.seconds));
+      const measureWith = async (size: number) => {
+        signal.throwIfAborted();
+        await grow(cluster, size);
+        return measure(cluster, Number(values.seconds));
+      };
+      const small = await measureWith(VOTERS + 1);
+      const large = await measureWith(Number(values.nodes));
       return (['connections', 'packets'] as const).map((figure) => ({
         case: `${figure} of an idle learner`,
         ours: large[figure],
@@ -65,7 +74,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
         unit: figure === 'packets' ? 'packets/s' : 'connections',
       }));
     } finally {
-      await cluster.down();
+      await cluster.kill();
     }
-  });
+  };
+  return interruptible(({ signal }) => inDirectory((directory) => compare(directory, signal)));
 }
