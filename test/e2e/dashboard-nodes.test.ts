@@ -43,6 +43,7 @@ requireTools(['chromium'])('the Nodes page', () => {
     const expectFirst = (name: string) =>
       members.locator('tbody tr').first().getByText(name, { exact: true }).waitFor();
     await expectFirst('host201');
+    await rowOf(page, 'Performance', 'host1').waitFor();
     await expectAccessible(page);
     await members.getByRole('button', { name: 'Next' }).click();
     await expectFirst('host221');

@@ -102,11 +102,13 @@ export function Performance({ view, rows }: TableProps) {
     figureColumn('Round trip', times, ({ roundTripMs }) => roundTripMs || null, formatLatency),
     figureColumn('Log sync', times, medianSyncMs, formatLatency),
   ];
+  // Failed nodes have no figures, and must not fill the first pages.
+  const ordered = rows.length > PAGE_NODES ? rows.toSorted((a, b) => Number(b.up) - Number(a.up)) : rows;
   // The responding node comes first.
   const origin = measured[0]?.name ?? 'the node that serves this page';
   const missing = load.value?.missing ?? [];
   return html`<${Card} title="Performance" description="The I/O of the clients that are attached to each node." flush>
-    <${Table} label="Performance" stacked columns=${columns} rows=${rows} rowKey=${nameOf} pageRows=${PAGE_NODES} />
+    <${Table} label="Performance" stacked columns=${columns} rows=${ordered} rowKey=${nameOf} pageRows=${PAGE_NODES} />
     <p class="card-footer">
       ${missing.length > 0 && `No load report from ${formatList(missing)}. `}
       Round trips are measured from ${origin}. Log sync is the median of the latest syncs of the Raft log.
