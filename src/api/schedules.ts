@@ -3,7 +3,7 @@ import { backupTarget } from './backups.ts';
 import { errorBody, labelMap, labelValue, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
-const MAX_KEEP = 1000;
+export const MAX_KEEP = 1000;
 const MAX_LABELS = 8;
 const olderNodeHint = 'update the node';
 

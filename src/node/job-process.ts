@@ -2,7 +2,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { flushCompileCache, getCompileCacheDir } from 'node:module';
 import { systemClock } from './clock.ts';
-import { lowerCpuPriority } from './cpu-priority.ts';
 import { BYTES_ENVIRONMENT, DATA_NODE_FLAGS } from './runtime.ts';
 
 const NOTICE_MS = 250;
@@ -16,9 +15,8 @@ export function forkJobProcess(main: URL, defaults: Readonly<Record<string, stri
   });
 }
 
-/** Lowers the priority of this process, and makes it exit with its parent. */
+/** Prepares this process to be killed by its parent, or to exit with it. */
 export function becomeJobProcess(): void {
-  lowerCpuPriority();
   // Node would write the cache only at a normal exit.
   flushCompileCache();
   // I/O that does not complete would delay a normal exit.

@@ -1,6 +1,6 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ScheduleView } from '../../api/admin.ts';
+import { MAX_KEEP, type ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/location.ts';
 import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
@@ -116,8 +116,8 @@ function addLabel(text: string, labels: readonly [string, string][] = []): [stri
 }
 
 function parseCount(text: string): number {
-  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError('It must be a whole number.');
-  return Number(text);
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_KEEP) return Number(text);
+  throw new InvalidArgumentError(`It must be a whole number from 1 to ${MAX_KEEP}.`);
 }
 
 async function waitForRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {

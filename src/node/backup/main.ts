@@ -15,6 +15,7 @@ import { verifyBackups } from '../../backup/verify.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock as clock } from '../clock.ts';
+import { lowerCpuPriority } from '../cpu-priority.ts';
 import { becomeJobProcess, throttled } from '../job-process.ts';
 import { BACKUP_PARENT, type BackupParentMethods, type BackupProcessMethods, type TargetCall } from './methods.ts';
 import { checkTarget, explainFailure } from './target-checks.ts';
@@ -24,10 +25,10 @@ const controller = new AbortController();
 const handlers: Handlers<BackupProcessMethods> = {
   prepare: (call) => atTarget(call, prepare),
   list: (call) => atTarget(call, listBackups),
-  create: (call) => atTarget(call, (context) => createBackup(call, context)),
-  verify: (call) => atTarget(call, (context) => verifyBackups(call.ids, context)),
-  remove: (call) => atTarget(call, (context) => removeBackups(call.ids, context)),
-  restore: (call) => atTarget(call, (context) => restoreBackup(call, context)),
+  create: (call) => transfer(call, (context) => createBackup(call, context)),
+  verify: (call) => transfer(call, (context) => verifyBackups(call.ids, context)),
+  remove: (call) => transfer(call, (context) => removeBackups(call.ids, context)),
+  restore: (call) => transfer(call, (context) => restoreBackup(call, context)),
   abort: () => controller.abort(new ArchipelagoError('cancelled', 'the operation was stopped')),
 };
 const channel: Channel<BackupProcessMethods, BackupParentMethods> = new Channel(
@@ -38,6 +39,12 @@ const channel: Channel<BackupProcessMethods, BackupParentMethods> = new Channel(
 );
 
 becomeJobProcess();
+
+/** A query keeps its priority, because it has a short timeout. */
+const transfer: typeof atTarget = (call, work) => {
+  lowerCpuPriority();
+  return atTarget(call, work);
+};
 
 async function atTarget<Result>(call: TargetCall, work: (context: ClusterContext) => Promise<Result>): Promise<Result> {
   const { signal } = controller;

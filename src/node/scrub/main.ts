@@ -16,6 +16,7 @@ import {
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock as clock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
+import { lowerCpuPriority } from '../cpu-priority.ts';
 import { becomeJobProcess, throttled } from '../job-process.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { IndexClient } from '../objects/index-client.ts';
@@ -69,6 +70,7 @@ const handlers: Handlers<ScrubProcessMethods> = {
 };
 const channel: Channel<ScrubProcessMethods, ScrubParentMethods> = new Channel(process, handlers, SCRUB_PARENT, clock);
 
+lowerCpuPriority();
 becomeJobProcess();
 
 async function open(config: NodeConfig) {

@@ -89,10 +89,14 @@ export class Run {
     throw new ArchipelagoError('cancelled', 'the run has already ended');
   }
 
-  /** Repeats a step while a node or the target is unavailable. */
-  retry<Result>(step: () => Promise<Result>): Promise<Result> {
+  /** Repeats a step while a node or the target is unavailable. A backup may run for hours before that happens. */
+  async retry<Result>(step: () => Promise<Result>): Promise<Result> {
     const retryOn = (error: ArchipelagoError) => hadNoEffect(error) || error.code === 'timeout';
-    return retryUntil({ ...RETRY, clock: this.cluster.clock, retryOn, signal: this.signal }, step);
+    this.signal.throwIfAborted();
+    return step().catch((error: unknown) => {
+      if (!retryOn(ArchipelagoError.from(error, 'retry'))) throw error;
+      return retryUntil({ ...RETRY, clock: this.cluster.clock, retryOn, signal: this.signal }, step);
+    });
   }
 
   /** `volume` is null for an error of the whole run. */
