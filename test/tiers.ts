@@ -62,6 +62,7 @@ export const SYSTEM = [
     'gateway/admin/tls',
     'gateway/nbd/{clients,unresponsive-clients}',
     'node/local/{process-threads,up-as-root}',
+    'node/backup/target-checks',
     'node/front/units',
     'registry/released',
   ),
