@@ -61,7 +61,7 @@ export class Admission {
   submit(io: VolumeIo): void {
     io.sequence = 0;
     // A flush covers only acknowledged writes, so it need not wait behind throttled ones.
-    if (this.throttle === null || io.kind === IO_FLUSH) this.pass(io);
+    if (this.throttle === null || io.kind === IO_FLUSH || this.isRefused(io)) this.pass(io);
     else this.throttle.submit(io);
   }
 
@@ -69,23 +69,30 @@ export class Admission {
     return this.throttle !== null && !this.throttle.isEmpty;
   }
 
+  /** Must be called after each change of the volume's record. */
   setLimits(limits: IoLimits | undefined): void {
-    const { throttle, volume } = this;
-    if (limits === undefined) {
-      this.throttle = null;
-      throttle?.admitAll();
-    } else if (throttle !== null) throttle.limits = limits;
-    else
-      this.throttle = new Throttle(limits, {
-        clock: this.options.clock,
-        timeoutMs: this.options.ioTimeoutMs,
-        timeoutError: () => volume.whyNotServed,
-        requestTokens: (wanted) =>
-          this.target instanceof ServedVolume
-            ? volume.grantTokens(wanted)
-            : (this.target?.requestTokens(wanted) ?? null),
-        admit: (io) => this.passHeld(io),
-      });
+    const { throttle } = this;
+    if (limits === undefined) this.throttle = null;
+    else if (throttle === null) this.throttle = this.createThrottle(limits);
+    else throttle.limits = limits;
+    // A write whose node has lost write access must fail now, and not run after the node has regained it.
+    throttle?.release((io) => limits === undefined || this.isRefused(io));
+  }
+
+  private createThrottle(limits: IoLimits): Throttle {
+    const { volume, options } = this;
+    return new Throttle(limits, {
+      clock: options.clock,
+      timeoutMs: options.ioTimeoutMs,
+      timeoutError: () => volume.whyNotServed,
+      requestTokens: (wanted) =>
+        this.target instanceof ServedVolume ? volume.grantTokens(wanted) : (this.target?.requestTokens(wanted) ?? null),
+      admit: (io) => this.passHeld(io),
+    });
+  }
+
+  private isRefused(io: VolumeIo): boolean {
+    return this.volume.restricted && changes(io.kind) && this.volume.changeRefusal(this.node) !== null;
   }
 
   /** Routes a new I/O, or an earlier one that is still unacknowledged. */

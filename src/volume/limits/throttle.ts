@@ -56,9 +56,9 @@ export class Throttle {
     this.advance();
   }
 
-  /** Admits the waiting requests without tokens. */
-  admitAll(): void {
-    for (const io of this.takeAll()) this.options.admit(io);
+  /** Admits the matching requests without tokens. */
+  release(matches: (io: VolumeIo) => boolean): void {
+    for (const io of this.extract(matches)) this.options.admit(io);
   }
 
   private advance(): void {
@@ -130,15 +130,16 @@ export class Throttle {
   private failExpired(): void {
     const { clock, timeoutMs, timeoutError } = this.options;
     const hasTimedOut = clock.nowMs() - this.stalledSinceMs >= timeoutMs;
-    const expired: VolumeIo[] = [];
-    for (const io of this.takeAll()) (hasTimedOut || io.isAbandoned() ? expired : this.queue).push(io);
+    const expired = this.extract((io) => hasTimedOut || io.isAbandoned());
     for (const io of expired) io.done(hasTimedOut ? timeoutError() : abandonedError());
   }
 
-  private takeAll(): VolumeIo[] {
-    const ios: VolumeIo[] = [];
-    for (let io = this.queue.shift(); io !== null; io = this.queue.shift()) ios.push(io);
-    return ios;
+  private extract(matches: (io: VolumeIo) => boolean): VolumeIo[] {
+    const matching: VolumeIo[] = [];
+    const others: VolumeIo[] = [];
+    for (let io = this.queue.shift(); io !== null; io = this.queue.shift()) (matches(io) ? matching : others).push(io);
+    this.queue.unshiftAll(others);
+    return matching;
   }
 }
 

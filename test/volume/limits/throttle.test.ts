@@ -119,12 +119,12 @@ test('the backlog of a disconnected client is dropped', async () => {
   expect(await cluster.until(read(device, 0))).toBe(0);
 });
 
-test('a backlog is refused once another node has opened the volume exclusively', async () => {
+test('a backlog is refused if another node opens the volume exclusively, however briefly', async () => {
   const { outcomes } = await backlogAt('b');
   const { livenessEpoch } = cluster.node('a');
   cluster.apply({ type: 'open', id: volumeId(), node: 'a', livenessEpoch, shared: false });
-  limit({ iops: 1000 });
-  expect(await cluster.until(outcomes)).not.toContain('done');
+  cluster.apply({ type: 'close', id: volumeId(), node: 'a' });
+  expect(await cluster.until(outcomes, 100)).not.toContain('done');
 });
 
 test('a backlog fails after the I/O timeout if the owner is unreachable', async () => {

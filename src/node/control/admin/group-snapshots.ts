@@ -6,6 +6,9 @@ import { coordinateGroup } from '../../../volume/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { volumeView } from './volume-views.ts';
 
+/** Longer than for one volume, because each attempt opens and closes the volumes that have no owner. */
+const RETRY_MS = 250;
+
 /** A volume, and the name of its snapshot. */
 interface Source {
   readonly volume: VolumeRecord;
@@ -41,6 +44,7 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
           takeGroup(sources).catch(
             (error: unknown) => (query.ifMissing && existingGroup(registry, sources)) || Promise.reject(error),
           ),
+        { intervalMs: RETRY_MS },
       );
       return snapshots.map((snapshot) => volumeView(registry, snapshot));
     },
