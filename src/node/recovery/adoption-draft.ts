@@ -28,7 +28,7 @@ import { withoutTransientFields } from './registry-backup/update-known.ts';
 export interface Step {
   readonly command:
     | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' | 'removeToken' }>
-    | Extract<Command, { type: 'protect' | 'purgeTrash' | 'restoreFromTrash' | 'setTrashRetention' }>
+    | Extract<Command, { type: 'limit' | 'protect' | 'purgeTrash' | 'restoreFromTrash' | 'setTrashRetention' }>
     | UserChange;
   /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;

@@ -25,6 +25,7 @@ import type { MapReport } from '../data/log-inspection.ts';
 import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
 import { planAdoption } from './registry-backup/adoption-plan.ts';
+import { limitChanges } from './registry-backup/limit-changes.ts';
 import {
   labelChanges,
   newerS3Secret,
@@ -100,8 +101,8 @@ export class AdoptionPlanner {
 
   /** Applies the changes from a newer backup that was not available to the recovery. */
   private async planNewer(states: States): Promise<void> {
-    for (const command of labelChanges(states)) {
-      const record = await this.draft.change<'label'>(command);
+    for (const command of [...labelChanges(states), ...limitChanges(states)]) {
+      const record = await this.draft.change<'label' | 'limit'>(command);
       this.draft.reportChange(record.name, record);
     }
     const secret = newerSecret(states);

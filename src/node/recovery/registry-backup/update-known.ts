@@ -1,5 +1,12 @@
 /** Brings the volumes of a recovered registry up to date with a registry backup: names, larger sizes and reverts. */
-import { LINEAGE_LEVEL, LOG_END_LEVEL, logOf, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import {
+  IO_LIMITS_LEVEL,
+  LINEAGE_LEVEL,
+  LOG_END_LEVEL,
+  logOf,
+  type Registry,
+  type VolumeRecord,
+} from '../../../registry/index.ts';
 
 export interface Update {
   readonly before: VolumeRecord;
@@ -54,6 +61,7 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
     logEnd,
     image,
     ancestorIds,
+    limits,
     gcScope: _,
     access: _access,
     sealBelow: _seal,
@@ -64,6 +72,7 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
   return {
     ...record,
     ...unused,
+    ...(level >= IO_LIMITS_LEVEL && limits !== undefined && { limits }),
     ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }),
     ...(level >= LINEAGE_LEVEL && image !== undefined && { image }),
     ...(level >= LINEAGE_LEVEL && ancestorIds !== undefined && { ancestorIds }),
