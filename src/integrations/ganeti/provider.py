@@ -224,7 +224,7 @@ def create():
         set_limits(made["id"])
     except Failure:
         if text is None:
-            ask("DELETE", path + "?ifExists=true")
+            request_removal(path, permanent=True)
         raise
     if made["name"] != name:
         try:
