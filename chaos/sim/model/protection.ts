@@ -4,6 +4,7 @@
  */
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { DISASTERS } from './operations/disasters.ts';
+import { GROUP_BUGS, GROUP_OPERATIONS } from './operations/group-snapshots.ts';
 import { MAINTENANCE } from './operations/maintenance.ts';
 import { SCHEDULE_BUGS, SCHEDULE_OPERATIONS } from './operations/schedules.ts';
 import { STORE_FAULTS } from './operations/store-faults.ts';
@@ -20,6 +21,7 @@ const PRELUDE = ['move to trash', 'cluster backup', 'wait', 'trash restore', 'mo
 
 const OPERATIONS: readonly Operation[] = [
   ...VOLUME_OPERATIONS,
+  ...GROUP_OPERATIONS,
   ...MAINTENANCE,
   ...SCHEDULE_OPERATIONS,
   ...STORE_FAULTS,
@@ -27,7 +29,7 @@ const OPERATIONS: readonly Operation[] = [
   ...DISASTERS.map((disaster) => ({ ...disaster, prelude: PRELUDE })),
 ];
 
-const BUGS: readonly ModelBug[] = [...SCHEDULE_BUGS, ...TRASH_BUGS];
+const BUGS: readonly ModelBug[] = [...GROUP_BUGS, ...SCHEDULE_BUGS, ...TRASH_BUGS];
 
 export const MODEL_PROTECTION = modelScenario(
   'model-protection',

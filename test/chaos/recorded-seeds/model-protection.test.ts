@@ -5,6 +5,8 @@ import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.
 
 const EVENTS = [
   'gc run that deleted something',
+  'group snapshot',
+  'gc run before a group was published',
   'lost majority',
   'all nodes lost',
   'schedule replaced',
