@@ -36,7 +36,7 @@ const LONG_ONLY = [
     'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'e2e/{deduplication,image-clones,pithos-cluster,s3-sync,scrub-faults,upgraded-objects,versions-and-quotas}',
     'blocker/file-{read-helper,variants}',
-    'e2e/dashboard-{jobs,nodes,pages,space,volume-states}',
+    'e2e/dashboard-{groups-and-limits,jobs,nodes,pages,space,volume-states}',
     'e2e/{dashboard-backups,schedule-faults}',
     'e2e/learner-{links,requests}',
     'e2e/voters',

@@ -45,7 +45,7 @@ daemonTest('the largest group works with one remote owner', async () => {
   await refused(group('t', [...names, 'one-more']), 'invalid-argument');
 });
 
-daemonTest('limits are changed one by one, survive a revert, and are not inherited', async () => {
+daemonTest('limits are changed one by one, survive a revert and the trash, and are not inherited', async () => {
   const name = 'limited';
   await cluster().createVolume(name, '4M');
   const limit = async (body: object, target = name) =>
@@ -59,6 +59,10 @@ daemonTest('limits are changed one by one, survive a revert, and are not inherit
   const clone = await admin().request('cloneSnapshot', { name: 'limited@s', body: { name: 'clone' } });
   expect(clone).not.toHaveProperty('limits');
   await admin().request('revertVolume', { name, body: { snapshot: 'limited@s' } });
+  await cluster().json('trash', 'retention', '1h');
+  const { id } = (await admin().request('removeVolume', { name }))!;
+  await refused(group('t', [`id:${id}`]), 'not-found');
+  await admin().request('restoreFromTrash', { name });
   expect(await limit({ iops: 0 })).toEqual({ iops: 0, bandwidth: 20 << 20, burstSeconds: 60 });
   expect(await limit({ bandwidth: 0 })).toBeUndefined();
 });
