@@ -1,7 +1,7 @@
 /** A backup needs the very chunk that a removal frees, and either of them pauses or dies before any request. */
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
-import { listNames } from '../../src/backup/format.ts';
+import { describe, expect, it } from 'vitest';
+import { listNames, sha256 } from '../../src/backup/format.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { BackupWriter } from '../../src/backup/writer.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
@@ -19,36 +19,45 @@ function start(skewMs: number) {
   const source = sourceOf(IMAGE);
   const prune = (...ids: string[]) => new SteppedProcess(files, (at) => removeBackups(ids, contextOf(at, skewMs)));
   const backup = new SteppedProcess(files, (target) => new BackupWriter(source, contextOf(target)).run());
+  const plan = { unchanged: new Map([[0, sha256(IMAGE)]]), changed: [] };
+  const incremental = new SteppedProcess(files, (at) => new BackupWriter({ ...source, ...plan }, contextOf(at)).run());
   /** With a correct clock, a backup must be complete as soon as it is listed. */
   const isIntact = (state = files) => {
     const has = (prefix: string) => [...state.files.keys()].some((key) => key.startsWith(prefix));
-    if (backup.isDone) return has(`manifests/${source.header.id}`) && has('chunks/');
+    if (backup.isDone || incremental.isDone) return has(`manifests/${source.header.id}`) && has('chunks/');
     return has('chunks/') || !has(skewMs === 0 ? 'manifests/' : `manifests/${oldId}`);
   };
   const survives = () => isIntact() && ['chunks', 'manifests'].every((lost) => isIntact(files.afterPowerFailure(lost)));
-  return { files, id: source.header.id, backup, removal: prune(oldId), prune, survives };
+  return { files, id: source.header.id, backup, incremental, removal: prune(oldId), prune, survives };
 }
 
-it.each([
-  ['backup', 'removal', 0],
-  ['removal', 'backup', 0],
-  ['backup', 'removal', YEAR_MS],
-  ['removal', 'backup', YEAR_MS],
-] as const)('survives every pause of the %s and then of the %s, with a skew of %d ms', async (one, other, skewMs) => {
-  for (let first = 1, isFirstDone = false; !isFirstDone; first++) {
-    for (let second = 1, isSecondDone = false; !isSecondDone; second++) {
-      const run = start(skewMs);
-      const advance = async (process: SteppedProcess, requests?: number) => {
-        await process.advance(requests);
-        if (!run.survives()) expect.fail(`a chunk is lost with pauses after ${first} and ${second} requests`);
-        return process.isDone;
-      };
-      isFirstDone = await advance(run[one], first);
-      isSecondDone = await advance(run[other], second);
-      await advance(run[one]);
-      await advance(run[other]);
+type Run = ReturnType<typeof start>;
+
+/** Each returns two processes that pause, and optionally a third that runs while they do. */
+const SCENARIOS: Record<string, (run: Run) => Promise<SteppedProcess[]>> = {
+  'a backup and then of a removal': async ({ backup, removal }) => [backup, removal],
+  'a removal and then of a backup': async ({ backup, removal }) => [removal, backup],
+  'a first backup and then of a prune': ({ backup, removal, prune }) => removal.advance().then(() => [backup, prune()]),
+  'a removal and a backup that a prune overtakes': async (run) => [run.removal, run.incremental, run.prune()],
+};
+
+describe.each([0, YEAR_MS])('with a clock skew of %d ms', (skewMs) => {
+  it.each(Object.entries(SCENARIOS))('survives every pause of %s', async (_, scenario) => {
+    for (let first = 1, isFirstDone = false; !isFirstDone; first++) {
+      for (let second = 1, isSecondDone = false; !isSecondDone; second++) {
+        const run = start(skewMs);
+        const processes = await scenario(run);
+        const advance = async (process: SteppedProcess, requests?: number) => {
+          await process.advance(requests);
+          if (!run.survives()) expect.fail(`a chunk is lost with pauses after ${first} and ${second} requests`);
+          return process.isDone;
+        };
+        isFirstDone = await advance(processes[0]!, first);
+        isSecondDone = await advance(processes[1]!, second);
+        for (const process of processes.length === 2 ? processes : processes.reverse()) await advance(process);
+      }
     }
-  }
+  });
 });
 
 it('survives two prunes in any order, and leaks nothing when they die', async () => {
@@ -68,14 +77,4 @@ it('survives two prunes in any order, and leaks nothing when they die', async ()
     expect([...files.files.keys()]).toEqual(['archipelago-backups.json']);
   });
   await fc.assert(property, { numRuns: 200 });
-});
-
-it('survives a paused prune whose deletion list a second prune has removed', async () => {
-  for (let requests = 1, isDone = false; !isDone; requests++) {
-    const { backup, removal, prune, survives } = start(0);
-    await removal.advance(requests);
-    isDone = removal.isDone;
-    for (const process of [prune(), backup, removal]) await process.advance();
-    expect(survives()).toBe(true);
-  }
 });
