@@ -41,7 +41,7 @@ const LONG_ONLY = [
     'e2e/learner-{links,requests}',
     'e2e/voters',
     'e2e/{events-history,gc-resume,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
-    'e2e/backup-faults',
+    'e2e/backup-{faults,remote}',
     'e2e/hot-regions',
     'e2e/lost-quorum',
     'e2e/nbd-lifecycle',

@@ -11,7 +11,7 @@ import type { Target } from '../../src/backup/target.ts';
 import { type BackupSource, BackupWriter } from '../../src/backup/writer.ts';
 import { systemClock } from '../../src/node/clock.ts';
 
-export const CHUNK_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 const TIME = '2026-01-31T12:00:00.000Z';
 
 export function temporaryDirectory(): string {

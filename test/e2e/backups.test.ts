@@ -83,6 +83,7 @@ daemonTest('reads everything unless the base and its manifest exist and match', 
 
 daemonTest("keeps one base per target until the volume is removed, and never removes a user's snapshot", async () => {
   const { api, fill, write, roundTrip, snapshots } = start();
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
   await fill('c', { blockSize: MIB });
   for (const [name, readBytes] of [['c@1', 6 * MIB] as const, ['c@2', MIB] as const]) {
     await api('snapshotVolume', { name: 'c', body: { name } });
@@ -97,6 +98,7 @@ daemonTest("keeps one base per target until the volume is removed, and never rem
   await api('removeVolume', { name: 'c' });
   await waitFor(async () => expect(await snapshots('c')).toEqual([]));
   expect(await api('listVolumes', { query: { search: 'c@' } })).toHaveLength(2);
+  expect(await api('emptyTrash')).toEqual({ purged: 1 });
 });
 
 daemonTest('leaves no backup, snapshot or volume when a job is cancelled', async () => {

@@ -1,13 +1,17 @@
-/** Runs backup operations in this process, with the user's files and AWS settings. */
+/** Runs backup operations in this process, or with ARCHIPELAGO_URL on the node. */
+
 import type { VolumeView } from '../../api/admin.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
+import { currentContext, isRemote } from '../../api/locate.ts';
 import type { TargetContext } from '../../backup/context.ts';
 import { type BackupRequest, createBackup } from '../../backup/create.ts';
 import { listBackups } from '../../backup/list.ts';
+import { parseLocation } from '../../backup/location.ts';
 import { removeBackups } from '../../backup/remove.ts';
 import { type RestoreRequest, restoreBackup } from '../../backup/restore.ts';
 import { withTarget } from '../../backup/target.ts';
 import { verifyBackups } from '../../backup/verify.ts';
+import { withJobProgress } from './jobs.ts';
 import type { CommandContext } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 import { progressForm } from './transfer-commands.ts';
@@ -24,6 +28,25 @@ interface BackupRunner {
 
 /** `title` is that of the progress bar. */
 export function backupRunner(call: BackupCall, location: string, title: string): BackupRunner {
+  // A URL with credentials must not reach the node.
+  parseLocation(location);
+  return (isRemote(call.options, currentContext()) ? remoteRunner : localRunner)(call, location, title);
+}
+
+function remoteRunner(call: BackupCall, target: string, title: string): BackupRunner {
+  const { api } = call;
+  const follow = <Result>(action: string, subject: string, work: Promise<Result>) =>
+    withJobProgress(title, call, { kind: `backup-${action}`, target: subject || target }, work);
+  return {
+    create: (request) => follow('create', request.volume, api('createBackup', { body: { ...request, target } })),
+    list: () => api('listBackups', { query: { target } }),
+    verify: (ids) => follow('verify', ids.join(', '), api('verifyBackups', { body: { ids: [...ids], target } })),
+    remove: (ids) => follow('remove', ids.join(', '), api('removeBackups', { body: { ids: [...ids], target } })),
+    restore: (request) => follow('restore', request.name, api('restoreBackup', { body: { ...request, target } })),
+  };
+}
+
+function localRunner(call: BackupCall, location: string, title: string): BackupRunner {
   const { clock } = call;
   const run = <Result>(what: string, work: (context: TargetContext) => Promise<Result>) =>
     interruptible(what, (signal) =>
