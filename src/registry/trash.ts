@@ -12,6 +12,7 @@ import { refusal, removableVolume, storedVolumeOf, update, volumeOf } from './lo
 import { checkTime, isHidden, quote } from './names.ts';
 import { withoutOwner } from './ownerships.ts';
 import { counter, epoch, time, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
+import { withOwnersStopped } from './seal-requests.ts';
 import type { State } from './state.ts';
 import { nameInTrash, type TrashedRecord, trashRecord } from './trash-records.ts';
 import { checkNew } from './volumes.ts';
@@ -42,7 +43,10 @@ export const trashCommands = {
       refuseInternal(record);
       checkTime(removedAt);
       const trashed = { name: record.name, removedAt, retentionMs, dueMs: state.trash().clockMs + retentionMs, blocks };
-      const released = isDrained && record.owner !== null ? { ...record, clean: true, openGenerations: [] } : record;
+      const released =
+        isDrained && record.owner !== null
+          ? { ...withOwnersStopped(record), clean: true, openGenerations: [] }
+          : record;
       return state.putVolume(withoutOwner(intoTrash(released, trashed)));
     },
     TRASH_LEVEL,

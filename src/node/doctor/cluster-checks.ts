@@ -125,7 +125,7 @@ export function checkVersions(
   return findings;
 }
 
-export function checkSpace({ store }: ClusterView, remedies: Remedies): Finding[] {
+export function checkSpace({ store, trash }: ClusterView, remedies: Remedies): Finding[] {
   const { kind, location, silent: unresponsive, usedBytes, availableBytes } = store;
   if (unresponsive) {
     const remedy = kind === 'rados' ? 'Check Ceph with `ceph -s`.' : `Check the disk or the mount of ${location}.`;
@@ -144,7 +144,8 @@ export function checkSpace({ store }: ClusterView, remedies: Remedies): Finding[
     kind === 'rados'
       ? 'add OSDs or raise the quota of the pool'
       : `free or add space on the file system of ${location}`;
-  const remedy = `Remove volumes, snapshots or objects and run ${remedies.command('gc run')}, or ${grow}.`;
+  const empty = trash === undefined ? '' : `${remedies.command('trash empty')} and `;
+  const remedy = `Remove volumes, snapshots or objects and run ${empty}${remedies.command('gc run')}, or ${grow}.`;
   if (availableBytes === 0)
     return [error('space', 'The store is full.', 'Writes of new data, snapshots and uploads fail.', remedy)];
   const finding =
