@@ -45,6 +45,7 @@ const LONG_ONLY = [
     'e2e/hot-regions',
     'e2e/lost-quorum',
     'e2e/nbd-lifecycle',
+    'e2e/{dashboard-trash,trash-faults}',
     'e2e/{bad-start,ganeti,images-formats}',
     'raft/catch-up',
     'volume/random-operations',
