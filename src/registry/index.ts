@@ -15,6 +15,7 @@ export { gcSuspendedError } from './gc.ts';
 export { GC_SCOPE_LEVEL, scopeIdOf } from './gc-scopes.ts';
 export { logOf } from './generations.ts';
 export { GROUP_LABEL, GROUP_LEVEL, type GroupPoint } from './group-snapshots.ts';
+export { IdGroups } from './id-groups.ts';
 export { IO_LIMITS_LEVEL, type IoLimits } from './io-limits.ts';
 export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';

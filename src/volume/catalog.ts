@@ -1,7 +1,6 @@
 /** Indexed lookups in the records of this process: the snapshots of a volume, and what a TLS client may access. */
 import { type VolumeId, volumeIdIn } from '../base/index.ts';
-import { IdGroups } from '../registry/id-groups.ts';
-import { isHidden, refuseDoubtful, type VolumeRecord } from '../registry/index.ts';
+import { IdGroups, isHidden, refuseDoubtful, type VolumeRecord } from '../registry/index.ts';
 
 export type CatalogEntry = Pick<VolumeRecord, 'id' | 'name' | 'kind' | 'blockSizeBytes' | 'originId' | 'root'>;
 export type AccessMode = 'none' | 'read' | 'write';

@@ -1,4 +1,4 @@
-/** TLS clients and dirty bitmaps across restarts, faults, the trash and a rolling upgrade, and grants in the dashboard. */
+/** TLS clients and bitmaps across restarts, faults, the trash and a rolling upgrade, and grants in the dashboard. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';

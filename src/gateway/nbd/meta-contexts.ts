@@ -36,7 +36,7 @@ export async function listContexts(exports: ClientExports, { name, queries }: Co
   return [...allocation, ...bases.map((base) => nbd.DIRTY_BITMAP + base)].map((name) => ({ id: 0, name }));
 }
 
-/** Serves NBD_OPT_SET_META_CONTEXT. A missing snapshot fails the option, so that no client mistakes it for no change. */
+/** Serves NBD_OPT_SET_META_CONTEXT. A missing snapshot fails the option, so that it cannot pass for no change. */
 export async function selectContexts(
   exports: ClientExports,
   { name, queries }: ContextRequest,
