@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { withDevice } from '../../../chaos/sim/model/checks.ts';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
-import { restoreCluster } from '../../../chaos/sim/model/cluster/recovery.ts';
+import { recoverNode, restoreCluster } from '../../../chaos/sim/model/cluster/recovery.ts';
 import type { Disk } from '../../../chaos/sim/model/model.ts';
 import { backUp, collect, raiseLevel, wait } from '../../../chaos/sim/model/operations/maintenance.ts';
 import {
@@ -109,4 +109,22 @@ it('a cluster that was recovered below the level of the trash restores its entri
   await expect(adopt()).rejects.toThrow('cluster upgrade --finish');
   expect(await adopt(true)).toEqual({ live: ['1 removed', '2 protected'], trash: [] });
   expect(run.registry.byName('protected')).not.toHaveProperty('protected');
+});
+
+it('on a full store, a backup from before the last adoption does not undo a removal', async () => {
+  const { run, api, create, loseCluster, adopt } = await setUp();
+  const { cluster } = run;
+  await create('disk');
+  await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
+  await backUp(run);
+  await loseCluster();
+  cluster.faults.fullFor = 'everything';
+  await api('adopt', { body: {} });
+  await api('removeVolume', { name: 'monday' });
+  const [name] = cluster.names as [string];
+  cluster.kill(name);
+  await recoverNode(cluster, name, cluster.log.last);
+  cluster.faults.fullFor = null;
+  await run.succeed(cluster.start(name));
+  expect(await adopt(true)).toEqual({ live: ['1 disk'], trash: ['2 monday'] });
 });
