@@ -91,6 +91,25 @@ requireTools(['python3'])('the provider', () => {
     }
   });
 
+  it('removes a disk to the trash, and the snapshot of an export permanently', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      const directory = installProvider(home, socketPath);
+      await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
+      await admin.request('snapshotVolume', { name: 'd', body: { name: 'd.snap' } });
+      const removed = vi.spyOn(admin, 'removeVolume');
+      for (const name of ['d.snap', 'd']) {
+        const info = await admin.request('volumeInfo', { name });
+        // The in-memory admin service cannot find volumes by id.
+        vi.spyOn(admin, 'volumeInfo').mockResolvedValueOnce(info);
+        expect((await call(directory, 'remove', { VOL_NAME: name })).status).toBe(0);
+      }
+      expect(removed.mock.calls.map(([{ query }]) => query.permanent)).toEqual([true, false]);
+    } finally {
+      await stop();
+    }
+  });
+
   it('refuses an adopted or cloned disk that Ganeti would wipe', async () => {
     const directory = installProvider(home, join(home, 'no-node.sock'));
     const config = join(home, 'config.data');
