@@ -42,13 +42,16 @@ it('prunes a snapshot only if it has expired when the command is applied', () =>
   begin(runAt(13));
   const old = harness.do(snapshot(runAt(13), 'old'));
   finish(runAt(13));
-  const run = runAt(14);
+  begin(runAt(14));
+  harness.do(snapshot(runAt(14), 'newer'));
+  finish(runAt(14));
+  const run = runAt(15);
   const prune = (target: number) => harness.do({ type: 'pruneSnapshot', id: id(target), run })?.name ?? null;
   begin(run);
   expect(prune(old.id)).toBeNull();
   const fresh = harness.do(snapshot(run, 'fresh'));
   expect([1, 2, fresh.id, 99].map(prune)).toEqual([null, null, null, null]);
-  harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 2 });
+  harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 3 });
   expect(prune(old.id)).toBeNull();
   harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 1 });
   expect(prune(old.id)).toBe('old');

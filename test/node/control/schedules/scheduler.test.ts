@@ -1,5 +1,5 @@
 /** Snapshot schedules on simulated nodes, which run the production scheduler, handlers and volumes. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../../chaos/sim/turns.ts';
 import type { AdminRequest } from '../../../../src/api/client.ts';
@@ -17,7 +17,7 @@ async function setUp({ volumes = ['a'], keep = 2 } = {}) {
   });
   for (const name of ['n1', 'n2']) await time.until(cluster.start(name));
   const node = cluster.nodes.get('n2')!;
-  const api = ((id: never, input: never) => time.until(node.admin.request(id, input))) as AdminRequest;
+  const api = ((...call: unknown[]) => time.until(Reflect.apply(node.admin.request, null, call))) as AdminRequest;
   await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
   for (const name of volumes) await api('createVolume', { body: { name, size: 1 << 20, labels } });
   await api('createSchedule', { body: { ...SCHEDULE, keep } });
@@ -108,6 +108,15 @@ it('runs once while two nodes act as the leader', async () => {
   node.scheduler.leaderChanged(true);
   expect((await passTo(2)).lastRun).toMatchObject({ ok: true, succeeded: 1 });
   expect(snapshots()).toEqual([nameAt(1), nameAt(2)]);
+});
+
+it('succeeds if the request of a previous leader reaches the owner first', async () => {
+  const { cluster, passTo, snapshots } = await setUp();
+  const { volumes } = cluster.nodes.get('n1')!.data.services;
+  const take = volumes.snapshot.bind(volumes);
+  vi.spyOn(volumes, 'snapshot').mockImplementation((...request) => take(...request).then(() => take(...request)));
+  expect((await passTo(1)).lastRun).toMatchObject({ ok: true, succeeded: 1 });
+  expect(snapshots()).toEqual([nameAt(1)]);
 });
 
 it('finishes the run of a leader that has crashed', async () => {
