@@ -10,17 +10,20 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { ClusterView } from '../src/api/admin.ts';
+import { retryUntil } from '../src/base/index.ts';
+import { systemClock } from '../src/node/clock.ts';
 import { nodePaths } from '../src/node/local/layout.ts';
 import type { BenchResult } from './main.ts';
 import type { Order } from './members/process.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { interruptible } from './support/interruptible.ts';
-import { type BenchCluster, inDirectory, sleep, stopServer, withCluster } from './support/processes.ts';
+import { type BenchCluster, run as execute, inDirectory, sleep, stopServer, withCluster } from './support/processes.ts';
 
 const DAEMONS = 3;
 const PROCESSES = 2;
 const MAX_LEADER_CORES = 0.5;
 const SETTLE_MS = 3000;
+const RECOVERY_MS = 45_000;
 
 interface Plan {
   /** The numbers in the names of the light members. */
@@ -65,7 +68,31 @@ async function joinAndMeasure(cluster: BenchCluster, children: ChildProcess[], {
   const lapses = async () => (await orderAll(() => ({ type: 'lapses' }))).reduce((sum, count) => sum + count);
   const before = await lapses();
   const measured = await measure(cluster, seconds);
-  return [started, ...measured, result('leases that lapsed', (await lapses()) - before, null, 'leases')];
+  const lapsed = result('leases that lapsed', (await lapses()) - before, null, 'leases');
+  return [started, ...measured, lapsed, await restartLeader(cluster)];
+}
+
+/** Kills the leader and starts it again, so that all members change their leader and then dial one voter at once. */
+async function restartLeader(cluster: BenchCluster): Promise<BenchResult> {
+  const status = async (node: number) => (await cluster.admin(node).call('GET', '/v1/cluster')) as ClusterView;
+  const { leader, nodes } = await status(0);
+  const place = cluster.nodes.findIndex(({ name }) => name === leader);
+  cluster.signal(leader!, 'SIGKILL');
+  await sleep(SETTLE_MS);
+  const began = performance.now();
+  await cluster.up(null);
+  const hasRecovered = await retryUntil({ clock: systemClock, timeoutMs: RECOVERY_MS, intervalMs: 500 }, async () => {
+    const metrics = await execute('curl', [
+      '-s',
+      '--unix-socket',
+      cluster.nodes[place]!.adminSocket,
+      'localhost/metrics',
+    ]);
+    const links = metrics.match(/^archipelago_link_up.*"control".* 1$/gm)?.length;
+    return links === nodes.length - 1 && (await status(place)).nodes.every(({ lease }) => lease);
+  });
+  if (!hasRecovered) throw new Error(`the members have not reconnected to ${leader}`);
+  return result('a killed leader has all links again after', (performance.now() - began) / 1000, null, 's');
 }
 
 async function measure(cluster: BenchCluster, seconds: number): Promise<BenchResult[]> {
