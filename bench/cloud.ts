@@ -1,7 +1,7 @@
 /**
  * The leader's frames among 300 simulated nodes with 2,700 writers.
  *
- * All nodes start at once, a zone dies, and voters die one by one. The full size needs several GB of memory.
+ * All nodes start at once, a zone dies, and voters die one by one. The full size needs 5 GB and 15 CPU minutes.
  * Arguments: `[NODES [WRITERS [VOTER_DEATHS [SEED]]]]`.
  */
 import { MAX_FRAME_RATE } from '../chaos/sim/cloud/simulation.ts';

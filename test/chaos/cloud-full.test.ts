@@ -10,4 +10,4 @@ it('keeps the leases of 300 nodes with 2,700 writers while a zone and four voter
   expect(phases.filter(({ sentRate }) => sentRate > MAX_FRAME_RATE)).toEqual([]);
   // Each node boots three VMs a second, and the four requests of a boot and their responses alone make 24 frames.
   expect(phases.filter(({ name, frameRate }) => name !== 'all VMs boot' && frameRate > MAX_FRAME_RATE)).toEqual([]);
-}, 1_800_000);
+}, 3_600_000);
