@@ -168,7 +168,7 @@ function SelectionBar({ rows, selection }: { rows: readonly Row[]; selection: Se
   const selected = rows.filter(({ id }) => selection.value.has(id));
   const only = selected.length === 1 ? selected[0] : undefined;
   const hasVolume = selected.some(({ kind }) => kind === 'volume');
-  const button = (text: string, isEnabled: boolean, one: (row: Row) => unknown, all: (rows: Row[]) => void) =>
+  const button = (text: string, isEnabled: boolean, one: (row: Row) => unknown, all: (rows: Row[]) => unknown) =>
     html`<${Button} small kind=${text === 'Remove' ? 'danger' : undefined} disabled=${!isEnabled}
       onClick=${() => (only ? one(only) : all(selected))}>${text}<//>`;
   return html`<div class="toolbar selection-bar ${selected.length === 0 ? 'idle' : ''}" role="group"
