@@ -8,7 +8,7 @@ export const TRASH_BUGS: readonly ModelBug[] = [
   {
     name: 'scope-lacks-trash',
     mistake: 'a scoped cycle does not mark the records in the trash',
-    seed: 1,
+    seed: 5,
     caughtBy: 'scoped-deletions',
     plant: () =>
       replace(ScopeMembers.prototype, ScopeMembers.prototype.of, (original, removals) =>
@@ -18,7 +18,7 @@ export const TRASH_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-skips-trash',
     mistake: 'garbage collection does not read the logs of volumes in the trash',
-    seed: 1,
+    seed: 2,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(Marking.prototype, Marking.prototype['markVolumes'], (original, reached, volumes) =>
@@ -31,7 +31,7 @@ export const TRASH_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-restore',
     mistake: 'a volume that was restored and written after the last registry backup stays in the trash',
-    seed: 1,
+    seed: 20,
     caughtBy: 'nothing-removed',
     plant: () => replace(TrashAdoption.prototype, TrashAdoption.prototype['wasUsed'], async () => false),
   },
