@@ -7,7 +7,7 @@ import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts
 import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
-import { NOON } from '../../../registry/harness.ts';
+import { NOON, RegistryHarness } from '../../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const originAt = (place: string) => {
@@ -21,7 +21,7 @@ it.each([
   ['an older backup and one of a later incarnation', ['1/40', '2/45'], false, ['2/45', '1/50']],
   ['a newer backup', ['1/40', '1/60'], false, ['1/60']],
   ['no backup', [], false, ['1/50']],
-  ['older backups and no free space', ['0/9', '1/30', '1/40', '2/45'], true, ['2/45', '0/9']],
+  ['older backups and no free space', ['0/9', '1/30', '1/40', '2/45'], true, ['2/45']],
   ['that very backup and no free space', ['1/40', '1/50'], true, ['1/50']],
 ])('state 1/50 is recovered from a store with %s', async (_, before, isFull, after) => {
   const { backups: copies } = openMemoryStore();
@@ -32,4 +32,16 @@ it.each([
   expect(findBackups(await readCopies(copies), CLUSTER).backups.map(({ origin }) => origin)).toEqual(
     after.map(originAt),
   );
+});
+
+it('a state whose adoption has not ended keeps the backups of earlier incarnations in a full store', async () => {
+  const { backups: copies } = openMemoryStore();
+  await copies.writePart({ set: setOf(0, 'a'), part: 0 }, await packBackup(originAt('0/9'), []));
+  vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));
+  const harness = new RegistryHarness();
+  harness.startNode('a');
+  harness.do({ type: 'raiseLevel', level: 3 });
+  harness.do({ type: 'recover', incarnation: 1 });
+  await storeBase(copies, 2, { origin: originAt('1/50'), entries: [...harness.registry.entries()] });
+  expect(await readCopies(copies)).toHaveLength(1);
 });
