@@ -42,7 +42,7 @@ daemonTest('a removed volume is not served, and returns with its data until it e
   const { id } = await cluster.createVolume('disk', '16M');
   await write(cluster, 'disk', 0, data);
   await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
-  await cluster.json('volume', 'export', 'disk', `${cluster.home}/disk.raw`);
+  await cluster.json('volume', 'export', 'disk', `${cluster.directory}/disk.raw`);
   await cluster.json('volume', 'protect', 'disk');
   expect(await errorOf('volume', 'rm', 'disk', '--permanent')).toBe('conflict');
   await cluster.json('volume', 'unprotect', 'disk');
