@@ -1,6 +1,8 @@
 /** Reads the store's leader record, and on the leader keeps it current. */
-import type { Clock, Log } from '../../../base/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { ArchipelagoError, type Clock, type Log } from '../../../base/index.ts';
 import { PLACEMENT_LEVEL, type Registry } from '../../../registry/index.ts';
+import type { LeaderRecord } from '../../recovery/status-records/leader-record.ts';
 import type { Member } from '../cluster-links.ts';
 import type { DataChannel } from '../data-child.ts';
 
@@ -21,6 +23,7 @@ export class LeaderNotice {
   private readonly options: LeaderNoticeOptions;
   private nextCheckMs = Number.NEGATIVE_INFINITY;
   private isChecking = false;
+  private isFailing = false;
   private data: DataChannel | null = null;
 
   constructor(options: LeaderNoticeOptions) {
@@ -52,16 +55,23 @@ export class LeaderNotice {
     const node = registry.node(self);
     const { data } = this;
     if (node === null || data === null) return;
-    const own = { name: self, peerId: node.peerId, controlAddresses: node.controlAddresses };
+    const { incarnation } = registry;
+    const own: LeaderRecord = { incarnation, name: self, peerId: node.peerId, controlAddresses: node.controlAddresses };
     this.isChecking = true;
     this.nextCheckMs = clock.nowMs() + CHECK_INTERVAL_MS;
     try {
-      // A damaged record is overwritten.
-      const stored = await this.read().catch(() => null);
-      if (JSON.stringify(stored) !== JSON.stringify(own))
-        await data.request('writeLeader', { ...own, incarnation: registry.incarnation });
+      const stored = await data.request('readLeader', {}).catch((error: unknown) => {
+        // A damaged record is overwritten. One that is unreadable, or has a newer format, may be valid.
+        if (error instanceof ArchipelagoError && error.code === 'corrupt') return null;
+        throw error;
+      });
+      // A later incarnation means that a recovery has excluded this node.
+      if (stored === null || (stored.incarnation <= incarnation && !isDeepStrictEqual(stored, own)))
+        await data.request('writeLeader', own);
+      this.isFailing = false;
     } catch (error) {
-      log.debug({ error: String(error) }, 'cannot write the leader record yet');
+      if (!this.isFailing) log.warn({ error: String(error) }, 'cannot update the leader record in the store; retrying');
+      this.isFailing = true;
       this.nextCheckMs = clock.nowMs() + RETRY_MS;
     } finally {
       this.isChecking = false;
