@@ -74,7 +74,8 @@ export class RemovalSchedule {
     const { node, propose, livenessEpoch } = this.options;
     if (livenessEpoch() === null) throw new ArchipelagoError('unavailable', 'the data process is starting');
     const startedAt = this.now();
-    const { freedObjects, freedBytes, seen, isComplete, error } = await this.collect(removals, job);
+    // A cycle that ends its process counts as an attempt too, or it would be repeated forever.
+    const { freedObjects, freedBytes, seen, isComplete, error } = await this.collect(removals, job).catch(failedResult);
     this.seen += seen;
     job.progress = { done: seen, total: null, unit: 'objects' };
     const failure = error === null ? null : (job.signal.reason ?? ArchipelagoError.fromBody(error));
@@ -103,8 +104,7 @@ export class RemovalSchedule {
     await Promise.allSettled(
       owners.map(({ node, ids }) => links().call(node, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS, ids })),
     );
-    if (signal.aborted)
-      return { freedObjects: 0, freedBytes: 0, seen: 0, isComplete: false, error: signal.reason.toBody() };
+    signal.throwIfAborted();
     // If the call fails, the data process has exited, and its cycle has ended with it.
     const stop = () => void request('stopRemovals', {}).catch(() => undefined);
     onAbort(signal, stop);
@@ -120,4 +120,9 @@ export class RemovalSchedule {
   private now(): string {
     return new Date(this.options.clock.wallMs()).toISOString();
   }
+}
+
+function failedResult(cause: unknown): RemovalsResult {
+  const error = ArchipelagoError.from(cause, 'a GC cycle').toBody();
+  return { freedObjects: 0, freedBytes: 0, seen: 0, isComplete: false, error };
 }

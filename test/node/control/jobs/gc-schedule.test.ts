@@ -219,6 +219,18 @@ it('at level 4 a removal starts a scoped cycle, which neither delays a full scan
   expect(node.record).toMatchObject({ running: { cycle: 2 }, last: { cycle: 1 }, totals: { freedObjects: 5 } });
 });
 
+it('a removal passes to a full scan if its scoped cycle keeps ending the process', async () => {
+  const node = leaderAtLevel4();
+  node.remove();
+  for (const _ of [1, 2, 3]) {
+    await node.pass(4000);
+    node.cycles.at(-1)?.reject(new ArchipelagoError('unavailable', 'the index process has exited'));
+    await node.pass(0);
+  }
+  await node.pass(4000);
+  expect(node.methods).toEqual(['collectRemovals', 'collectRemovals', 'collectRemovals', 'collect']);
+});
+
 it('a removal outlives a leader, and passes to a full scan if its scoped cycle fails', async () => {
   const node = leaderAtLevel4();
   node.remove();
