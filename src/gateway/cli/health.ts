@@ -7,6 +7,8 @@ import { formatSize } from '../../terminal/sizes.ts';
 
 /** Fraction of free space below which the store counts as nearly full. */
 const LOW_SPACE_FRACTION = 0.15;
+/** Below this feature level, an owner stops serving when its lease expires. */
+const SEAL_LEVEL = 4;
 /** More nodes with the same problem are only counted. */
 const MAX_NAMED_NODES = 5;
 
@@ -44,20 +46,25 @@ export function votersOf({ nodes }: ClusterView) {
   return { all: voters.length, up, needed, spare: up - needed };
 }
 
+export function describeLostQuorum({ level }: ClusterView): string {
+  return level < SEAL_LEVEL
+    ? 'Client I/O is blocked, and no volume can be created, changed or moved.'
+    : 'No volume can be created, changed or moved, and none can fail over.';
+}
+
 function quorumLines(view: ClusterView, isService: boolean): string[] {
   if (view.quorum) return [];
   const { all, up, needed } = votersOf(view);
   if (up >= needed)
     return [
-      'NO LEADER: failovers and all changes are blocked. An election normally takes seconds; ' +
-        'if it takes longer, check the network between the nodes.',
+      `NO LEADER: ${view.level < SEAL_LEVEL ? 'client I/O' : 'failovers'} and all changes are blocked. ` +
+        'An election normally takes seconds; if it takes longer, check the network between the nodes.',
     ];
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);
   const unit = unitOf(down.length === 1 ? down[0]! : 'NODE');
   const command = isService ? `systemctl start ${unit}, on its host` : 'archipelago node start --config FILE';
   return [
-    `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. ` +
-      'No volume can be created, changed or moved, and none can fail over.',
+    `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. ${describeLostQuorum(view)}`,
     `  Start ${down.join(' or ')}: ${command}`,
     '  Only if they are permanently lost: archipelago node recover --help',
   ];

@@ -2,7 +2,7 @@
 import type { ClusterView } from '../../api/admin.ts';
 import { majorityZone } from '../../api/zones.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
+import { describeLostQuorum, isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { error, record, unchecked, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
@@ -10,7 +10,7 @@ import type { Remedies } from './remedies.ts';
 export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
   if (view.quorum) return [];
   const { all, up, needed } = votersOf(view);
-  const reason = 'No volume can be created, changed or moved, and none can fail over.';
+  const reason = describeLostQuorum(view);
   if (all === 0)
     return [
       error(

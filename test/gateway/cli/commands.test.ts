@@ -290,7 +290,7 @@ describe('a command', () => {
   });
 
   it('reports a lost quorum and still prints the status', async () => {
-    node.admin.cluster = { ...node.admin.cluster, quorum: false, leader: null };
+    node.admin.cluster = { ...node.admin.cluster, quorum: false, leader: null, level: 4 };
     const { status, stdout } = await run('cluster status');
     expect(status).toBe(0);
     expect(stdout).toMatch(/^NO LEADER: failovers and all changes are blocked/);

@@ -47,7 +47,7 @@ it.each<[string, Partial<ClusterView>, string]>([
     { quorum: false, leader: null, nodes: [node('n1'), node('n2', down), node('n3', down)] },
     'NO QUORUM: 1 of 3 voters are up, and 2 are needed.',
   ],
-  ['the leader', { quorum: false, leader: null }, 'NO LEADER: failovers and all changes are blocked'],
+  ['the leader', { quorum: false, leader: null }, 'NO LEADER: client I/O and all changes are blocked'],
   ['a lease', { nodes: [node('n1'), node('n2', { lease: false })] }, 'n2 HAS NO LEASE'],
   [
     'free client slots',

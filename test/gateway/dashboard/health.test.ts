@@ -83,7 +83,7 @@ describe('the health sentence', () => {
   it('tells a lost quorum from an election, and offers no remedy that needs a quorum', () => {
     const lost = { quorum: false, leader: null, level: 3 };
     expect(lines('VvvL', lost)).toEqual([
-      'danger No quorum: 1 of 3 voters is up and 2 are needed, so failovers and all changes are blocked.',
+      'danger No quorum: 1 of 3 voters is up and 2 are needed, so client I/O and all changes are blocked.',
     ]);
     expect(assess('VvvL', lost)[0].step).toMatch(/^Start n2 and n3/);
     expect(titles('VvV', lost)).toEqual(['No leader']);

@@ -5,6 +5,8 @@ import { formatBytes, formatList, plural } from './format.ts';
 
 /** The fraction of free space below which the store is nearly full, as in `cluster status`. */
 const LOW_SPACE_FRACTION = 0.15;
+/** Below this feature level, an owner stops serving when its lease expires. */
+const SEAL_LEVEL = 4;
 /** The registry never forgets lost writes, so they count as a problem for a limited time. */
 const LOST_WRITES_MS = 24 * 3_600_000;
 
@@ -99,11 +101,12 @@ const names = (nodes: readonly NodeView[]) => formatList(nodes.map(({ name }) =>
 function quorumFinding(cluster: ClusterView, isLagging: boolean): Finding | null {
   if (cluster.quorum && !isLagging) return null;
   const { all, down, needed, spare } = votersOf(cluster);
+  const blocked = `${cluster.level < SEAL_LEVEL ? 'client I/O' : 'failovers'} and all changes`;
   if (spare >= 0) {
     return {
       tone: 'danger',
       title: cluster.quorum ? 'The leader does not respond' : 'No leader',
-      detail: 'failovers and all changes wait for an election.',
+      detail: `${blocked} wait for an election.`,
       step: 'An election normally takes seconds. If it takes longer, check the network between the nodes.',
       command: 'archipelago doctor',
     };
@@ -112,7 +115,7 @@ function quorumFinding(cluster: ClusterView, isLagging: boolean): Finding | null
   return {
     tone: 'danger',
     title: 'No quorum',
-    detail: `${up} up and ${needed} are needed, so failovers and all changes are blocked.`,
+    detail: `${up} up and ${needed} are needed, so ${blocked} are blocked.`,
     step: `Start ${names(down)}, or repair the network. Only if they are permanently lost, read:`,
     command: 'archipelago node recover --help',
   };
