@@ -3,13 +3,13 @@
  * earlier.
  */
 import { execFileSync } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
+import { open, readFile, rm, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { hex16, Turns } from '../../src/base/index.ts';
-import { volumePath } from '../../src/blocker/file/layout.ts';
+import { segmentName, volumePath } from '../../src/blocker/file/layout.ts';
 import { encodeLostWrites, LOST } from '../../src/blocker/file/lost-writes.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
-import { epochOf, owner, volumeId } from '../contract/store-support.ts';
+import { done, epochOf, owner, pattern, volumeId } from '../contract/store-support.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 
 const ID = volumeId(1);
@@ -52,6 +52,24 @@ it('keeps running while a log is read, and does not report an owner that closed 
   await first.close();
   await unblock();
   expect(await second).toMatchObject({ from: 1, quiet: false });
+});
+
+it('seals a log before it reads its journal', async () => {
+  const first = await owner(store);
+  await done((waiter) => first.appendJournal(0, 0, pattern(1, 16), waiter));
+  await first.sync();
+  const path = `${volumePath(directory, ID)}/${hex16(1)}/${segmentName(0)}`;
+  const journal = await readFile(path);
+  await rm(path);
+  execFileSync('mkfifo', [path]);
+  expect(await first.isUnsealed()).toBe(true);
+  const second = store.takeOver(ID, epochOf(2), false);
+  // This returns once the takeover has opened the journal.
+  const pipe = await open(path, 'w');
+  const wasUnsealed = await first.isUnsealed();
+  await pipe.writeFile(journal).finally(() => pipe.close());
+  await second;
+  expect(wasUnsealed).toBe(false);
 });
 
 it('closes a volume that was being taken over when the store was closed', async () => {

@@ -38,7 +38,8 @@ export class RegisteredClients implements DeviceDirectory {
   async attach(name: string, opening: number | null = null, isHostDevice = false): Promise<Device> {
     const { directory, clock } = this.options;
     const device = await directory.attach(name, opening, isHostDevice);
-    // A client must be served without a leader too. The leader discards the report of a node that cannot reach it.
+    // A client must be served without a leader too. Within a few heartbeats, the leader receives a new report or
+    // discards the old one. No write depends on that, because the owner of a volume counts its clients itself.
     await withTimeout(this.registrations.run(), REGISTER_TIMEOUT_MS, clock).catch(() => undefined);
     return device;
   }
