@@ -5,6 +5,7 @@ import { FLEET } from './fleet/scenario.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MULTIPART } from './multipart/scenario.ts';
+import { LOST_MAJORITY } from './ownership/lost-majority.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
 import { PIECES } from './pieces/scenario.ts';
 import { RAFT } from './raft/scenario.ts';
@@ -22,6 +23,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MULTIPART,
   MODEL,
   MODEL_PROTECTION,
+  LOST_MAJORITY,
   FLEET,
 ];
 

@@ -15,7 +15,9 @@ export const OWNERSHIP: Scenario = {
 
   /** Even seeds cycle through the scripted histories. Odd seeds are randomized runs. */
   run(seed, bug) {
-    return isScripted(seed) ? history(seed / 2, scriptedBug(bug)) : runRandomized(seed, randomizedBug(bug));
+    return isScripted(seed)
+      ? history(seed / 2, scriptedBug(bug))
+      : runRandomized(new OwnershipSimulation(seed, randomizedBug(bug)));
   },
 
   canHave: (seed, bug) => (isScripted(seed) ? scriptedBug(bug) : randomizedBug(bug)) !== null,
@@ -43,9 +45,9 @@ async function history(number: number, bug: HistoryBug | null): Promise<Report> 
   };
 }
 
-async function runRandomized(seed: number, bug: BugHooks | null): Promise<Report> {
+export async function runRandomized(simulation: OwnershipSimulation): Promise<Report> {
   const { events, faults, disk, network, elections, acknowledgedWrites, handovers, expirations, ...counts } =
-    await new OwnershipSimulation(seed, bug).run();
+    await simulation.run();
   const partitions = faults.partitions + faults.oneWayPartitions + faults.bridgePartitions;
   const crashes = faults.crashes + faults.dataDeaths + faults.powerFailures;
   const pauses = faults.pauses + faults.dataPauses + faults.controlPauses;

@@ -3,13 +3,13 @@ import type { VolumeIo } from '../../../../src/volume/device.ts';
 import type { SealCheck } from '../../../../src/volume/lease.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
 import type { SimLog } from '../../volume/disk.ts';
-import { type HistoryBug, watchServed, watchVolumes, wrap } from './bug.ts';
+import { type Bug, type HistoryBug, watchServed, watchVolumes, wrap } from './bug.ts';
 
 interface ServedInside {
   readonly responses: { readonly held: { readonly held: { io: VolumeIo }[]; end(io: VolumeIo, error: null): void } };
 }
 
-function changeCheck(change: (seal: SealCheck, served: ServedVolume) => void): HistoryBug['plant'] {
+function changeCheck(change: (seal: SealCheck, served: ServedVolume) => void): Bug['plant'] {
   return (node) => watchServed(node, (served) => change(served.owned?.lease.seal as SealCheck, served));
 }
 

@@ -5,6 +5,7 @@ import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { type DrainResult, drain } from '../../../../src/node/control/jobs/drain.ts';
+import { SealSchedule } from '../../../../src/node/control/jobs/seal-schedule.ts';
 import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
 import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
 import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
@@ -116,6 +117,13 @@ export class ControlProcess implements ControlBugTarget {
 
   async start(): Promise<void> {
     const { name, host, setting, random, openStorage } = this.options;
+    const seals = new SealSchedule({
+      registry: this.registry,
+      clock: host.clock,
+      log: silentLog,
+      sealLogs: (seals) => this.toData('sealLogs', { seals }),
+    });
+    this.registry.onChange((change) => seals.registryChanged(change));
     this.raft = await RaftNode.open({
       id: name,
       directory: '',
@@ -131,7 +139,10 @@ export class ControlProcess implements ControlBugTarget {
       keepEntries: setting.keepEntries,
       snapshotChunkBytes: 2_000,
       openStorage,
-      onLeaderChange: () => this.leases?.leaderChanged(),
+      onLeaderChange: (leader) => {
+        this.leases?.leaderChanged();
+        seals.leaderChanged(leader === name);
+      },
       onApplied: (index) => {
         this.leases?.applied(index);
         this.options.applied(this);

@@ -1,5 +1,6 @@
 /** One randomized run of the ownership scenario: nodes, guests that share a volume, and all checkers. */
 import { type ArchipelagoError, Prng } from '../../../../src/base/index.ts';
+import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../../checkers/leases-end-first.ts';
@@ -63,14 +64,17 @@ export class OwnershipSimulation extends SimCluster {
   readonly guests: readonly Guest[];
   private readonly bug: BugHooks | null;
   private readonly leases = new LeasesEndFirst();
+  /** Otherwise only a revert raises the feature level. */
+  private readonly isAtLatestLevel: boolean;
   private terms = 0;
 
-  constructor(seed: number, bug: BugHooks | null) {
+  constructor(seed: number, bug: BugHooks | null, { patterns = FAULT_PATTERNS, isAtLatestLevel = false } = {}) {
     const random = new Prng(seed);
-    const pattern = FAULT_PATTERNS[seed % FAULT_PATTERNS.length] ?? null;
+    const pattern = patterns[seed % patterns.length] ?? null;
     const setting = drawSetting(random.fork());
     super(pattern === null ? setting : forPattern(setting, pattern.guests), random);
     this.bug = bug;
+    this.isAtLatestLevel = isAtLatestLevel;
     this.pattern = pattern;
     this.account = new Account(VOLUME_ID);
     const { guests } = this.setting;
@@ -198,6 +202,10 @@ export class OwnershipSimulation extends SimCluster {
       const control = this.leader?.control;
       if (asked || control == null) continue;
       asked = true;
+      if (this.isAtLatestLevel)
+        control
+          .propose<'raiseLevel'>({ type: 'raiseLevel', level: LATEST_LEVEL })
+          .catch((error: unknown) => this.fail(error));
       const sizeBytes = VOLUME_BLOCKS * BLOCK_BYTES;
       const createdAt = new Date(0).toISOString();
       void control

@@ -1,0 +1,6 @@
+/** The lost-majority scenario from a random base seed, and a search for each of its planted bugs. */
+import { LOST_MAJORITY } from '../../../chaos/sim/ownership/lost-majority.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(LOST_MAJORITY, 52);
+itFindsBugsBySearch(LOST_MAJORITY, 52);
