@@ -1,6 +1,6 @@
 /** Requests to the cluster. Each mutating request also updates the expected contents. */
 import { ArchipelagoError, crc32, SECTOR_BYTES } from '../../src/base/index.ts';
-import type { Device } from '../../src/volume/index.ts';
+import { type Device, sealOfAllOwners } from '../../src/volume/index.ts';
 import { ACCOUNT, type SwiftResponse } from '../sim/model/cluster/gateway.ts';
 import { flush, write } from '../sim/ownership/io.ts';
 import type { SweptCluster } from './cluster.ts';
@@ -172,6 +172,25 @@ export class Client {
    * Runs one cycle of garbage collection, and throws its error. `now` is `gc run --now`, which also checkpoints the
    * object index.
    */
+  /** Seals the log for its current owner, as a command does that then fails. */
+  seal(name: string): Promise<void> {
+    const { cluster } = this;
+    const seals = sealOfAllOwners(cluster.log.registry.byName(name)!);
+    return cluster.until(cluster.node.data.channel.request('sealLogs', { seals }));
+  }
+
+  /** Runs the scoped cycle of the pending removals. The swept cluster starts none by itself. */
+  async collectRemovals(): Promise<void> {
+    const { cluster } = this;
+    const { registry } = cluster.log;
+    const removals = [...registry.removals.values()];
+    if (removals.length === 0) return;
+    const { nextGeneration, nextVolumeId } = registry;
+    const begun = { cycle: registry.collection().cycle + 1, nextGeneration, nextVolumeId };
+    const { error } = await cluster.until(cluster.node.data.channel.request('collectRemovals', { begun, removals }));
+    if (error !== null) throw ArchipelagoError.fromBody(error);
+  }
+
   async collect(now = false): Promise<void> {
     const { cluster } = this;
     const { cycle } = await cluster.until(this.admin.request('collect', { query: { now } }));

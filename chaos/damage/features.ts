@@ -4,6 +4,7 @@
  */
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
 import { type StatusRecord, statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
+import { REGION_BLOCKS } from '../../src/volume/serving/hot-set.ts';
 import * as bucket from './bucket.ts';
 import type { Client } from './client.ts';
 
@@ -161,6 +162,25 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       await client.addUser('bob');
       await client.setS3Secret('2');
     },
+  },
+  'hot regions, a sealed log, and the removal record of a snapshot that shares blocks': {
+    async checkpointed(client) {
+      await client.create('sealed', 3 * REGION_BLOCKS);
+      for (const block of [0, 1]) await client.write('sealed', block, 101);
+      await client.snapshot('sealed', 'sealed-snapshot');
+    },
+    async journaled(client) {
+      await client.write('sealed', 1, 102);
+      await client.seal('sealed');
+      // The mark of this region finds the seal, and a takeover follows.
+      await client.write('sealed', 2 * REGION_BLOCKS, 103);
+      await client.removeDisk('sealed-snapshot');
+    },
+    async last(client) {
+      await client.write('sealed', 2, 104);
+      await client.seal('sealed');
+    },
+    damaged: (client) => client.write('sealed', 2 * REGION_BLOCKS + 1, 105),
   },
   'a node status record': {
     async checkpointed({ cluster }) {

@@ -68,6 +68,8 @@ export class SweptRados implements SweptStore {
   }
 
   segmentOf(name: string) {
+    // The seal has the name of a segment, and no content.
+    if (name.endsWith('ffffffff')) return null;
     const [, log, segment] = /\/journal\.(\w+)\.(\w+)$/.exec(name) ?? [];
     return log === undefined ? null : { log: Number.parseInt(log, 16), segment: Number.parseInt(segment!, 16) };
   }

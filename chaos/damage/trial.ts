@@ -72,7 +72,10 @@ export class Trial {
     this.judge(await readAsRecovery(cluster.storeOf(cluster.node.name)));
     for (const step of steps) {
       if (step === 'read') this.judge(await readAsClient(client));
-      else await this.attempt('garbage collection', () => client.collect());
+      else {
+        await this.attempt('a scoped GC cycle', () => client.collectRemovals());
+        await this.attempt('garbage collection', () => client.collect());
+      }
     }
   }
 
