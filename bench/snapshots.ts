@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Cluster, startCluster } from '../chaos/process/cluster.ts';
 import { RawAdminClient } from '../chaos/process/raw-admin.ts';
+import type { ScrubView } from '../src/api/admin.ts';
 import { assert, retryUntil } from '../src/base/index.ts';
 import { systemClock } from '../src/node/clock.ts';
 import { loadConfig, type NodeConfig } from '../src/node/config.ts';
@@ -40,11 +41,14 @@ const READS = [
   'volume-count?search=nothing',
   'volumes/vm7',
   'volumes/vm7/family',
+  'volumes/vm7@0/diff?to=vm7@1',
+  'volumes/vm7@0/diff?to=vm7',
   'usage',
   'usage/totals?by=label:disk',
 ];
 
-type Step = readonly [name: string, run: () => Promise<unknown>];
+/** `prepare` is not measured. */
+type Step = readonly [name: string, run: () => Promise<unknown>, prepare?: () => Promise<unknown>];
 
 export function run(args: readonly string[]): Promise<BenchResult[]> {
   const { values } = parseArgs({ args: [...args], options: { snapshots: { type: 'string', default: '100000' } } });
@@ -62,8 +66,10 @@ export function run(args: readonly string[]): Promise<BenchResult[]> {
     const client = new ObjectClient(1);
     await client.signInWhenUp(authUrl, 'demo:admin', key);
     const results: BenchResult[] = [];
-    for (const [name, step] of [...requests(cluster, client, snapshots), ...transfers(cluster, probeFile)]) {
+    const steps = [...requests(cluster, client, snapshots), ...transfers(cluster, probeFile), ...losses(cluster)];
+    for (const [name, step, prepare] of steps) {
       signal.throwIfAborted();
+      await prepare?.();
       writeFileSync(probeFile, '');
       await step();
       // The probe reports a turn after its end.
@@ -93,6 +99,8 @@ function requests(cluster: Cluster, client: ObjectClient, snapshots: number): St
       },
     ],
     ['GET of the container of snapshots', () => client.ask('GET', 'snapshots?limit=100')],
+    ['a scrub', () => scrub(cluster)],
+    ['the event stream with all feeds', () => followEvents(cluster.node('n1').adminSocket)],
     ['a snapshot', () => post('volumes/vm7/snapshot', { name: 'new' })],
     ['a clone', () => post('snapshots/new/clone', { name: 'clone' })],
     ['a rename', () => post('volumes/clone/rename', { name: 'renamed' })],
@@ -115,11 +123,61 @@ function transfers(cluster: Cluster, probeFile: string): Step[] {
       async () => {
         const { token } = await cluster.json<{ token: string }>('cluster', 'invite');
         await cluster.json('cluster', 'join', token, '--name', 'n2');
+        // The cluster must keep its quorum when this node is killed.
+        const file = join(cluster.directory, 'n2/node.toml');
+        writeFileSync(file, `voter = false\n${readFileSync(file, 'utf8')}`);
         await startProbed(cluster, 'n2', probeFile);
         await whenReady(cluster, 'n2');
       },
     ],
   ];
+}
+
+function losses(cluster: Cluster): Step[] {
+  const admin = cluster.admin('n1');
+  return [
+    [
+      'the removal of an expired node',
+      () => admin.call('DELETE', '/v1/nodes/n2?force=true', undefined, PATIENT),
+      async () => {
+        await cluster.migrate('vm8', 'n2');
+        await cluster.kill('n2');
+        await until(cluster, 'n2 has expired', async () => (await cluster.info('vm8', 'n1')).owner === null);
+      },
+    ],
+    [
+      'gc adopt',
+      async () => {
+        const { copy } = await admin.request('adopt', { body: {} }, PATIENT);
+        assert(copy !== null, 'the adoption has read a registry backup');
+      },
+      async () => {
+        await cluster.kill('n1');
+        await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
+        await cluster.start('n1');
+        await whenReady(cluster, 'n1');
+      },
+    ],
+  ];
+}
+
+async function scrub(cluster: Cluster): Promise<void> {
+  const admin = cluster.admin('n1');
+  await admin.call('POST', '/v1/scrub', undefined, PATIENT);
+  await until(cluster, 'the scrub ends', async () => (await admin.call<ScrubView>('GET', '/v1/scrub')).last !== null);
+}
+
+/** Ends when each feed has sent a message. */
+async function followEvents(socketPath: string): Promise<void> {
+  const feeds = ['cluster', 'load', 'jobs'];
+  const request = get({ socketPath, path: `/v1/events?include=${feeds}` });
+  const [response] = (await once(request, 'response')) as [IncomingMessage];
+  let text = '';
+  for await (const chunk of response) {
+    text += chunk;
+    if (feeds.every((feed) => text.includes(`event: ${feed}\n`))) return;
+  }
+  throw new Error(`the event stream has ended early: ${text}`);
 }
 
 async function until(cluster: Cluster, what: string, isDone: () => Promise<boolean>): Promise<void> {

@@ -15,7 +15,7 @@ const LEVEL_OFFSET = '{"level":'.length;
 
 export function openLog(
   config: Pick<NodeConfig, 'name' | 'logLevel'>,
-  role: 'control' | 'data' | 'front' | 'index' | 'objects' | 'scrub',
+  role: 'adoption' | 'control' | 'data' | 'front' | 'index' | 'objects' | 'scrub',
 ): Log {
   const streamWrite = isJournal(1)
     ? (line: string) => journalPrefix(line) + escapeJsonControls(line)

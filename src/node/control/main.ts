@@ -49,6 +49,7 @@ import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { NodeEvents } from './events/events.ts';
 import { Fanout } from './fanout/fanout.ts';
+import { planInChild } from './jobs/adoption-child.ts';
 import { BackupProcesses } from './jobs/backup-processes.ts';
 import { BackupSweeper } from './jobs/backup-sweeper.ts';
 import { drainCandidates } from './jobs/drain-candidates.ts';
@@ -401,6 +402,7 @@ class ControlProcess {
       events: this.events,
       request: this.child.request,
       files: this.callIndex,
+      planInChild,
       layOut: (request, job) => this.objectGateway.layOut(request, job),
     });
     this.events.addFeeds(handlers);

@@ -5,11 +5,11 @@
  */
 
 import type { AdoptionView } from '../../api/admin.ts';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, type Clock } from '../../base/index.ts';
 import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import type { DataMethods } from '../protocol.ts';
-import type { Step } from './adoption-draft.ts';
+import type { Plan, Step } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
 import { baseSetOf } from './registry-backup/base.ts';
 import type { States } from './registry-backup/newer-changes.ts';
@@ -39,21 +39,34 @@ export interface AdoptionRequest {
   readonly acceptsLoss: boolean;
 }
 
+/** A plan with its report. All lists are at the top level, so that they can be sent in batches. */
+export type FlatPlan = Omit<Plan, 'outcome'> & Plan['outcome'] & Pick<AdoptionView, 'copy' | 'problems'>;
+
+/** `parts` are all parts of the registry backups in the store. Blocks the event loop for as long as it decodes them. */
+export async function computePlan(
+  options: Omit<AdoptionOptions, 'propose'>,
+  parts: readonly StoredPart[],
+): Promise<FlatPlan> {
+  const { copy, problems, ...backups } = backupsIn(parts, options);
+  const { outcome, ...steps } = await new AdoptionPlanner(options, await options.request('listLogs', {})).plan(backups);
+  return { copy, problems, ...outcome, ...steps };
+}
+
 /** The caller must first bring the local registry up to date. */
-export async function adopt(options: AdoptionOptions, { dryRun, acceptsLoss }: AdoptionRequest): Promise<AdoptionView> {
-  const { registry, request, propose } = options;
+export async function adopt(
+  options: AdoptionOptions,
+  { dryRun, acceptsLoss }: AdoptionRequest,
+  plan = async () => computePlan(options, await options.request('readCopies', {})),
+): Promise<AdoptionView> {
+  const { registry, propose } = options;
   if (registry.collection().suspended !== true) return { ...NOTHING, collects: true };
-  const { copy, problems, ...backups } = backupsIn(await request('readCopies', {}), options);
-  const plan = await new AdoptionPlanner(options, await request('listLogs', {})).plan(backups);
-  const view = { copy, problems, ...plan.outcome };
+  const { ordered, additions, marks, losses, ...view } = await plan();
   if (dryRun) return { ...view, collects: false };
-  if (!acceptsLoss && (copy === null || plan.losses.length > 0))
-    throw lossRefusal(copy !== null, problems, plan.losses);
-  for (const step of plan.ordered) await execute(options, step);
-  for (let at = 0; at < plan.additions.length; at += PARALLEL) {
-    await Promise.all(plan.additions.slice(at, at + PARALLEL).map((step) => execute(options, step)));
-  }
-  for (const step of plan.marks) await execute(options, step);
+  if (!acceptsLoss && (view.copy === null || losses.length > 0))
+    throw lossRefusal(view.copy !== null, view.problems, losses);
+  for (const step of ordered) await execute(options, step);
+  for (const steps of batchesOf(additions, PARALLEL)) await Promise.all(steps.map((step) => execute(options, step)));
+  for (const step of marks) await execute(options, step);
   await propose<'endAdoption'>({ type: 'endAdoption' });
   return { ...view, collects: true };
 }
@@ -73,7 +86,7 @@ const NOTHING = {
 
 function backupsIn(
   parts: readonly StoredPart[],
-  { registry, clusterId }: AdoptionOptions,
+  { registry, clusterId }: Pick<AdoptionOptions, 'registry' | 'clusterId'>,
 ): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
   const earlierIn = (some: readonly StoredPart[]) => {
     const { backups, problems } = findBackups(some, clusterId);

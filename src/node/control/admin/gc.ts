@@ -9,6 +9,7 @@ import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { type DataMethods, NODE_METHODS } from '../../protocol.ts';
 import { type AdoptionOptions, adopt } from '../../recovery/adoption.ts';
+import type { planInChild } from '../jobs/adoption-child.ts';
 import { proposeUntilKnown } from '../proposing.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 
@@ -22,9 +23,11 @@ export interface GcOptions {
   readonly request: Caller<DataMethods>;
   /** Calls the owner of the object index. */
   readonly files: IndexCaller;
+  /** Absent where no other process can open the store. */
+  readonly planInChild?: typeof planInChild;
 }
 
-export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files }: GcOptions) {
+export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files, planInChild }: GcOptions) {
   const { registry, clock } = cluster;
   return {
     async collect({ query }) {
@@ -46,11 +49,12 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
       return { cycle };
     },
     collectionStatus: () => gcStatus(cluster, raft),
-    async adopt({ body: { dryRun, acceptLoss } }) {
+    async adopt({ body: { dryRun, acceptLoss } }, { signal }) {
       await cluster.barrier();
       const propose: AdoptionOptions['propose'] = (command) => proposeUntilKnown(raft, clock, command);
       const options = { clusterId: config.clusterId, registry, clock, propose, request };
-      return adopt(options, { dryRun, acceptsLoss: acceptLoss });
+      const plan = planInChild && (() => planInChild(options, config, signal));
+      return adopt(options, { dryRun, acceptsLoss: acceptLoss }, plan);
     },
   } satisfies Partial<AdminHandlers>;
 }
