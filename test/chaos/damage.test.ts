@@ -3,7 +3,7 @@ import { it } from 'vitest';
 import { SweptFiles } from '../../chaos/damage/file-store.ts';
 import { expectOutcomes } from './damage-outcomes.ts';
 
-/** Log 1 belongs to a volume, and log 8 to the object index. */
+/** Log 1 belongs to a volume, log 8 to the object index, and log b to the sealed volume. */
 it('gives correct data or an error while a metadata file is damaged, and loses nothing', () =>
   expectOutcomes(() => new SweptFiles(), {
     'running: volumes/1/3/header deleted': 'error',
@@ -12,6 +12,7 @@ it('gives correct data or an error while a metadata file is damaged, and loses n
     'stopped: pages/1/1 deleted': 'error',
     'stopped: superblock cut in half': 'error',
     'killed: volumes/3/1/journal.1 cut by two frames': 'error',
+    'killed: volumes/b/3/header deleted': 'error',
     'killed: volumes/1/3/owner deleted': 'no effect',
     'killed right after a flush: volumes/8/3/journal.2 flipped at the end': 'error',
     'killed right after a flush: volumes/8/3/journal.2 cut by a byte': 'torn journal end',

@@ -30,6 +30,7 @@ daemonTest('a cluster recovers with a damaged leader record, and then with a sta
     await cluster.start('n2');
     await cluster.ready('n2');
     await eventually('n2 has replaced the record', async () => {
+      // The read fails while the record is still damaged.
       const record = await readLeaderRecord(store).catch(() => null);
       return record?.name === 'n2' && record.incarnation === incarnation;
     });
