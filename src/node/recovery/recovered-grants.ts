@@ -23,7 +23,7 @@ export function unconfirmedGrants(
   if (grants.length === 0) return [];
   const newer = newerStates(state, parts, incarnation);
   const isConfirmed = ({ id, grant }: (typeof grants)[number]) =>
-    newer?.every(({ registry }) => registry.byId(id)?.access?.some((each) => isDeepStrictEqual(each, grant)));
+    newer?.every(({ registry }) => registry.recordById(id)?.access?.some((each) => isDeepStrictEqual(each, grant)));
   return grants
     .filter((each) => !isConfirmed(each))
     .map(({ id, name, grant }) => ({ id, volume: name, client: grant.client }));
