@@ -105,7 +105,7 @@ export const SCHEDULE_BUGS: readonly ModelBug[] = [
   {
     name: 'schedule-identified-by-name',
     mistake: 'a schedule prunes the snapshots of an earlier schedule of the same name',
-    seed: 1,
+    seed: 47,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(COMMANDS.createSchedule, COMMANDS.createSchedule.execute, (original, state, { schedule }, term) => {
