@@ -187,7 +187,8 @@ export class Client {
     if (removals.length === 0) return;
     const { nextGeneration, nextVolumeId } = registry;
     const begun = { cycle: registry.collection().cycle + 1, nextGeneration, nextVolumeId };
-    const { error } = await cluster.until(cluster.node.data.channel.request('collectRemovals', { begun, removals }));
+    const leader = cluster.nodes.get(cluster.log.leader!)!;
+    const { error } = await cluster.until(leader.data.channel.request('collectRemovals', { begun, removals }));
     if (error !== null) throw ArchipelagoError.fromBody(error);
   }
 

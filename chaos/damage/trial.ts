@@ -73,9 +73,7 @@ export class Trial {
     for (const step of steps) {
       if (step === 'read') this.judge(await readAsClient(client));
       else {
-        // Only the leader can wait for the registry backup, as a cycle must.
-        if (cluster.log.leader === cluster.node.name)
-          await this.attempt('a scoped GC cycle', () => client.collectRemovals());
+        await this.attempt('a scoped GC cycle', () => client.collectRemovals());
         await this.attempt('garbage collection', () => client.collect());
       }
     }
