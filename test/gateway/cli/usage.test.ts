@@ -175,17 +175,20 @@ describe('completion', () => {
         'down',
         'cluster',
         'node',
+        'backup',
         'dashboard',
         'doctor',
         'events',
         'top',
         'job',
         'schedule',
+        'trash',
         'gc',
         'scrub',
         'account',
         'token',
         'whoami',
+        'access',
         'objects',
         'sync',
         'share',
@@ -278,7 +281,7 @@ describe('completion', () => {
       });
       return (stderr + stdout).split('\n').filter(Boolean);
     };
-    expect(await press('volume sn')).toEqual(['snapshot']);
+    expect(await press('volume sn')).toEqual(['snapshot', 'snapshot-group']);
     expect(await press('volume info ')).toEqual(['disk1', 'disk\\ two', '\\$\\(touch\\ hacked\\)', 'disk1@a']);
     expect(await press('volume import ')).toEqual(['files']);
     expect(spawnSync('ls', [node.directory], { encoding: 'utf8' }).stdout).not.toContain('hacked');
