@@ -81,7 +81,8 @@ function EntriesCard({ trash }: { trash: TrashView }) {
   const setSearch = (text: string) => {
     search.value = text;
   };
-  const empty = html`<${Empty} icon="remove" title=${trash.entries > 0 ? 'No matching entries' : 'The trash is empty'} />`;
+  const emptyTitle = trash.entries > 0 ? 'No matching entries' : 'The trash is empty';
+  const empty = html`<${Empty} icon="remove" title=${emptyTitle} />`;
   const table = (rows: TrashEntryView[]) =>
     html`<${Table} label="Trash" stacked columns=${[...COLUMNS, can('restoreFromTrash') && ACTIONS]} rows=${rows}
       rowKey=${({ id }: TrashEntryView) => id} empty=${empty} />`;
@@ -122,7 +123,8 @@ function showRestore(entry: TrashEntryView): void {
   };
   showDialog(html`<${FormDialog} title="Restore the ${entry.kind}" action="Restore" onSubmit=${submit}>
     <p>${strongName(entry)} returns with the data and the labels that it had at ${formatDateTime(entry.removedAt)}.</p>
-    <${Field} name="name" label="Name" initial=${entry.name} hint="It must be free: a restore never overwrites." required />
+    <${Field} name="name" label="Name" initial=${entry.name} required
+      hint="It must be free: a restore never overwrites." />
   <//>`);
 }
 
