@@ -23,6 +23,7 @@ import { type SharedMemory, Transmission, type TransmissionLimits } from './tran
 
 /** The idle time before TCP keep-alive probes start. The kernel gives up after ten probes, one per second. */
 const KEEP_ALIVE_MS = 5_000;
+const PROBE_INTERVAL_MS = 50;
 
 /** A client that is attached to a volume or snapshot, or is attaching. */
 export interface NbdClient {
@@ -89,6 +90,7 @@ export class Connection implements LateReader, NbdClient {
   private replies: ReplyQueue | null = null;
   private socket: Socket | null = null;
   private handshakeTimer: Timer | null = null;
+  private probeTimer: Timer | undefined;
   /** True once the client has sent its last byte. */
   private finished = false;
   /** True while the server is stopping: requests in flight complete, and no new ones start. */
@@ -289,7 +291,22 @@ export class Connection implements LateReader, NbdClient {
     this.replies?.flush();
     transmission?.share();
     this.paused = this.mustPause();
+    if (this.paused) this.probeWhileThrottled();
     this.closeWhenIdle();
+  }
+
+  /**
+   * A paused socket does not report that its client has died, so that client's delayed writes could overwrite those of
+   * its successor. An empty write fails on a closed Unix socket.
+   */
+  private probeWhileThrottled(): void {
+    if (!this.transmission?.device.isThrottled) return;
+    this.probeTimer ??= this.options.clock?.setTimer(PROBE_INTERVAL_MS, () => {
+      this.probeTimer = undefined;
+      if (!this.paused || this.gone || this.closing) return;
+      if (this.socket?.writableLength === 0) this.socket.write(EMPTY);
+      this.probeWhileThrottled();
+    });
   }
 
   /** Reading stops after NBD_CMD_DISC, at the limit of requests in flight, and while an option is being handled. */

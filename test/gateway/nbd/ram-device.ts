@@ -32,6 +32,7 @@ export class RamVolume {
   inFlight = 0;
   /** All I/O ever submitted. */
   submitted = 0;
+  lastIo: VolumeIo | null = null;
   flushes = 0;
   fuas = 0;
   isThrottled = false;
@@ -123,6 +124,7 @@ class RamDevice implements Device {
   submit(io: VolumeIo): void {
     if (this.closed) throw new Error('I/O on a closed device');
     this.volume.submitted++;
+    this.volume.lastIo = io;
     if (this.volume.schedule === null) {
       io.done(this.volume.carryOut(io));
       return;

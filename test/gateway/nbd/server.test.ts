@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/gateway/nbd/protocol.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
+import { systemClock } from '../../../src/node/clock.ts';
 import type { VolumeIo } from '../../../src/volume/index.ts';
 import { RamDirectory, RamVolume } from './ram-device.ts';
 import {
@@ -337,6 +338,22 @@ describe('limits', () => {
       expect(await other.simpleReply()).toEqual({ errno: 0, cookie: i });
       await other.read(512);
     }
+  });
+
+  it('abandons the delayed writes of a throttled client that dies while its socket is not being read', async () => {
+    const { schedule, open } = gate();
+    const volume = Object.assign(new RamVolume(MIB, { schedule }), { isThrottled: true });
+    const { path } = await serve({ volume }, { clock: systemClock });
+    const client = new RawClient(path);
+    await client.attach('volume');
+    for (let i = 0; i < 8; i++)
+      client.send(requestHeader({ command: nbd.CMD_WRITE, length: MIB }), Buffer.alloc(MIB, 1));
+    await until(() => volume.submitted === 4);
+    expect(volume.lastIo?.isAbandoned()).toBe(false);
+    client.socket.destroy();
+    await until(() => volume.lastIo?.isAbandoned() === true).finally(open);
+    await until(() => volume.attached === 0);
+    expect(volume.submitted).toBe(4);
   });
 
   it('a throttled client holds 4 MiB, which does not count against the shared limit', async () => {
