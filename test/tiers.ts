@@ -69,15 +69,18 @@ export const SYSTEM = [
   ),
   // These need no tool, but are too slow for the fast tier.
   ...files(
+    'backup/interleavings',
+    'blocker/file-simulated',
     'chaos/{cloud,damage,file-client,fleet,ownership-randomized,replay}',
-    'gateway/cli/{commands,surroundings,transfer}',
+    'gateway/cli/{account,commands,surroundings,transfer}',
     'gateway/swift/upload-faults',
+    'integrations/csi/{controller,node}',
     'mapper/core/id-set',
-    'net/faults',
+    'net/{faults,lifecycle}',
     'node/local/{commands,new-cluster,slow-up,up}',
     'objects/multipart/index',
     'support/reporter',
-    'volume/model',
+    'volume/{full-store,model}',
   ),
 ];
 
