@@ -2,7 +2,7 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { type ArchipelagoError, pause } from '../../src/base/index.ts';
-import type { Completion, NetOptions, Responder } from '../../src/net/index.ts';
+import { type Completion, DEFAULT_TIMING, type NetOptions, type Responder } from '../../src/net/index.ts';
 import { FaultyWire } from './faulty-wire.ts';
 import { bytes, connectAll, echo, linkBetween, type Member, realClock, startMembers, stopAll, until } from './hosts.ts';
 
@@ -107,11 +107,11 @@ it('detects an unresponsive peer on both sides after the timeout, and reconnects
   const reasons: string[] = [];
   for (const link of [linkBetween(a, b), linkBetween(b, a)])
     link.onDown((_incarnation, error) => reasons.push(error.message));
-  const frozenMs = realClock.nowMs();
   proxy.freeze();
   await until('both sides are down', () => !linkBetween(a, b).connected && !linkBetween(b, a).connected);
-  expect(reasons[0]).toMatch(/unresponsive for/);
-  expect(realClock.nowMs() - frozenMs).toBeGreaterThan(900);
+  // The timeout runs from the last keep-alive, which on a busy machine can be long before the freeze.
+  const idleMs = Number(/unresponsive for (\d+) ms/.exec(reasons[0]!)?.[1]);
+  expect(idleMs, reasons[0]).toBeGreaterThanOrEqual(DEFAULT_TIMING.deadPeerMs);
   proxy.thaw();
   proxy.cut();
   await bothUp(a, b);
