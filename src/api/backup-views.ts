@@ -35,7 +35,9 @@ export type BackupList = Infer<typeof backupList>;
 export const backupList = (z: Zod) =>
   z.object({
     backups: z.array(backupView(z)).describe('oldest first'),
-    unreadable: z.array(z.object({ id: z.string(), problem: z.string() })).describe('damaged or newer manifests'),
+    unreadable: z
+      .array(z.object({ id: z.string(), problem: z.string() }))
+      .describe('damaged or newer manifests, and unfinished backups that lack chunks'),
   });
 
 export type BackupVerification = Infer<typeof backupVerification>;

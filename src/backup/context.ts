@@ -15,6 +15,8 @@ export interface TargetContext {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   onProgress?(progress: TransferProgress): void;
+  /** Receives the warnings that would be too late in the result. */
+  onWarning?(message: string): void;
 }
 
 export interface ClusterContext extends TargetContext {

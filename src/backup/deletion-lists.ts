@@ -9,6 +9,7 @@ import type { Target } from './target.ts';
 
 export const MAX_LIST_ENTRIES = 1024;
 const MAX_LIST_BYTES = MAX_LIST_ENTRIES * 100;
+const LIST_NAME = /^[0-9a-f]{64}\.[0-9a-f]{16}-[0-9a-f]{16}$/;
 
 /** Returns the key of the new list. */
 export async function writeDeletionList(target: Target, [first, ...others]: readonly string[]): Promise<string> {
@@ -21,6 +22,8 @@ export async function writeDeletionList(target: Target, [first, ...others]: read
 export async function readDeletionLists(target: Target): Promise<Map<string, string[]>> {
   const lists = new Map<string, string[]>();
   for (const name of await listNames(target, DELETING)) {
+    // No prune has written any other file, so it must not stop backups.
+    if (!LIST_NAME.test(name)) continue;
     const key = `${DELETING}/${name}`;
     const content = await target.read(key, MAX_LIST_BYTES);
     // The prune has finished with this list.

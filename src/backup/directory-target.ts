@@ -1,6 +1,6 @@
 /** A backup target in a local or network file system. Its files have the content of disks, so they are private. */
 import { constants, type Stats } from 'node:fs';
-import { lchown, mkdir, open, readdir, realpath, rename, stat, unlink } from 'node:fs/promises';
+import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ArchipelagoError } from '../base/index.ts';
 import { fullTarget } from './errors.ts';
@@ -56,7 +56,7 @@ export class DirectoryTarget implements Target {
       for (const each of [temporary, path]) await this.makeDirectory(dirname(each));
       const file = await open(temporary, 'wx', 0o600);
       try {
-        await this.inheritOwner((uid, gid) => file.chown(uid, gid))
+        await this.inheritOwner(temporary, (uid, gid) => file.chown(uid, gid))
           .then(() => file.writeFile(content))
           .then(() => file.sync())
           .finally(() => file.close());
@@ -96,25 +96,41 @@ export class DirectoryTarget implements Target {
   private makeDirectory(path: string): Promise<void> {
     const made =
       this.directories.get(path) ??
-      mkdir(path, 0o700).then(
-        () => this.inheritOwner((uid, gid) => lchown(path, uid, gid)),
-        (error: NodeJS.ErrnoException) => {
-          if (error.code === 'EEXIST') return;
-          this.directories.delete(path);
-          throw error;
-        },
-      );
+      this.createDirectory(path).catch((error: NodeJS.ErrnoException) => {
+        if (error.code === 'EEXIST') return;
+        this.directories.delete(path);
+        throw error;
+      });
     this.directories.set(path, made);
     return made;
   }
 
+  private async createDirectory(path: string): Promise<void> {
+    await mkdir(path, 0o700);
+    try {
+      await this.inheritOwner(path, (uid, gid) => lchown(path, uid, gid));
+    } catch (error) {
+      await rmdir(path).catch(() => undefined); // The first error is the one to report.
+      throw error;
+    }
+  }
+
   /** Otherwise one backup by root would lock the service user out of the target of its schedules. */
-  private async inheritOwner(change: (uid: number, gid: number) => Promise<void>): Promise<void> {
+  private async inheritOwner(path: string, change: (uid: number, gid: number) => Promise<void>): Promise<void> {
     if (process.geteuid?.() !== 0) return;
     this.root ??= stat(this.name);
     const { uid, gid } = await this.root;
-    // Some file systems have fixed owners, and NFS may map root to another user.
-    if (uid !== 0) await change(uid, gid).catch(() => undefined);
+    if (uid === 0) return;
+    await change(uid, gid).catch(async (cause: NodeJS.ErrnoException) => {
+      // Some file systems have fixed owners, and NFS may map root to the owner.
+      if ((await lstat(path)).uid === uid) return;
+      if (cause.code === 'EDQUOT' || cause.code === 'ENOSPC') throw cause;
+      const message = `${this.name} belongs to uid ${uid}, but changing the owner of ${path} failed (${cause.code})`;
+      throw new ArchipelagoError('forbidden', message, {
+        cause,
+        hint: `run the command as uid ${uid}, which could not read the new files otherwise`,
+      });
+    });
   }
 
   /** Resolves to null for a missing file in an existing target. */

@@ -15,6 +15,10 @@ export const MANIFESTS = 'manifests';
 export const PENDING = 'pending';
 /** The heartbeats of running backups. */
 export const RUNNING = 'running';
+/** The leases of running restores. */
+export const RESTORING = 'restoring';
+/** A marker for each manifest whose backup has not made its last check. */
+export const UNCONFIRMED = 'unconfirmed';
 /** The deletion lists of prunes. */
 export const DELETING = 'deleting';
 /** A marker for each chunk file that failed a verification. */
@@ -43,7 +47,7 @@ export async function initializeTarget(target: Target): Promise<string> {
     throw error;
   });
   // A prune could not create its directories in a full file system.
-  await target.prepare([CHUNKS, MANIFESTS, PENDING, RUNNING, DELETING, DAMAGED, INCOMPLETE]);
+  await target.prepare([CHUNKS, MANIFESTS, PENDING, RUNNING, RESTORING, UNCONFIRMED, DELETING, DAMAGED, INCOMPLETE]);
   if (existing !== null) return existing;
   const id = randomId();
   await target.write(TARGET_FILE, Buffer.from(`${JSON.stringify({ version: FORMAT_VERSION, id })}\n`));

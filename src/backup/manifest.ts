@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { BACKUP_ID, type BackupView, backupView } from '../api/backup-views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
-import { FORMAT_VERSION, MANIFESTS, parseVersioned, sha256 } from './format.ts';
+import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './format.ts';
 import type { Target } from './target.ts';
 
 export const MAX_CHUNKS = 2 ** 21;
@@ -74,6 +74,14 @@ export async function readManifest(target: Target, id: string, directory = MANIF
   const { header, rest } = decodeHeader(content, id, what);
   if (sha256(rest) !== header.tableSha256) throw damaged(what, 'its chunk table fails its checksum');
   return { header, table: decodeTable(rest, header, what) };
+}
+
+/** Throws if a manifest that could not be opened is still listed. A dangling link may become readable again. */
+export async function expectRemoved(target: Target, id: string, directory = MANIFESTS): Promise<null> {
+  if (!(await listNames(target, directory)).includes(id)) return null;
+  throw new ArchipelagoError('corrupt', `the manifest ${target.name}/${directory}/${id} is listed, but missing`, {
+    hint: 'check the target, or remove the backup with `archipelago backup rm`',
+  });
 }
 
 function decodeHeader(content: Buffer, id: string, what: string) {

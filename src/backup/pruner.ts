@@ -6,7 +6,7 @@ import { PARALLEL_REQUESTS, type TargetContext } from './context.ts';
 import { MAX_LIST_ENTRIES, readDeletionLists, writeDeletionList } from './deletion-lists.ts';
 import { hasCode } from './errors.ts';
 import { DAMAGED, INCOMPLETE, listNames, MANIFESTS, PENDING, RUNNING } from './format.ts';
-import { readManifest } from './manifest.ts';
+import { expectRemoved, readManifest } from './manifest.ts';
 
 /** A wrong clock makes these expire early or late. That costs time or space, but never a finished backup. */
 const HEARTBEAT_EXPIRY_MS = 10 * 60_000;
@@ -118,22 +118,13 @@ export class Pruner {
           });
         const manifest = await readManifest(target, id, directory);
         if (manifest === null) {
-          await this.expectRemoved(directory, id);
+          await expectRemoved(target, id, directory);
           continue;
         }
         for (const hash of manifest.table.values()) this.referencesIn(hash).add(fingerprintOf(hash));
         this.known.add(id);
       }
     }
-  }
-
-  /** A manifest that is listed but cannot be opened, such as a dangling link, may become readable again. */
-  private async expectRemoved(directory: string, id: string): Promise<void> {
-    const { target } = this.context;
-    if (!(await listNames(target, directory)).includes(id)) return;
-    throw new ArchipelagoError('corrupt', `the manifest ${target.name}/${directory}/${id} is listed, but missing`, {
-      hint: 'check the target, or remove the backup with `archipelago backup rm`',
-    });
   }
 
   private referencesIn(hash: string): Set<number> {

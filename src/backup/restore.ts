@@ -6,6 +6,7 @@ import { type ClusterContext, parallelChunks, type TargetContext } from './conte
 import { noSuchBackup } from './errors.ts';
 import { readTargetId } from './format.ts';
 import { chunkLength, type Manifest, readHeader, readManifest } from './manifest.ts';
+import { withRestoreLease } from './restore-leases.ts';
 import { inSession, refuseOlderNode } from './session.ts';
 import type { Target } from './target.ts';
 
@@ -17,9 +18,16 @@ export interface RestoreRequest {
   readonly account?: string | undefined;
 }
 
-export async function restoreBackup({ id, name, account }: RestoreRequest, outer: ClusterContext): Promise<VolumeView> {
-  const { client, target } = outer;
+export async function restoreBackup(request: RestoreRequest, context: ClusterContext): Promise<VolumeView> {
+  const { target } = context;
   await readTargetId(target);
+  // A mistyped id or target must not cause a write.
+  if ((await readHeader(target, request.id)) === null) throw noSuchBackup(target, request.id);
+  return withRestoreLease(request.id, context, () => importBackup(request, context));
+}
+
+async function importBackup({ id, name, account }: RestoreRequest, outer: ClusterContext): Promise<VolumeView> {
+  const { client, target } = outer;
   const manifest = await readManifest(target, id);
   if (manifest === null) throw noSuchBackup(target, id);
   const { size, blockSize } = manifest.header;

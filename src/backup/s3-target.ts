@@ -25,7 +25,7 @@ export class S3Target implements Target {
 
   static async open(location: S3Location, options: TargetOptions): Promise<S3Target> {
     const { s3: settings = {} } = options;
-    // The SDK has no option for this. It would ask the instance metadata service for missing settings.
+    // The SDK has no option to disable its fallback to instance metadata. A profile's `credential_source` still works.
     process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
     const { config } = new S3({});
     const endpoint = settings.endpoint ?? (await config.serviceConfiguredEndpoint?.());
@@ -109,6 +109,8 @@ export class S3Target implements Target {
       if (page.IsTruncated !== false && !hasNext)
         throw new ArchipelagoError('io-error', `the server sent an incomplete listing of ${this.name}/${directory}`);
       for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
+        if (!Key.startsWith(request.Prefix))
+          throw new ArchipelagoError('io-error', `the server listed a key outside of ${this.name}/${directory}`);
         const stat = async () => ({ sizeBytes: Size, modifiedAtMs: LastModified?.getTime() ?? Infinity });
         // Some tools create an empty object for each directory.
         if (!Key.endsWith('/')) yield { key: Key.slice(prefix.length), stat };
@@ -154,7 +156,9 @@ export class S3Target implements Target {
       });
     if (status === undefined)
       return new ArchipelagoError('unavailable', `${what}: the request to ${this.endpoint} failed (${code ?? name})`, {
-        hint: 'check the S3 endpoint and the network',
+        hint: /CERT|UNABLE_TO_VERIFY/.test(code ?? '')
+          ? "check the server's certificate; for a private CA, set NODE_EXTRA_CA_CERTS"
+          : 'check the S3 endpoint and the network',
       });
     if (status === 507 || /Quota|StorageFull/.test(name)) return fullTarget(this, undefined);
     const message = `${what}: ${this.endpoint} responded with HTTP ${status} (${name})`;

@@ -5,7 +5,7 @@ import { ChunkIndex, missingChunk, readChunk, wrongLength } from './chunks.ts';
 import { PARALLEL_REQUESTS, parallelChunks, type TargetContext } from './context.ts';
 import { isUnreadable, noSuchBackup, notATarget } from './errors.ts';
 import { DAMAGED, listNames, MANIFESTS, readTargetId } from './format.ts';
-import { chunkLength, readHeader, readManifest } from './manifest.ts';
+import { chunkLength, expectRemoved, readHeader, readManifest } from './manifest.ts';
 
 const MAX_PROBLEMS = 100;
 
@@ -64,7 +64,7 @@ class Verifier {
   private async verifyBackup(id: string): Promise<Verdict | null> {
     const { target, signal, onProgress } = this.context;
     const manifest = await readManifest(target, id);
-    if (manifest === null) return null;
+    if (manifest === null) return expectRemoved(target, id);
     const { header, table } = manifest;
     const problems = new Set<string>();
     await forEachBounded(table, parallelChunks(header.chunkSize), async ([index, hash]) => {

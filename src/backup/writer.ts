@@ -3,14 +3,13 @@
  * the deletion lists. A prune announces its deletion list and then reads the manifests. So at least one of them sees
  * the other, however long either pauses (docs/design/adr/0033-backups.md).
  */
-import { ArchipelagoError, EMPTY, forEachBounded, isZero, pause } from '../base/index.ts';
-import { ChunkIndex, hashOf, listChunks, shardOf, writeChunk } from './chunks.ts';
-import { PARALLEL_REQUESTS, parallelChunks, type TargetContext } from './context.ts';
-import { readDeletionLists } from './deletion-lists.ts';
-import { CHUNKS, DAMAGED, listNames, MANIFESTS, PENDING, RUNNING, randomId, sha256 } from './format.ts';
+import { ArchipelagoError, EMPTY, forEachBounded, isZero } from '../base/index.ts';
+import { ChunkIndex, writeChunk } from './chunks.ts';
+import { findMissingChunks, readUnusable, syncChunks } from './completeness.ts';
+import { parallelChunks, type TargetContext } from './context.ts';
+import { listNames, MANIFESTS, PENDING, RUNNING, randomId, sha256, UNCONFIRMED } from './format.ts';
+import { withHeartbeat } from './heartbeat.ts';
 import { type ChunkTable, chunkLength, encodeManifest, type Header, totalLength } from './manifest.ts';
-
-const HEARTBEAT_MS = 60_000;
 
 export interface BackupSource {
   readonly header: Omit<Header, 'dataBytes'>;
@@ -39,35 +38,21 @@ export class BackupWriter {
 
   /** A failure leaves the uploaded chunks in the target, for the next attempt. */
   async run(): Promise<{ header: Header; readBytes: number; transferredBytes: number }> {
-    const { source, table } = this;
-    const { target } = this.context;
-    const { id } = source.header;
-    await target.write(`${RUNNING}/${id}`, EMPTY);
-    const ended = new AbortController();
-    const heartbeats = this.sendHeartbeats(ended.signal);
-    try {
-      await this.sendChanged();
+    const { source, table, context } = this;
+    const { target } = context;
+    // Prunes spare the files of a backup with a recent heartbeat. That only saves sending them twice.
+    const heartbeat = `${RUNNING}/${source.header.id}`;
+    return withHeartbeat(heartbeat, context, async () => {
+      const [unusable] = await Promise.all([readUnusable(target), target.write(heartbeat, EMPTY)]);
+      await this.sendChanged(unusable);
       const header = { ...source.header, dataBytes: totalLength(source.header, table.keys()) };
       await this.publish(encodeManifest({ header, table }));
       return { header, readBytes: this.readBytes, transferredBytes: this.transferredBytes };
-    } finally {
-      ended.abort();
-      await heartbeats;
-      // Markers that stay behind expire.
-      await Promise.allSettled([PENDING, RUNNING].map((directory) => target.remove(`${directory}/${id}`)));
-    }
+    });
   }
 
-  /** Prunes spare the files of a backup with a recent heartbeat. That only saves sending them twice. */
-  private async sendHeartbeats(ended: AbortSignal): Promise<void> {
-    const { target, clock } = this.context;
-    for (await pause(clock, HEARTBEAT_MS, ended); !ended.aborted; await pause(clock, HEARTBEAT_MS, ended))
-      await Promise.allSettled([target.write(`${RUNNING}/${this.source.header.id}`, EMPTY)]);
-  }
-
-  private async sendChanged(): Promise<void> {
+  private async sendChanged(unusable: ReadonlySet<string>): Promise<void> {
     const stored = new ChunkIndex(this.context.target);
-    const unusable = await this.readUnusable();
     const seen = new Set<string>();
     await this.readChunks(this.source.changed, async (index, data) => {
       if (isZero(data)) return;
@@ -83,57 +68,49 @@ export class BackupWriter {
   private async publish(manifest: Buffer): Promise<void> {
     const { target, signal } = this.context;
     const { id } = this.source.header;
-    const announce = async () => {
+    const leftovers = [`${PENDING}/${id}`];
+    try {
       await target.write(`${PENDING}/${id}`, manifest);
       await this.sendMissing();
-    };
-    // A prune has taken this backup for dead, and may have deleted its chunks.
-    const hasExpired = async () => !(await listNames(target, PENDING)).includes(id);
-    await announce();
-    if (await hasExpired()) await announce();
-    await this.source.confirm();
-    signal.throwIfAborted();
-    try {
-      await target.write(`${MANIFESTS}/${id}`, manifest);
-      // Only this check is conclusive, because from now on the manifest itself protects the chunks.
-      if (await hasExpired()) await this.sendMissing();
-      await target.sync(MANIFESTS);
-    } catch (error) {
-      // The first error is the one to report.
-      await Promise.allSettled([target.remove(`${MANIFESTS}/${id}`)]);
-      throw error;
+      await this.source.confirm();
+      signal.throwIfAborted();
+      await this.commit(manifest);
+      leftovers.push(`${UNCONFIRMED}/${id}`);
+    } finally {
+      // A pending manifest that stays behind expires, and a marker only makes listings check the chunks.
+      await Promise.allSettled(leftovers.map((key) => target.remove(key)));
     }
+    await target.sync(UNCONFIRMED);
     this.transferredBytes += 2 * manifest.length;
+  }
+
+  /**
+   * A failure leaves the manifest, because retention may already have counted it. It also leaves the marker, because a
+   * write that has timed out may still take effect.
+   */
+  private async commit(manifest: Buffer): Promise<void> {
+    const { target } = this.context;
+    const { id } = this.source.header;
+    await target.write(`${UNCONFIRMED}/${id}`, EMPTY);
+    await target.sync(UNCONFIRMED);
+    await target.write(`${MANIFESTS}/${id}`, manifest);
+    // From now on the manifest protects the chunks. Before, a prune may have expired the pending one and deleted them.
+    if (!(await listNames(target, PENDING)).includes(id)) await this.sendMissing();
+    await target.sync(MANIFESTS);
   }
 
   /** Ensures that each chunk has a durable file that no prune will delete. The manifest must be in the target. */
   private async sendMissing(): Promise<void> {
     const { target } = this.context;
-    const missing = new Map<string, number>();
-    for (const [index, hash] of this.table) missing.set(hash, index);
-    const shards = new Set(Array.from(missing.keys(), shardOf));
-    // In this order: a deletion list disappears only after its deletions.
-    const unusable = await this.readUnusable();
-    for await (const { name } of listChunks(target)) {
-      this.report();
-      if (!unusable.has(name)) missing.delete(hashOf(name));
-      if (missing.size === 0) break;
-    }
+    const missing = await findMissingChunks(target, this.table, () => this.report());
     // A new tag, because a deletion list may name the files that this backup has sent before.
     const tag = randomId();
-    await this.readChunks([...missing.values()], async (index, data) => {
+    await this.readChunks(missing, async (index, data) => {
       const hash = sha256(data);
       if (hash !== this.table.get(index)) throw this.changedDataError(index);
       await this.send(`${hash}.${tag}`, data);
     });
-    // Also for reused files: the backup that wrote them may have been killed before its sync.
-    await forEachBounded([...shards, CHUNKS], PARALLEL_REQUESTS, (directory) => target.sync(directory));
-  }
-
-  private async readUnusable(): Promise<Set<string>> {
-    const { target } = this.context;
-    const [lists, damaged] = await Promise.all([readDeletionLists(target), listNames(target, DAMAGED)]);
-    return new Set([...lists.values(), damaged].flat());
+    await syncChunks(target, this.table);
   }
 
   private async readChunks(indexes: readonly number[], use: (index: number, data: Uint8Array) => Promise<void>) {

@@ -47,11 +47,12 @@ it('stores each chunk once and privately, and deletes only its own unused files'
   const { root, target, context, id, chunks } = await start();
   const other = await backUp(target, imageOf(2, 3));
   expect(chunks().map((path) => statSync(path).mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
-  for (const directory of ['chunks', 'incomplete', 'damaged']) writeFileSync(join(root, directory, 'notes'), '');
+  for (const directory of ['chunks', 'incomplete', 'damaged', 'deleting'])
+    writeFileSync(join(root, directory, 'notes'), '');
   await expect(removeBackups([id, '../chunks/notes'], context)).rejects.toMatchObject(failure('not-found'));
   expect(await removeBackups([id], contextOf(target, 1e12))).toMatchObject({ removed: [id], removedChunks: 1 });
   expect(await restoresAs(target, other, imageOf(2, 3))).toBe(true);
-  expect(globSync(`${root}/*/notes`)).toHaveLength(3);
+  expect(globSync(`${root}/*/notes`)).toHaveLength(4);
 });
 
 it.each<[string, (path: string) => void]>([
@@ -91,6 +92,14 @@ it.each<[string, string, (path: string) => void]>([
   expect(await removeBackups([other], context)).toMatchObject({ warnings: [expect.stringContaining(id)] });
   await expect(removeBackups([], context)).rejects.toMatchObject(failure(code, id));
   expect(chunks()).toHaveLength(3);
+});
+
+it('reports a manifest that is listed but cannot be opened', async () => {
+  const { context, id, manifest } = await start();
+  rmSync(manifest);
+  symlinkSync('absent', manifest);
+  expect(await listBackups(context)).toMatchObject({ unreadable: [{ id }] });
+  expect(await verifyBackups([], context)).toMatchObject({ ok: false });
 });
 
 it('removes a damaged backup, but nothing of a newer format', async () => {

@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { listNames, sha256 } from '../../src/backup/format.ts';
+import { listBackups } from '../../src/backup/list.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { BackupWriter } from '../../src/backup/writer.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
@@ -21,13 +22,18 @@ function start(skewMs: number) {
   const backup = new SteppedProcess(files, (target) => new BackupWriter(source, contextOf(target)).run());
   const plan = { unchanged: new Map([[0, sha256(IMAGE)]]), changed: [] };
   const incremental = new SteppedProcess(files, (at) => new BackupWriter({ ...source, ...plan }, contextOf(at)).run());
-  /** With a correct clock, a backup must be complete as soon as it is listed. */
-  const isIntact = (state = files) => {
-    const has = (prefix: string) => [...state.files.keys()].some((key) => key.startsWith(prefix));
-    if (backup.isDone || incremental.isDone) return has(`manifests/${source.header.id}`) && has('chunks/');
-    return has('chunks/') || !has(skewMs === 0 ? 'manifests/' : `manifests/${oldId}`);
+  /** A backup must be complete as soon as it is listed, and listed as soon as it has succeeded. */
+  const isIntact = async (state: MemoryFiles) => {
+    const hasChunk = [...state.files.keys()].some((key) => key.startsWith('chunks/'));
+    const isDone = backup.isDone || incremental.isDone;
+    if (hasChunk && !isDone) return true;
+    const { backups } = await listBackups(contextOf(state.connect()));
+    return isDone ? hasChunk && backups.some(({ id }) => id === source.header.id) : backups.length === 0;
   };
-  const survives = () => isIntact() && ['chunks', 'manifests'].every((lost) => isIntact(files.afterPowerFailure(lost)));
+  const survives = async () => {
+    const states = ['nothing', 'chunks', 'manifests', 'unconfirmed'].map((lost) => files.afterPowerFailure(lost));
+    return (await Promise.all(states.map(isIntact))).every(Boolean);
+  };
   return { files, id: source.header.id, backup, incremental, removal: prune(oldId), prune, survives };
 }
 
@@ -49,7 +55,7 @@ describe.each([0, YEAR_MS])('with a clock skew of %d ms', (skewMs) => {
         const processes = await scenario(run);
         const advance = async (process: SteppedProcess, requests?: number) => {
           await process.advance(requests);
-          if (!run.survives()) expect.fail(`a chunk is lost with pauses after ${first} and ${second} requests`);
+          if (!(await run.survives())) expect.fail(`a chunk is lost with pauses after ${first} and ${second} requests`);
           return process.isDone;
         };
         isFirstDone = await advance(processes[0]!, first);
@@ -67,7 +73,7 @@ it('survives two prunes in any order, and leaks nothing when they die', async ()
     const processes = [backup, removal, prune()];
     for (const [which, requests] of schedule) {
       await processes[which]!.advance(requests);
-      expect(survives()).toBe(true);
+      expect(await survives()).toBe(true);
     }
     await backup.advance();
     await removal.advance();

@@ -1,6 +1,6 @@
 /** Backups when a node dies, a cluster is recovered or lost, and the target is full. */
 import { randomBytes } from 'node:crypto';
-import { chownSync, globSync, readFileSync, renameSync, statSync } from 'node:fs';
+import { chownSync, globSync, readFileSync, renameSync, rmdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createBackup } from '../../src/backup/create.ts';
@@ -16,7 +16,8 @@ import { backupsAt, MIB } from './support/backups.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { NewNode } from './support/new-node.ts';
-import { run } from './support/processes.ts';
+import { LAUNCHER, run, runToEnd } from './support/processes.ts';
+import { runSchedule } from './support/schedules.ts';
 
 daemonTest('removes the snapshot of a backup whose node is dead, but not that of a running one', async () => {
   const cluster = await startCluster({ nodes: 3 });
@@ -69,7 +70,47 @@ daemonTest('continues after a recovery, and shares the target with a new cluster
   expect(await other.hash('copy')).toBe(expected);
 });
 
-requireTools(['root', 'mkfs.ext4'])('a directory target', () => {
+daemonTest('spares a backup from retention and from `backup rm` while it is being restored', async () => {
+  const cluster = await startCluster({ nodes: 1 });
+  const { api, path, fill, write, hash, stalling } = backupsAt(cluster.admin('n1'));
+  const labels = { backup: 'yes' };
+  await fill('disk');
+  const expected = await hash('disk');
+  await api('labelVolume', { name: 'disk', body: labels });
+  await api('createSchedule', { body: { name: 'rare', cron: '@yearly', labels, keep: 1, target: path } });
+  await runSchedule(api, 'rare');
+  const { id } = (await api('listBackups', { query: { target: path } })).backups[0]!;
+  const stall = stalling();
+  const restore = restoreBackup({ id, name: 'copy' }, stall.context);
+  await stall.reached;
+  await write('disk', 0, MIB);
+  expect(await runSchedule(api, 'rare')).toMatchObject({ succeeded: 1, pruned: 0, failures: [] });
+  const { status, stderr } = await cluster.cli(['backup', 'rm', id, '--from', path]);
+  expect([status, stderr]).toEqual([4, expect.stringContaining('is being restored')]);
+  stall.resume();
+  await restore;
+  expect(await hash('copy')).toBe(expected);
+  expect(await runSchedule(api, 'rare')).toMatchObject({ pruned: 2 });
+});
+
+requireTools(['root', 'mkfs.ext4', 'setpriv'])('a directory target', () => {
+  daemonTest('can be restored from when it is full or read-only', async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    const root = mountSmall('tmpfs', 8 * MIB, onTestFinished);
+    const { context, fill, hash } = backupsAt(cluster.admin('n1'), root);
+    await fill('disk');
+    const { id } = await createBackup({ volume: 'disk' }, context);
+    const restoreAs = async (name: string) => {
+      const { stderr } = await cluster.cli(['backup', 'restore', id, name, '--from', root]);
+      expect(await hash(name)).toBe(await hash('disk'));
+      return stderr;
+    };
+    fillUp(join(root, 'filler'));
+    expect(await restoreAs('full')).not.toContain('warning');
+    await run('mount', ['-o', 'remount,ro', root]);
+    expect(await restoreAs('read-only')).toContain('not protected from removal');
+  });
+
   it.each(['tmpfs', 'ext4'] as const)('can be pruned on a full %s', async (kind) => {
     const root = mountSmall(kind, 8 * MIB, onTestFinished);
     const target = new DirectoryTarget(root);
@@ -87,6 +128,17 @@ requireTools(['root', 'mkfs.ext4'])('a directory target', () => {
     chownSync(root, 1234, 1234);
     await backUp(new DirectoryTarget(root), imageOf(1));
     expect(new Set(globSync(`${root}/**`).map((path) => statSync(path).uid))).toEqual(new Set([1234]));
+  });
+
+  it.each(['file', 'directory'])('refuses to create a %s that root cannot give to the owner', async (kind) => {
+    const root = temporaryDirectory();
+    chownSync(root, 1234, 1234);
+    const id = await backUp(new DirectoryTarget(root), imageOf(1));
+    if (kind === 'directory') rmdirSync(join(root, 'deleting'));
+    const removal = [process.execPath, LAUNCHER, 'backup', 'rm', id, '--from', root];
+    const { stderr } = await runToEnd('setpriv', ['--bounding-set=-chown', '--inh-caps=-chown', ...removal]);
+    expect(stderr).toContain('run the command as uid 1234');
+    expect(globSync(`${root}/**`).filter((path) => statSync(path).uid !== 1234)).toEqual([]);
   });
 });
 

@@ -3,6 +3,7 @@
 import type { VolumeView } from '../../api/admin.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import { currentContext, isRemote } from '../../api/locate.ts';
+import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { TargetContext } from '../../backup/context.ts';
 import { type BackupRequest, createBackup } from '../../backup/create.ts';
 import { listBackups } from '../../backup/list.ts';
@@ -11,6 +12,8 @@ import { removeBackups } from '../../backup/remove.ts';
 import { type RestoreRequest, restoreBackup } from '../../backup/restore.ts';
 import { withTarget } from '../../backup/target.ts';
 import { verifyBackups } from '../../backup/verify.ts';
+import { printDiagnostic } from '../../terminal/output.ts';
+import { visible } from '../../terminal/text.ts';
 import { withJobProgress } from './jobs.ts';
 import type { CommandContext } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
@@ -48,13 +51,13 @@ function remoteRunner(call: BackupCall, target: string, title: string): BackupRu
 
 function localRunner(call: BackupCall, location: string, title: string): BackupRunner {
   const { clock } = call;
+  const onWarning = (message: string) => printDiagnostic(`warning: ${visible(message)}`, 'warn');
   const run = <Result>(what: string, work: (context: TargetContext) => Promise<Result>) =>
     interruptible(what, (signal) =>
       withTarget(location, { clock, signal }, (target) => {
         const { update, stop } = progressOf(title, clock, progressForm(call.options, call.asJson));
-        return work({ target, clock, signal, onProgress: (now) => update(now.doneBytes, now.totalBytes) }).finally(
-          stop,
-        );
+        const onProgress = (now: TransferProgress) => update(now.doneBytes, now.totalBytes);
+        return work({ target, clock, signal, onProgress, onWarning }).finally(stop);
       }),
     );
   const withNode = async (context: TargetContext) => ({ ...context, client: await call.client() });

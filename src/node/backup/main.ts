@@ -27,7 +27,7 @@ const handlers: Handlers<BackupProcessMethods> = {
   list: (call) => atTarget(call, listBackups),
   create: (call) => transfer(call, (context) => createBackup(call, context)),
   verify: (call) => transfer(call, (context) => verifyBackups(call.ids, context)),
-  remove: (call) => transfer(call, (context) => removeBackups(call.ids, context)),
+  remove: (call) => transfer(call, (context) => removeBackups(call.ids, context, call)),
   restore: (call) => transfer(call, (context) => restoreBackup(call, context)),
   abort: () => controller.abort(new ArchipelagoError('cancelled', 'the operation was stopped')),
 };

@@ -3,6 +3,7 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
+import type { RemovalOptions } from '../../backup/remove.ts';
 import type { RestoreRequest } from '../../backup/restore.ts';
 import { method, type None } from '../../rpc/index.ts';
 import { ESSENTIAL } from '../protocol.ts';
@@ -31,7 +32,7 @@ const OPERATIONS = {
   list: method<TargetCall, BackupList>(ESSENTIAL),
   create: method<TargetCall & BackupRequest, CreatedBackup>(ESSENTIAL),
   verify: method<TargetCall & { ids: readonly string[] }, BackupVerification>(ESSENTIAL),
-  remove: method<TargetCall & { ids: readonly string[] }, BackupRemoval>(ESSENTIAL),
+  remove: method<TargetCall & RemovalOptions & { ids: readonly string[] }, BackupRemoval>(ESSENTIAL),
   restore: method<TargetCall & RestoreRequest, VolumeView>(ESSENTIAL),
 };
 

@@ -23,7 +23,7 @@ export async function runBackups(run: Run, target: TargetReference, processes: B
     const { keep } = await run.currentSchedule();
     const ids = expiredBackups(backups, run.id, keep);
     if (ids.length === 0) return;
-    const { removed, warnings } = await processes.run('remove', { target, ids }, { signal });
+    const { removed, warnings } = await processes.run('remove', { target, ids, skipsInUse: true }, { signal });
     run.outcome.pruned += removed.length;
     // The target would fill up unnoticed.
     for (const warning of warnings) run.recordFailure(null, new ArchipelagoError('corrupt', warning));

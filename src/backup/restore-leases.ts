@@ -1,0 +1,60 @@
+/** Restore leases: heartbeats that keep a backup from being removed while it is being restored. */
+import { readFile, readlink } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { ArchipelagoError, EMPTY } from '../base/index.ts';
+import type { TargetContext } from './context.ts';
+import { RESTORING, randomId, sha256 } from './format.ts';
+import { withHeartbeat } from './heartbeat.ts';
+
+/** Well above the clock skew of 15 minutes that S3 servers accept. */
+export const LEASE_MINUTES = 30;
+/** `ID-HOST-PID-TAG` */
+const LEASE_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})-(\d{1,9})-[0-9a-f]{16}$/;
+
+/** Runs `work` even if the lease cannot be written, because a read-only or full target must stay restorable. */
+export async function withRestoreLease<Result>(
+  id: string,
+  context: TargetContext,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const key = `${RESTORING}/${id}-${await identifyHost()}-${process.pid}-${randomId()}`;
+  await context.target.write(key, EMPTY).catch((error: unknown) => {
+    context.signal.throwIfAborted();
+    const { message } = ArchipelagoError.from(error, key);
+    context.onWarning?.(`backup ${id} is not protected from removal during this restore: ${message}`);
+  });
+  return withHeartbeat(key, context, work);
+}
+
+/** Deletes the leases of dead restores. Returns the key of a remaining lease by the id of its backup. */
+export async function sweepRestoreLeases({ target, clock }: TargetContext): Promise<Map<string, string>> {
+  const leases = new Map<string, string>();
+  for await (const { key, stat } of target.list(RESTORING)) {
+    const [, id, host, pid] = LEASE_NAME.exec(key.slice(RESTORING.length + 1)) ?? [];
+    if (id === undefined) continue;
+    const file = await stat();
+    if (file === null) continue;
+    const hasExpired = clock.wallMs() - file.modifiedAtMs > LEASE_MINUTES * 60_000;
+    if (hasExpired || (host === (await identifyHost()) && hasExited(Number(pid)))) await target.remove(key);
+    else leases.set(id, key);
+  }
+  return leases;
+}
+
+/** Returns a value that two processes share only if they have the same PID namespace. */
+function identifyHost(): Promise<string> {
+  return Promise.all([hostname(), readFile('/proc/sys/kernel/random/boot_id'), readlink('/proc/self/ns/pid')]).then(
+    (parts) => sha256(parts.join()).slice(0, 16),
+    // Without /proc, the lease of a dead restore lasts until it expires.
+    randomId,
+  );
+}
+
+function hasExited(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+  }
+}
