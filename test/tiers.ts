@@ -44,7 +44,7 @@ const LONG_ONLY = [
     'e2e/backup-{faults,remote}',
     'e2e/hot-regions',
     'e2e/{full-store-seals,leader-record,lost-quorum}',
-    'e2e/nbd-lifecycle',
+    'e2e/{nbd-lifecycle,throttled-clients}',
     'e2e/{dashboard-trash,trash-faults}',
     'e2e/{bad-start,ganeti,images-formats}',
     'raft/catch-up',

@@ -43,6 +43,10 @@ export class Admission {
   private readonly options: AdmissionOptions;
   /** Null unless the volume has I/O limits. */
   private throttle: Throttle | null = null;
+  /** The number of I/Os that have left the throttle, and wait for the check of their client. */
+  private clientChecks = 0;
+  /** The refusal of the latest record under which this node had no write access. */
+  private lastRefusal: ArchipelagoError | null = null;
 
   constructor(volume: AdmittedVolume, options: AdmissionOptions) {
     const { node, clock, ioTimeoutMs } = options;
@@ -66,7 +70,7 @@ export class Admission {
   }
 
   get isThrottled(): boolean {
-    return this.throttle !== null && !this.throttle.isEmpty;
+    return this.clientChecks > 0 || (this.throttle !== null && !this.throttle.isEmpty);
   }
 
   /** Must be called after each change of the volume's record. */
@@ -76,6 +80,7 @@ export class Admission {
     else if (throttle === null) this.throttle = this.createThrottle(limits);
     else throttle.limits = limits;
     // A write whose node has lost write access must fail now, and not run after the node has regained it.
+    if (this.volume.restricted) this.lastRefusal = this.volume.changeRefusal(this.node) ?? this.lastRefusal;
     throttle?.release((io) => limits === undefined || this.isRefused(io));
   }
 
@@ -87,7 +92,22 @@ export class Admission {
       timeoutError: () => volume.whyNotServed,
       requestTokens: (wanted) =>
         this.target instanceof ServedVolume ? volume.grantTokens(wanted) : (this.target?.requestTokens(wanted) ?? null),
-      admit: (io) => this.passHeld(io),
+      admit: (io) => this.passDelayed(io),
+    });
+  }
+
+  /** Reads are checked too, because their completion lets the front end receive a dead client's further writes. */
+  private passDelayed(io: VolumeIo): void {
+    if (this.isRefused(io)) {
+      this.passHeld(io);
+      return;
+    }
+    const { lastRefusal } = this;
+    this.clientChecks++;
+    io.checkClient(() => {
+      this.clientChecks--;
+      if (this.lastRefusal !== lastRefusal && changes(io.kind)) io.done(this.lastRefusal);
+      else this.passHeld(io);
     });
   }
 

@@ -83,6 +83,11 @@ export abstract class VolumeIo {
   isAbandoned(): boolean {
     return false;
   }
+
+  /** For a device that has delayed this I/O: calls back once `isAbandoned` is up to date, possibly at once. */
+  checkClient(callback: () => void): void {
+    callback();
+  }
 }
 
 export function abandonedError(): ArchipelagoError {

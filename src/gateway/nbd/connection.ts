@@ -14,6 +14,7 @@ import type { Attachment, Device } from '../../volume/index.ts';
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
 import type { BufferPool } from './buffers.ts';
 import type { ClientExports } from './client-exports.ts';
+import { ClientProbe } from './client-probe.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
 import { isHostDevice, NoSpaceRetries, openingIn, volumeOf } from './host-devices.ts';
 import { Intake } from './intake.ts';
@@ -23,7 +24,6 @@ import { type SharedMemory, Transmission, type TransmissionLimits } from './tran
 
 /** The idle time before TCP keep-alive probes start. The kernel gives up after ten probes, one per second. */
 const KEEP_ALIVE_MS = 5_000;
-const PROBE_INTERVAL_MS = 50;
 
 /** A client that is attached to a volume or snapshot, or is attaching. */
 export interface NbdClient {
@@ -90,7 +90,7 @@ export class Connection implements LateReader, NbdClient {
   private replies: ReplyQueue | null = null;
   private socket: Socket | null = null;
   private handshakeTimer: Timer | null = null;
-  private probeTimer: Timer | undefined;
+  private probe: ClientProbe | null = null;
   /** True once the client has sent its last byte. */
   private finished = false;
   /** True while the server is stopping: requests in flight complete, and no new ones start. */
@@ -291,22 +291,8 @@ export class Connection implements LateReader, NbdClient {
     this.replies?.flush();
     transmission?.share();
     this.paused = this.mustPause();
-    if (this.paused) this.probeWhileThrottled();
+    if (this.paused) this.probe?.start();
     this.closeWhenIdle();
-  }
-
-  /**
-   * A paused socket does not report that its client has died, so that client's delayed writes could overwrite those of
-   * its successor. An empty write fails on a closed Unix socket.
-   */
-  private probeWhileThrottled(): void {
-    if (!this.transmission?.device.isThrottled) return;
-    this.probeTimer ??= this.options.clock?.setTimer(PROBE_INTERVAL_MS, () => {
-      this.probeTimer = undefined;
-      if (!this.paused || this.gone || this.closing) return;
-      if (this.socket?.writableLength === 0) this.socket.write(EMPTY);
-      this.probeWhileThrottled();
-    });
   }
 
   /** Reading stops after NBD_CMD_DISC, at the limit of requests in flight, and while an option is being handled. */
@@ -341,7 +327,15 @@ export class Connection implements LateReader, NbdClient {
     this.replies = new ReplyQueue(this.options.pool, this.socket, this.onSent);
     const { clock, ioTimeoutMs } = this.options;
     const waits = clock !== null && isHostDevice(result.exportName);
-    const transmission = new Transmission({
+    this.probe =
+      clock &&
+      new ClientProbe({
+        socket: this.socket,
+        clock,
+        isNeeded: () => this.paused && !this.gone && transmission.hasDroppableRequests,
+        sendByteAhead: () => transmission.sendByteAhead(),
+      });
+    const transmission: Transmission = new Transmission({
       device: result.device,
       structuredReplies: result.structuredReplies,
       blockStatus: new BlockStatus(result.device, this.options.exports, result),
@@ -351,6 +345,7 @@ export class Connection implements LateReader, NbdClient {
       replies: this.replies,
       log: this.log,
       clock,
+      probe: this.probe,
       noSpaceRetries: waits
         ? new NoSpaceRetries(clock, ioTimeoutMs, (request) => transmission.submitAgain(request))
         : null,
@@ -444,7 +439,7 @@ export class Connection implements LateReader, NbdClient {
     const { socket, transmission, replies, next } = this;
     if (socket === null || transmission === null || replies === null || next === null) return false;
     if (this.gone || this.closing || this.finished || transmission.ended) return false;
-    if (replies.unsentBytes > 0 || socket.writableLength > 0) return false;
+    if (replies.isByteAhead || replies.unsentBytes > 0 || socket.writableLength > 0) return false;
     const handle = takeHandle(socket);
     if (handle === null) return false;
     handle.readStop();

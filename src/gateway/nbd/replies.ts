@@ -31,6 +31,8 @@ export class ReplyQueue {
   reservedStart = 0;
   /** Committed bytes that the kernel has not accepted yet. */
   unsentBytes = 0;
+  /** True while the client has the first byte of a reply that is not committed yet. */
+  isByteAhead = false;
   private readonly pool: BufferPool;
   private readonly socket: Socket;
   private readonly sent: () => void;
@@ -78,8 +80,23 @@ export class ReplyQueue {
     return this.pool.take(SMALL_BUFFER_BYTES);
   }
 
+  /** Sends the byte with which the next committed reply must start, unless that has been done. */
+  sendByteAhead(byte: number): void {
+    if (this.isByteAhead) return;
+    this.reserve(1);
+    this.reservedBuffer.bytes[this.reservedStart] = byte;
+    this.commit(this.reservedBuffer, this.reservedStart, 1);
+    this.isByteAhead = true;
+    this.flush();
+  }
+
   /** Queues the first `length` bytes of a region. */
   commit(buffer: PooledBuffer, start: number, length: number): void {
+    if (this.isByteAhead) {
+      this.isByteAhead = false;
+      this.commit(buffer, start + 1, length - 1);
+      return;
+    }
     this.unsentBytes += length;
     const last = this.committed.at(-1);
     if (last !== undefined && last.buffer === buffer && last.end === start) {

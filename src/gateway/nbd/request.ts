@@ -2,11 +2,13 @@
 import { type ArchipelagoError, concatBytes } from '../../base/index.ts';
 import { VolumeIo } from '../../volume/index.ts';
 import type { PooledBuffer } from './buffers.ts';
+import type { ClientProbe } from './client-probe.ts';
 import * as nbd from './protocol.ts';
 
 /** The receiver of a request's completion. */
 interface RequestOwner {
   readonly clientGone: boolean;
+  readonly probe: ClientProbe | null;
   completed(request: NbdRequest, error: ArchipelagoError | null): void;
 }
 
@@ -57,5 +59,10 @@ export class NbdRequest extends VolumeIo {
 
   override isAbandoned(): boolean {
     return this.owner.clientGone;
+  }
+
+  override checkClient(callback: () => void): void {
+    if (this.owner.probe === null) callback();
+    else this.owner.probe.confirm(callback);
   }
 }

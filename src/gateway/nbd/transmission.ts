@@ -6,6 +6,7 @@
 import { ArchipelagoError, assert, type Clock, concatBytes, EMPTY, type Log } from '../../base/index.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
+import type { ClientProbe } from './client-probe.ts';
 import type { NoSpaceRetries } from './host-devices.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
 import { LogLimit } from './log-limit.ts';
@@ -69,6 +70,7 @@ export interface TransmissionOptions {
   readonly log: Log;
   /** Without a clock, the limit on logged failures is never reset. */
   readonly clock: Clock | null;
+  readonly probe: ClientProbe | null;
   /** Set for a host device. */
   readonly noSpaceRetries: NoSpaceRetries | null;
   /** Called when a request has completed outside of `advance`. */
@@ -90,6 +92,7 @@ export class Transmission {
   readonly device: Device;
   readonly structuredReplies: boolean;
   readonly blockStatus: BlockStatus;
+  readonly probe: ClientProbe | null;
   private readonly limits: TransmissionLimits;
   private readonly shared: SharedMemory;
   /** This connection's last reported contribution to `shared`. */
@@ -112,6 +115,7 @@ export class Transmission {
     this.device = options.device;
     this.structuredReplies = options.structuredReplies;
     this.blockStatus = options.blockStatus;
+    this.probe = options.probe;
     this.limits = options.limits;
     this.shared = options.shared;
     this.intake = options.intake;
@@ -160,6 +164,16 @@ export class Transmission {
     return this.submittedRequests > (this.noSpaceRetries?.waiting ?? 0);
   }
 
+  /** True if the client's death would drop requests. After NBD_CMD_DISC, only a throttled client must wait for them. */
+  get hasDroppableRequests(): boolean {
+    return this.ended ? this.device.isThrottled === true : this.submittedRequests > 0;
+  }
+
+  /** Sends the first byte of the next reply. With structured replies, that reply must then be a structured one. */
+  sendByteAhead(): void {
+    this.replies.sendByteAhead((this.structuredReplies ? nbd.STRUCTURED_REPLY_MAGIC : nbd.SIMPLE_REPLY_MAGIC) >>> 24);
+  }
+
   /** Serves the received requests, as far as the limits allow. */
   advance(): void {
     this.advancing = true;
@@ -198,6 +212,8 @@ export class Transmission {
     }
     if (error !== null) this.fail(request, error);
     else if (request.command === nbd.CMD_READ) this.replyWithData(request);
+    else if (this.replies.isByteAhead && this.structuredReplies)
+      this.replyWithChunk(request, nbd.REPLY_NONE, EMPTY, true);
     else this.replySimply(request.cookieHigh, request.cookieLow, 0);
     this.recycle(request);
     if (!this.advancing) this.requestCompleted();
@@ -373,7 +389,8 @@ export class Transmission {
   private describe(request: NbdRequest, one: boolean): void {
     this.blockStatus.query(request.offset, request.length, one ? 1 : MAX_EXTENTS).then(
       (payloads) => {
-        for (const payload of payloads) this.replyWithStatus(request, payload, payload === payloads.at(-1));
+        for (const payload of payloads)
+          this.replyWithChunk(request, nbd.REPLY_BLOCK_STATUS, payload, payload === payloads.at(-1));
         this.recycle(request);
         this.requestCompleted();
       },
@@ -385,11 +402,16 @@ export class Transmission {
     );
   }
 
-  private replyWithStatus({ cookieHigh, cookieLow }: NbdRequest, payload: Uint8Array, isLast: boolean): void {
+  private replyWithChunk(
+    { cookieHigh, cookieLow }: NbdRequest,
+    type: number,
+    payload: Uint8Array,
+    isLast: boolean,
+  ): void {
     this.replies.reserve(nbd.CHUNK_HEADER_BYTES + payload.length);
     const { reservedBuffer: buffer, reservedStart: at } = this.replies;
     const flags = isLast ? nbd.REPLY_FLAG_DONE : 0;
-    this.writeChunkHeader(buffer.view, at, nbd.REPLY_BLOCK_STATUS, cookieHigh, cookieLow, payload.length, flags);
+    this.writeChunkHeader(buffer.view, at, type, cookieHigh, cookieLow, payload.length, flags);
     buffer.bytes.set(payload, at + nbd.CHUNK_HEADER_BYTES);
     this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + payload.length);
   }
@@ -461,7 +483,8 @@ export class Transmission {
 
   private replyWithError(command: number, cookieHigh: number, cookieLow: number, errno: number, message: string): void {
     // All other commands allow a simple reply, and some clients do not support a structured error for a write.
-    if (!this.structuredReplies || (command !== nbd.CMD_READ && command !== nbd.CMD_BLOCK_STATUS)) {
+    const needsChunk = command === nbd.CMD_READ || command === nbd.CMD_BLOCK_STATUS || this.replies.isByteAhead;
+    if (!this.structuredReplies || !needsChunk) {
       this.replySimply(cookieHigh, cookieLow, errno);
       return;
     }

@@ -33,6 +33,12 @@ async function backlogAt(node: string) {
   return { device, outcomes };
 }
 
+function openBrieflyAtA(): void {
+  const { livenessEpoch } = cluster.node('a');
+  cluster.apply({ type: 'open', id: volumeId(), node: 'a', livenessEpoch, shared: false });
+  cluster.apply({ type: 'close', id: volumeId(), node: 'a' });
+}
+
 beforeEach(async () => (await ownedByA()).raiseLevel());
 afterEach(() => {
   vi.restoreAllMocks();
@@ -121,10 +127,24 @@ test('the backlog of a disconnected client is dropped', async () => {
 
 test('a backlog is refused if another node opens the volume exclusively, however briefly', async () => {
   const { outcomes } = await backlogAt('b');
-  const { livenessEpoch } = cluster.node('a');
-  cluster.apply({ type: 'open', id: volumeId(), node: 'a', livenessEpoch, shared: false });
-  cluster.apply({ type: 'close', id: volumeId(), node: 'a' });
+  openBrieflyAtA();
   expect(await cluster.until(outcomes, 100)).not.toContain('done');
+});
+
+test.each([
+  ['its client is dead', () => vi.spyOn(VolumeIo.prototype, 'isAbandoned').mockReturnValue(true)],
+  ['its node has lost write access meanwhile', openBrieflyAtA],
+])('a released backlog waits for the check of its client, and fails if %s', async (_, change) => {
+  const { device, outcomes } = await backlogAt('b');
+  const checks = vi.spyOn(VolumeIo.prototype, 'checkClient').mockReturnValue();
+  limit({ iops: 0 });
+  await pass(50);
+  expect(device.isThrottled).toBe(true);
+  change();
+  await pass(50);
+  for (const [callback] of checks.mock.calls) callback();
+  expect(await cluster.until(outcomes, 100)).not.toContain('done');
+  expect(device.isThrottled).toBe(false);
 });
 
 test('a backlog fails after the I/O timeout if the owner is unreachable', async () => {
