@@ -129,6 +129,13 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
       /^Removed .* archipelago trash restore id:/,
     );
     expect(await host.run('archipelago trash retention')).toContain('for 24h');
+    await host.run(`install -d -o archipelago -g archipelago -m 0700 /mnt/backups
+      archipelago volume label imported tier=gold
+      archipelago schedule create nightly --label tier=gold --cron @yearly --keep 1 --to /mnt/backups
+      archipelago backup create cloned --to /mnt/backups; archipelago schedule run nightly`);
+    const [, scheduled] = JSON.parse(await host.run('archipelago backup ls --from /mnt/backups --json'));
+    await host.run(`archipelago backup restore ${scheduled.id} restored --from /mnt/backups`);
+    await qemuIo(host, 'restored', 'read -P 7 0 1M');
 
     await host.run(`      usermod --groups kvm libvirt-qemu; usermod --append --groups kvm archipelago
       install -m 600 -o archipelago <(echo secret-token-of-the-test) /srv/archipelago-data/n1/token

@@ -66,7 +66,8 @@ export function dropInText(config: NodeConfig, user: SystemUser): string {
 }
 
 function confinement(config: NodeConfig, user: SystemUser, directories: readonly string[]): string[] {
-  const written = [...directories, ...withTargets([config.nbd.socket, config.http.socket])];
+  const files = [config.nbd.socket, config.http.socket, config.objects?.accessLog ?? []].flat();
+  const written = [...directories, ...withTargets(files)];
   const used = [...written, ...withTargets(configuredFiles(config))];
   const anyBelow = (paths: readonly string[], ...roots: string[]) =>
     paths.some((path) => roots.some((root) => `${path}/`.startsWith(`${root}/`)));

@@ -45,6 +45,12 @@ it.each<[string, object, string[]]>([
   ['/home', {}, ['ProtectHome=no']],
   ['/var/tmp/store', {}, ['PrivateTmp=no']],
   ['/usr/local/store', {}, ['ProtectSystem=no']],
+  ['/nowhere/store', { objects: { listen: '127.0.0.1:8080', accessLog: '/var/tmp/log' } }, ['PrivateTmp=no']],
+  ...['cert', 'key', 'clientCa', 'crl'].map((key): [string, object, string[]] => [
+    '/nowhere/store',
+    { nbd: { listen: '10.0.0.1:10809', cert: '/etc/c', key: '/etc/k', clientCa: '/etc/a', [key]: '/home/pem' } },
+    ['ProtectHome=no'],
+  ]),
   [
     '/nowhere/store',
     { objects: { listen: '10.0.0.1:8443', cert: '/etc/cert.pem', key: '/run/user/0/key.pem' } },
