@@ -11,7 +11,7 @@ import { sectorOf } from '../ledger.ts';
 import type { OwnershipSimulation } from './simulation.ts';
 
 const CONVERGENCE_MS = 30_000;
-const RETRY_MS = 100;
+export const RETRY_MS = 100;
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 
 /** Throws `Stuck`, or any violation found in the meantime. */
@@ -129,7 +129,7 @@ async function atNode(
   return data;
 }
 
-function after({ scheduler }: OwnershipSimulation, ms: number): Promise<void> {
+export function after({ scheduler }: OwnershipSimulation, ms: number): Promise<void> {
   return new Promise((resolve) => scheduler.in(ms, resolve));
 }
 

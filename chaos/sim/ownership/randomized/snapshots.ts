@@ -8,7 +8,7 @@ import { submit } from '../io.ts';
 import { placeOf } from '../ledger.ts';
 import type { GuestRead } from './account.ts';
 import type { ControlProcess } from './control-process.ts';
-import { usedSectors } from './convergence.ts';
+import { after, RETRY_MS, usedSectors } from './convergence.ts';
 import { found } from './guests.ts';
 import type { SimNode } from './node.ts';
 import type { OwnershipSimulation } from './simulation.ts';
@@ -62,8 +62,13 @@ export class Snapshots {
   }
 
   async readAll(): Promise<void> {
-    for (const snapshot of this.all)
-      for (const { data } of this.sim.nodes) if (data !== null) await this.read(snapshot, data);
+    for (const snapshot of this.all) {
+      for (const node of this.sim.nodes) {
+        // A node can serve its volumes before its registry has caught up.
+        while (node.data?.volumes.names().includes(snapshot.name) === false) await after(this.sim, RETRY_MS);
+        if (node.data !== null) await this.read(snapshot, node.data);
+      }
+    }
   }
 
   private async read({ name, reads, returned }: Taken, data: NonNullable<SimNode['data']>): Promise<void> {
