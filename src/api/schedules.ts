@@ -32,6 +32,7 @@ const scheduleView = (z: Zod) =>
     runningSince: timestamp(z).nullable(),
     lastSuccessAt: timestamp(z).nullable().describe('the end of the last run without an error'),
     overdue: z.boolean().describe('two runs have been due since the last success'),
+    pruningSuspended: z.boolean().describe('true from a recovery until an update sets `keep`'),
     lastRun: z
       .object({
         startedAt: timestamp(z),

@@ -24,7 +24,9 @@ const trashEntryView = (z: Zod) =>
     .extend({
       allocatedBytes: z.number().nullable().describe('mapped blocks, shared ones included; null if unknown'),
       removedAt: timestamp(z),
-      expiresAt: timestamp(z).describe("when it is purged, in ISO 8601; the cluster's downtime postpones that"),
+      expiresAt: timestamp(z)
+        .nullable()
+        .describe("when it is purged, in ISO 8601; the cluster's downtime postpones that; null after a recovery"),
     });
 
 export const trashOperations = {

@@ -9,8 +9,9 @@ import { checkBlockSize, checkLabels, checkSize, checkTime } from './names.ts';
 import { hiddenSnapshotEpoch, OBJECT_INDEX_NAME } from './object-index.ts';
 import { gcRecord, type StoredVolume, type VolumeRecord, volumeRecord } from './records.ts';
 import { INCARNATION_RANGE } from './recovery.ts';
+import { suspendPruning } from './schedules.ts';
 import type { State } from './state.ts';
-import { intoTrash, renewTrash } from './trash.ts';
+import { cancelExpiries, intoTrash } from './trash.ts';
 import { trashProblem } from './trash-records.ts';
 import { checkFree } from './volumes.ts';
 
@@ -74,8 +75,10 @@ export const adoptionCommands = {
     gcRecord,
     (state) => {
       const { suspended, ...collection } = state.gc();
-      if (suspended) renewTrash(state);
-      return suspended ? state.putGc({ ...collection, wanted: collection.cycle + 1 }) : state.gc();
+      if (!suspended) return state.gc();
+      cancelExpiries(state);
+      suspendPruning(state);
+      return state.putGc({ ...collection, wanted: collection.cycle + 1 });
     },
     LEVEL,
   ),

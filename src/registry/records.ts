@@ -169,7 +169,8 @@ export const volumeRecord = z.strictObject({
       name: z.string(),
       removedAt: time,
       retentionMs: counter,
-      dueMs: counter,
+      /** Null if the record never expires. */
+      dueMs: counter.nullable(),
       /** The number of mapped blocks. Null if it was unknown at the removal. */
       blocks: counter.nullable(),
     })

@@ -32,6 +32,8 @@ export const scheduleRecord = z.strictObject({
   runningSince: time.nullable(),
   last: z.strictObject({ startedAt: time, finishedAt: time, ...runOutcome.shape }).nullable(),
   lastSuccessAt: time.nullable(),
+  /** Set from a recovery until an operator sets `keep` again. */
+  pruningSuspended: z.literal(true).optional(),
 });
 
 export type RunOutcome = Frozen<z.output<typeof runOutcome>>;

@@ -58,7 +58,8 @@ export const scheduleCommands = {
     scheduleRecord,
     (state, { scheduleId, cron, keep }) => {
       const schedule = scheduleOf(state, scheduleId);
-      return state.putSchedule({ ...schedule, cron: cron ?? schedule.cron, keep: keep ?? schedule.keep });
+      const { pruningSuspended: _, ...confirmed } = schedule;
+      return state.putSchedule({ ...(keep === null ? schedule : { ...confirmed, keep }), cron: cron ?? schedule.cron });
     },
     SCHEDULE_LEVEL,
   ),
@@ -121,7 +122,8 @@ export const scheduleCommands = {
     { id: volumeId, run: scheduleRun },
     volumeRecord.nullable(),
     (state, { id, run }) => {
-      const { keep } = runningSchedule(state, run);
+      const { keep, pruningSuspended } = runningSchedule(state, run);
+      if (pruningSuspended) return null;
       const originId = state.volume(id)?.record.originId;
       const expired = originId == null ? [] : expiredSnapshots(snapshotsOf(state, originId), run, keep);
       return expired.some((snapshot) => snapshot.id === id) ? state.removeVolume(id) : null;
@@ -129,6 +131,11 @@ export const scheduleCommands = {
     SCHEDULE_LEVEL,
   ),
 };
+
+/** A recovery may have lost a protection, a rename, a higher `keep` or the removal of a schedule. */
+export function suspendPruning(state: State): void {
+  for (const schedule of [...state.schedules.values()]) state.putSchedule({ ...schedule, pruningSuspended: true });
+}
 
 /** Returns the snapshot that a run has taken, among those of one volume. */
 export function snapshotOfRun(snapshots: readonly VolumeRecord[], run: ScheduleRun): VolumeRecord | undefined {

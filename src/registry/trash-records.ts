@@ -9,7 +9,7 @@ import { ACCOUNT_LABEL } from './volumes.ts';
 export const trashRecord = z.strictObject({
   /** 0 if removals are permanent. */
   retentionMs: counter,
-  /** The trash clock. It runs only while the trash has records. */
+  /** The trash clock. It runs only while the trash has records that expire. */
   clockMs: counter,
 });
 
@@ -42,7 +42,12 @@ export class TrashIndex {
   private readonly names = new IdGroups<string>();
   private readonly accounts = new IdGroups<string>();
   private count = 0;
+  private expiring = 0;
   private bytes = 0n;
+
+  get hasExpiries(): boolean {
+    return this.expiring > 0;
+  }
 
   /** Returns the records in the order of their removal. Later changes do not affect the array. */
   records(): readonly TrashedRecord[] {
@@ -81,6 +86,7 @@ export class TrashIndex {
     const account = labels[ACCOUNT_LABEL];
     if (account !== undefined) this.accounts.set(account, id, isMember);
     this.count += sign;
+    if (trashed.dueMs !== null) this.expiring += sign;
     this.bytes += BigInt(sign * Math.min(sizeBytes, (trashed.blocks ?? Number.POSITIVE_INFINITY) * blockSizeBytes));
   }
 }

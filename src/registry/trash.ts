@@ -113,8 +113,12 @@ export const trashCommands = {
   ),
 };
 
-/** Returns the record as it is in the trash. Clients that attached during the removal are disconnected. */
-export function intoTrash({ protected: _, ...record }: VolumeRecord, trashed: TrashedRecord['trashed']): VolumeRecord {
+/**
+ * Returns the record as it is in the trash. Clients that attached during the removal are disconnected. A snapshot leaves
+ * its schedule, which would otherwise prune it right after a restore.
+ */
+export function intoTrash(live: VolumeRecord, trashed: TrashedRecord['trashed']): VolumeRecord {
+  const { protected: _protected, scheduled: _scheduled, ...record } = live;
   return {
     ...record,
     name: nameInTrash(record.id, trashed),
@@ -125,12 +129,10 @@ export function intoTrash({ protected: _, ...record }: VolumeRecord, trashed: Tr
   };
 }
 
-/** Restarts the retention of everything in the trash, because a recovery may have lost the record of a restore. */
-export function renewTrash(state: State): void {
-  for (const { id, trashed } of state.trashed.records()) {
-    const dueMs = state.trash().clockMs + trashed.retentionMs;
-    update(state, storedVolumeOf(state, id), { trashed: { ...trashed, dueMs } });
-  }
+/** Keeps everything in the trash until an operator purges it, because a recovery may have lost the record of a restore. */
+export function cancelExpiries(state: State): void {
+  for (const { id, trashed } of state.trashed.records())
+    update(state, storedVolumeOf(state, id), { trashed: { ...trashed, dueMs: null } });
 }
 
 /** The cluster removes hidden snapshots and unfinished imports by itself. */

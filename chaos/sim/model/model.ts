@@ -84,6 +84,8 @@ export class Model {
   objects: readonly Objects[] = [new Map()];
   /** By schedule id: all snapshots that the schedule has taken, oldest first, with the names that it gave them. */
   readonly scheduledSnapshots = new Map<string, Map<VolumeId, string>>();
+  /** The ids of the schedules whose retention was set since the last recovery. No other may prune. */
+  readonly confirmedSchedules = new Set<string>();
   hasContainer = false;
   readonly versions = new VersionsModel();
   upload: MultipartUpload | null = null;

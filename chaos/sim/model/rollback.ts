@@ -89,6 +89,7 @@ export class Rollback {
     const { model, registry } = run;
     const removed = new Map(Array.from(model.trash, ([id, { disk }]) => [id, disk]));
     model.trash.clear();
+    model.confirmedSchedules.clear();
     // Allowance: a disk whose removal the recovery did not know may stay.
     for (const [id, disk] of this.outdated) if (!model.disks.has(id) && !removed.has(id)) removed.set(id, disk);
     for (const [id, disk] of removed) model.disks.set(id, disk);
@@ -118,10 +119,10 @@ export class Rollback {
     Object.assign(disk, { name: trashed?.name ?? record.name, isProtected: record.protected === true });
     if (trashed === undefined) return;
     if (this.live.has(disk.logId) && (run.model.contentOf(disk).writtenAt ?? 0) > this.position)
-      run.violate('nothing-removed', `${disk.name} was written after its removal, but is left to expire in the trash`);
+      run.violate('nothing-removed', `${disk.name} was written after its removal, but is left in the trash`);
     run.count('trash survives a recovery');
     run.model.disks.delete(disk.id);
-    run.model.trash.set(disk.id, { disk, keptUntilMs: run.cluster.time.scheduler.nowMs + trashed.retentionMs - 1 });
+    run.model.trash.set(disk.id, { disk, keptUntilMs: Number.POSITIVE_INFINITY });
   }
 
   private compareKnown(disk: Disk, record: VolumeRecord): void {

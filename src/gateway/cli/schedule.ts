@@ -31,7 +31,9 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   addLeaf<{ cron?: string; keep?: number }>(group, session, {
     usage: 'update <name>',
     summary: 'Change the times or the retention of a schedule',
-    details: 'The next run applies the new retention to everything that the schedule has created.',
+    details:
+      'The next run applies the new retention to everything that the schedule has created. ' +
+      'After a recovery, a schedule prunes again only once --keep has been given.',
     options: [cronOption(), keepOption()],
     examples: ['schedule update hourly --keep 48', "schedule update nightly --cron '0 4 * * *'"],
     async run({ args, options: { cron, keep }, api }) {

@@ -150,7 +150,7 @@ function trashTable(entries: readonly TrashEntryView[]): string {
     formatSize(entry.size),
     allocatedText(entry, formatSize),
     formatTime(entry.removedAt),
-    formatTime(entry.expiresAt),
+    entry.expiresAt === null ? 'never' : formatTime(entry.expiresAt),
     labelsText(entry) || '-',
   ]);
   const header = ['NAME', 'ID', 'KIND', 'SIZE', 'ALLOCATED', 'REMOVED', 'EXPIRES', 'LABELS'];

@@ -1,6 +1,6 @@
 /**
- * The part of `gc adopt` that decides what is in the trash. A record that stays there expires, so a volume leaves the
- * trash on any evidence that it was used after its removal.
+ * The part of `gc adopt` that decides what is in the trash. A volume leaves the trash on any evidence that it was used
+ * after its removal.
  */
 import {
   incarnationOf,

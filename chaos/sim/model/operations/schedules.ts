@@ -33,6 +33,7 @@ async function createSchedule(run: Run, name = run.pick(NAMES)!): Promise<Schedu
   if (isReplaced) await run.succeed(request('removeSchedule', { name }));
   await run.succeed(request('createSchedule', { body: { name, labels: LABELS, cron: '@yearly', keep } }));
   run.model.scheduledSnapshots.set(scheduleNamed(run, name)!.scheduleId, new Map());
+  run.model.confirmedSchedules.add(scheduleNamed(run, name)!.scheduleId);
   return scheduleNamed(run, name)!;
 }
 
@@ -49,12 +50,15 @@ async function runSchedule(run: Run): Promise<void> {
   await run.succeed(run.anyNode().admin.request('runSchedule', { name }));
   await run.succeed(awaitRun(run, name));
   const taken = model.scheduledSnapshots.get(schedule.scheduleId)!;
+  const isConfirmed = model.confirmedSchedules.has(schedule.scheduleId);
   for (const volume of volumes) {
-    if (!addSnapshot(run, volume, taken)) continue;
+    if (!addSnapshot(run, volume, taken) || !isConfirmed) continue;
     const isDoubtful = (id: VolumeId) => before.has(id) && doubtOf(before.get(id)!) !== null;
+    // A recovery can undo a removal, so only the registry knows whether a snapshot has been in the trash.
+    const wasTrashed = (id: VolumeId) => before.get(id)?.disconnected !== undefined;
     const own = [...taken].filter(([id, givenName]) => {
       const disk = model.disks.get(id);
-      return disk?.originId === volume.id && disk.name === givenName && !isDoubtful(id);
+      return disk?.originId === volume.id && disk.name === givenName && !isDoubtful(id) && !wasTrashed(id);
     });
     for (const [id, givenName] of own.slice(0, -schedule.keep)) {
       if (before.get(id)!.protected) continue;
@@ -62,6 +66,13 @@ async function runSchedule(run: Run): Promise<void> {
       model.disks.delete(id);
     }
   }
+  if (!isConfirmed) await confirmRetention(run, schedule);
+}
+
+async function confirmRetention(run: Run, { scheduleId, name, keep }: Schedule): Promise<void> {
+  run.note('retention confirmed', name);
+  await run.succeed(run.anyNode().admin.request('updateSchedule', { name, body: { keep } }));
+  run.model.confirmedSchedules.add(scheduleId);
 }
 
 /** Changes the leader up to twice while the run is unfinished. */

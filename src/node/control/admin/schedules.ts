@@ -100,6 +100,7 @@ function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
     runningSince,
     lastSuccessAt,
     overdue: wallMs > overdueMs(schedule),
+    pruningSuspended: schedule.pruningSuspended === true,
     lastRun: last && { ...last, ok: last.failures.length === 0, failures: [...last.failures] },
   };
 }

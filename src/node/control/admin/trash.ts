@@ -107,6 +107,7 @@ function notInTrash(registry: Registry, name: string): ArchipelagoError {
 
 function entryView({ registry, clock }: ClusterAccess, record: TrashedRecord): TrashEntryView {
   const { name, removedAt, blocks } = record.trashed;
+  const expiryMs = expiryOf(record, registry.trash().clockMs, clock.wallMs());
   return {
     name,
     id: String(record.id),
@@ -117,6 +118,6 @@ function entryView({ registry, clock }: ClusterAccess, record: TrashedRecord): T
     labels: { ...record.labels },
     allocatedBytes: blocks === null ? null : blocks * record.blockSizeBytes,
     removedAt,
-    expiresAt: new Date(expiryOf(record, registry.trash().clockMs, clock.wallMs())).toISOString(),
+    expiresAt: expiryMs === null ? null : new Date(expiryMs).toISOString(),
   };
 }

@@ -20,7 +20,8 @@ export function purgeCommand(records: readonly TrashedRecord[], isExpiry: boolea
 }
 
 /** Returns the wall-clock time at which a record expires if the cluster keeps running, to within a step or two. */
-export function expiryOf(record: TrashedRecord, clockMs: number, wallMs: number): number {
+export function expiryOf(record: TrashedRecord, clockMs: number, wallMs: number): number | null {
+  if (record.trashed.dueMs === null) return null;
   const dueWallMs = wallMs + record.trashed.dueMs - clockMs;
   return Math.min(Math.max(plannedExpiryOf(record), dueWallMs - STEP_MS), dueWallMs + STEP_MS);
 }
@@ -47,10 +48,10 @@ export class TrashExpiry {
     this.schedule();
   }
 
-  /** After a recovery, the trash may have records that were restored later, until `gc adopt` has found them. */
+  /** After a recovery, the trash may have records that were restored later. `gc adopt` cancels their expiry. */
   private get isRunning(): boolean {
     const { registry } = this.options;
-    return this.isLeader && registry.trashed.totals().entries > 0 && !registry.collection().suspended;
+    return this.isLeader && registry.trashed.hasExpiries && !registry.collection().suspended;
   }
 
   private schedule(): void {
@@ -84,6 +85,7 @@ export class TrashExpiry {
     const clockMs = this.reading.clockMs + elapsedMs;
     const expired: TrashedRecord[] = [];
     for (const record of registry.trashed.records()) {
+      if (record.trashed.dueMs === null) continue;
       const overdueMs = clockMs - record.trashed.dueMs;
       // The wall clock only selects the moment within the step that is uncertain.
       const hasExpired = overdueMs >= STEP_MS || (overdueMs >= 0 && clock.wallMs() >= plannedExpiryOf(record));

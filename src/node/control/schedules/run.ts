@@ -45,6 +45,7 @@ export class Run {
   readonly outcome = { succeeded: 0, failed: 0, pruned: 0, failures: [] as RunOutcome['failures'][number][] };
   private readonly job: JobControl;
   private readonly log: Log;
+  private hasSkippedPruning = false;
 
   constructor(cluster: ClusterAccess, schedule: Schedule, job: JobControl, log: Log) {
     this.cluster = cluster;
@@ -89,6 +90,16 @@ export class Run {
     throw new ArchipelagoError('cancelled', 'the run has already ended');
   }
 
+  /** Returns what `select` finds expired under the current retention. While pruning is suspended, the run fails instead. */
+  async expired<Item>(select: (keep: number) => Item[]): Promise<Item[]> {
+    const { name, keep, pruningSuspended } = await this.currentSchedule();
+    const items = select(keep);
+    if (!pruningSuspended || items.length === 0) return items;
+    if (!this.hasSkippedPruning) this.recordFailure(null, pruningSuspendedError(name, keep));
+    this.hasSkippedPruning = true;
+    return [];
+  }
+
   /** Repeats a step while a node or the target is unavailable. A backup may run for hours before that happens. */
   async retry<Result>(step: () => Promise<Result>): Promise<Result> {
     const retryOn = (error: ArchipelagoError) => hadNoEffect(error) || error.code === 'timeout';
@@ -108,4 +119,14 @@ export class Run {
     if (failures.length < MAX_FAILURES)
       failures.push({ volume, error: { code, message: shorten(message), hint: hint && shorten(hint) } });
   }
+}
+
+function pruningSuspendedError(name: string, keep: number): ArchipelagoError {
+  return new ArchipelagoError(
+    'conflict',
+    'nothing was pruned: a recovery may have lost a protection or a newer retention',
+    {
+      hint: `protect the snapshots that you need, then run \`archipelago schedule update ${name} --keep ${keep}\``,
+    },
+  );
 }

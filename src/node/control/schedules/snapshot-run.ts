@@ -37,8 +37,7 @@ async function takeOnce(run: Run, id: VolumeId): Promise<void> {
 
 async function prune(run: Run, id: VolumeId): Promise<void> {
   const { cluster } = run;
-  const { keep } = await run.currentSchedule();
-  for (const snapshot of expiredSnapshots(snapshotsOf(run, id), run.id, keep)) {
+  for (const snapshot of await run.expired((keep) => expiredSnapshots(snapshotsOf(run, id), run.id, keep))) {
     const { clients } = await viewVolume(cluster, snapshot, { isInUseCheck: true });
     run.signal.throwIfAborted();
     if (clients === 0 && (await cluster.propose({ type: 'pruneSnapshot', id: snapshot.id, run: run.id })) !== null)

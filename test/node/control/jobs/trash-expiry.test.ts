@@ -71,13 +71,16 @@ it('the time under earlier leaders counts, and the time without a leader does no
   expect(await namesAfter(6)).toEqual([]);
 });
 
-it('a recovery stops the expiry, and the end of the adoption restarts the retention', async () => {
+it('entries from before a recovery never expire, and later ones do', async () => {
   const { harness, remove, namesAfter } = setUp();
   remove('disk', 300);
   await namesAfter(250);
   harness.do({ type: 'recover', incarnation: 1 });
   await namesAfter(1000);
   harness.do({ type: 'endAdoption' });
-  expect(await namesAfter(299)).toEqual(['disk']);
-  expect(await namesAfter(2)).toEqual([]);
+  const { clockMs } = harness.registry.trash();
+  expect(await namesAfter(1000)).toEqual(['disk']);
+  expect(harness.registry.trash().clockMs).toBe(clockMs);
+  remove('later', 300);
+  expect(await namesAfter(1000)).toEqual(['disk']);
 });

@@ -148,6 +148,29 @@ it('does not run between a recovery and the adoption', async () => {
   expect(snapshots()).toEqual([]);
 });
 
+it('takes snapshots after a recovery, but prunes none until its retention is set again', async () => {
+  const { node, api, passTo, snapshots } = await setUp({ volumes: ['a', 'b'], keep: 1 });
+  await node.propose({ type: 'recover', incarnation: 1 });
+  await node.propose({ type: 'endAdoption' });
+  expect(await passTo(1)).toMatchObject({ pruningSuspended: true, lastRun: { ok: true } });
+  await api('updateSchedule', { name: 's', body: { cron: SCHEDULE.cron } });
+  const failures = [{ error: { hint: expect.stringContaining('schedule update s --keep 1') } }];
+  expect((await passTo(2)).lastRun).toMatchObject({ ok: false, succeeded: 2, pruned: 0, failures });
+  await api('updateSchedule', { name: 's', body: { keep: 1 } });
+  expect(await passTo(3)).toMatchObject({ pruningSuspended: false, lastRun: { ok: true, pruned: 4 } });
+  expect(snapshots()).toEqual([nameAt(3), nameAt(3, 'b')]);
+});
+
+it('never prunes a snapshot that was restored from the trash', async () => {
+  const { api, passTo, snapshots } = await setUp({ keep: 1 });
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  await passTo(1);
+  await api('removeVolume', { name: nameAt(1) });
+  await api('restoreFromTrash', { name: nameAt(1) });
+  await passTo(3);
+  expect(snapshots()).toEqual([nameAt(1), nameAt(3)]);
+});
+
 it('cuts long volume names at a character, and keeps them distinct', async () => {
   const { passTo, snapshots } = await setUp({ volumes: ['a', 'b'].map((end) => '🌊'.repeat(63) + end) });
   await passTo(1);

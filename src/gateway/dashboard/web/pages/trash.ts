@@ -104,7 +104,7 @@ const COLUMNS: readonly Column<TrashEntryView>[] = [
   { header: 'Id', kind: 'number', cell: ({ id }) => id },
   { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size) },
   { header: 'Removed', cell: ({ removedAt }) => html`<${Time} value=${removedAt} />` },
-  { header: 'Expires', cell: ({ expiresAt }) => html`<${Time} value=${expiresAt} />` },
+  { header: 'Expires', cell: ({ expiresAt }) => (expiresAt === null ? 'Never' : html`<${Time} value=${expiresAt} />`) },
 ];
 
 const ACTIONS: Column<TrashEntryView> = {
