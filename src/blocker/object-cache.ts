@@ -49,7 +49,7 @@ export class ObjectCache {
     return new CachedObject(this, object, this.lastReader);
   }
 
-  /** Evicts the cached chunks of a removed object. */
+  /** Evicts the cached chunks of an object. */
   forget(generation: Generation, index: number): void {
     this.table.forget({ generation, index });
   }

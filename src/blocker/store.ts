@@ -342,6 +342,8 @@ export interface BlockStore {
   expectTakeoverSpace?(volume: VolumeId): Promise<void>;
   /** Returns a read-only handle to a block object whose generation is closed to writes. */
   immutableObject(generation: Generation, index: number): BlockObject;
+  /** Drops an immutable object from this process's cache, if the driver has one, so that reads reach the store. */
+  evict?(name: ObjectName): void;
   /**
    * Creates an immutable block object under a name that has never been used. The object is complete and durable when
    * this resolves. Fails with `exists` if the name is taken, and `no-space` leaves no partial object. After any other

@@ -1,6 +1,10 @@
 /** A few cases of the damage sweep on a real Ceph. test/e2e/soak-damage.test.ts runs them all. */
-import { it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { SweptRados } from '../../chaos/damage/rados-store.ts';
+import type { Generation } from '../../src/base/index.ts';
+import { digestOf } from '../../src/objects/core/hashes.ts';
+import { checksumsIfIntact } from '../../src/objects/data/block-inspection.ts';
+import { ContentReader } from '../../src/objects/data/content-reader.ts';
 import { expectOutcomes } from '../chaos/damage-outcomes.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
@@ -12,6 +16,7 @@ requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
     await expectOutcomes(() => new SweptRados(ceph), {
       'running: maps/header.1 emptied': 'error',
       'running, then handed over: maps/journal.1.4 cut by a frame': 'error',
+      'stopped: blocks/block.6.2 flipped in the middle': 'error',
       'stopped: maps/header.1 deleted': 'error',
       'stopped: maps/page.1.1 deleted': 'error',
       'killed: maps/journal.8.2 deleted': 'error',
@@ -20,5 +25,24 @@ requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
       'killed right after a flush: maps/journal.8.2 cut by a byte': 'error',
       'killed right after a flush: maps/journal.1.4 cut by a frame': 'torn journal end',
     });
+  });
+
+  it('does not accept a cached block for deduplication after the store has lost it', async () => {
+    const store = new SweptRados(await sharedCeph());
+    const blockStore = await store.open(false);
+    onTestFinished(() => blockStore.close().then(() => store.dispose()));
+    const reader = new ContentReader({ blockStore } as never);
+    const [data, block] = [Buffer.alloc(65_536, 7), { generation: 1 as Generation, index: 0 }];
+    const piece = { length: data.length, block, ...digestOf(data, true) };
+    const cacheAndLose = async () => {
+      const name = 'blocks/block.0000000000000001.00000000';
+      await store.set(name, { data, attributes: {} });
+      await reader.verify(piece);
+      await store.set(name, null);
+    };
+    await cacheAndLose();
+    await expect(reader.verify(piece)).rejects.toMatchObject({ code: 'corrupt' });
+    await cacheAndLose();
+    expect(await checksumsIfIntact(reader, { ...piece, sha256: piece.sha256! })).toBeNull();
   });
 });

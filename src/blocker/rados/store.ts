@@ -129,6 +129,10 @@ class RadosStore implements NodeStore {
     return this.cache?.object(generation, index) ?? immutableObject(this.client, generation, index);
   }
 
+  evict({ generation, index }: ObjectName): void {
+    this.cache?.forget(generation, index);
+  }
+
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
     const write = () => writeBlock(this.client, generation, index, bytes);
     return this.uploads.write(bytes.byteLength, write, () => this.remove('object', [{ generation, index }]));
@@ -162,7 +166,7 @@ class RadosStore implements NodeStore {
   }
 
   remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
-    if (kind === 'object') for (const { generation, index } of names) this.cache?.forget(generation, index);
+    if (kind === 'object') for (const name of names) this.evict(name);
     return removeNames(this.client, kind, names);
   }
 

@@ -13,9 +13,10 @@ const ZEROS = Buffer.alloc(64 << 10);
  * another, or if the store has lost them.
  */
 export async function checksumsIfIntact(
-  reader: Pick<ContentReader, 'read'>,
+  reader: Pick<ContentReader, 'read' | 'evict'>,
   { block, length, sha256 }: { block: ObjectName; length: number; sha256: string },
 ): Promise<string | null> {
+  reader.evict(block);
   const hash = createHash('sha256');
   const checksums: Buffer[] = [];
   // Zeros are hashed only once other bytes follow them.

@@ -73,8 +73,14 @@ export class ContentReader {
     }
   }
 
+  /** Must precede each verification of a block: a cached copy does not prove that the store still has it. */
+  evict(block: ObjectName): void {
+    this.options.blockStore.evict?.(block);
+  }
+
   /** Resolves if the store has the content of the piece. */
   async verify(piece: Piece): Promise<void> {
+    if (piece.block !== null) this.evict(piece.block);
     const content = { size: piece.length, blockBytes: piece.length, blocks: [], pieces: [piece] };
     for await (const _ of this.read(content, 0, piece.length));
   }
@@ -128,6 +134,8 @@ export class ContentReader {
     const mismatch = findMismatch(checksums, from, units);
     if (mismatch === null) return units.subarray(start - from, chunkEnd - from);
     this.mismatches++;
+    // Otherwise the damaged bytes would outlast a repair of the store.
+    this.evict(block);
     throw new ArchipelagoError(
       'corrupt',
       `block object ${block.index} of generation ${block.generation} fails its checksum at byte ${mismatch}`,
