@@ -21,7 +21,7 @@ export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
 export { LATEST_LEVEL } from './levels.ts';
-export { type ExpectedLog, expectedLog, hadLog, LOG_END_LEVEL, ownersOfLog } from './logs.ts';
+export { type ExpectedLog, expectedLog, hadLog, LOG_END_LEVEL, ownersOfLog, UNKNOWN_LOG_END } from './logs.ts';
 export { refuseProtected } from './lookup.ts';
 export { LARGE_CLUSTER_LEVEL, PLACEMENT_LEVEL, SMALL_CLUSTER_NODES } from './membership.ts';
 export { rewordError } from './messages.ts';

@@ -42,12 +42,17 @@ export const logCommands = {
   ),
 };
 
+/** The recorded end of a volume's log that exists, but whose length no owner has reported. */
+export const UNKNOWN_LOG_END: LogEnd = { segment: 0, length: 0 };
+
+const isUnknownEnd = ({ segment, length }: LogEnd) => segment === 0 && length === 0;
+
 /**
  * Returns the minimum content of the log, or null if it may be empty or missing. Without a recorded end, as below level
  * 4, the result is inferred from the rest of the record.
  */
 export function expectedLog(record: VolumeRecord): ExpectedLog | null {
-  if (record.logEnd) return record.logEnd;
+  if (record.logEnd) return record.kind === 'volume' && isUnknownEnd(record.logEnd) ? 'anything' : record.logEnd;
   // A revert since the recovery would have replaced the log that the label refers to.
   if (doubtOf(record) === LOG_IS_MISSING && revertEpochOf(record) === 0) return 'anything';
   if (record.logEnd === null) return null;

@@ -18,6 +18,7 @@ import {
   logOf,
   OBJECT_INDEX_NAME,
   type Registry,
+  UNKNOWN_LOG_END,
   type VolumeRecord,
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
@@ -208,7 +209,8 @@ export class AdoptionPlanner {
     const doubt =
       problem ??
       (hasCheckpoint ? null : 'if it was a clone or had been reverted, the blocks that it shared read as zeros');
-    await this.draft.add({ ...found, sizeBytes: blocks * DEFAULT_BLOCK_BYTES }, 'log', doubt);
+    // Without a recorded end, the volume would read as empty if its log disappeared.
+    await this.draft.add({ ...found, sizeBytes: blocks * DEFAULT_BLOCK_BYTES, logEnd: UNKNOWN_LOG_END }, 'log', doubt);
   }
 
   /**

@@ -67,6 +67,10 @@ it('fixed seeds agree with the model, and every kind of operation and disaster o
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 
+it('a volume that was found by its log does not read as empty once that log is gone', async () => {
+  expect((await runSeed(MODEL, 222_719_865, null)).failure?.text).toBeUndefined();
+});
+
 itCatchesBugsAtRecordedSeeds(MODEL);
 
 it('a failure is reported with the few steps that lead to it', async () => {
