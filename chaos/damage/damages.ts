@@ -85,13 +85,22 @@ export async function applyDamage(store: SweptStore, damage: Damage): Promise<Ap
   return { ...damage, before, after, frameEnds };
 }
 
-/** An object that the product has rewritten since is newer than the operator's copy, and is kept. */
+/** What the product has rewritten or appended since is newer than the operator's copy, and is kept. */
 export async function putBack(store: SweptStore, { object, attribute, before, after }: AppliedDamage): Promise<void> {
   const present = await store.get(object);
   // A takeover on RADOS creates an empty object in place of a missing one.
   if (after === null) return present === null || present.data.length === 0 ? store.set(object, before) : undefined;
+  if (present !== null && attribute === null && store.segmentOf(object) !== null && isAppendedTo(after, present)) {
+    // An owner whose log is sealed cannot replace the segment with a checkpoint.
+    const data = Buffer.concat([before.data, present.data.subarray(before.data.length)]);
+    if (present.data.length > before.data.length) return store.set(object, { ...present, data });
+  }
   if (present === null || !isDeepStrictEqual(partOf(present, attribute), partOf(after, attribute))) return;
   await store.set(object, withPart(present, attribute, partOf(before, attribute)));
+}
+
+function isAppendedTo(earlier: RawObject, { data }: RawObject): boolean {
+  return earlier.data.equals(data.subarray(0, earlier.data.length));
 }
 
 function partOf({ data, attributes }: RawObject, attribute: string | null): Buffer | null {

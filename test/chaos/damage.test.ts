@@ -9,6 +9,7 @@ it('gives correct data or an error while a metadata file is damaged, and loses n
     'running: volumes/1/3/header deleted': 'error',
     'running, then handed over: volumes/1/3/journal.4 cut by two frames': 'error',
     'running, then written to and restarted: volumes/1/3/journal.4 deleted': 'error',
+    'running, then written to and restarted: volumes/b/3/journal.4 cut in half': 'error',
     'stopped: pages/1/1 deleted': 'error',
     'stopped: superblock cut in half': 'error',
     'killed: volumes/3/1/journal.1 cut by two frames': 'error',
