@@ -4,7 +4,7 @@ import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unl
 import { dirname, join } from 'node:path';
 import { ArchipelagoError } from '../base/index.ts';
 import { fullTarget } from './errors.ts';
-import { INCOMPLETE, randomId } from './format.ts';
+import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import type { FileEntry, Target } from './target.ts';
 
 export class DirectoryTarget implements Target {
@@ -25,6 +25,7 @@ export class DirectoryTarget implements Target {
       const first = await mkdir(root, { recursive: true, mode: 0o700 });
       for (let path = root; first !== undefined && path.length >= first.length; path = dirname(path))
         await syncDirectory(dirname(path));
+      await this.refuseLostManifests();
       for (const directory of directories) await this.makeDirectory(join(root, directory));
       await syncDirectory(root);
     });
@@ -76,6 +77,7 @@ export class DirectoryTarget implements Target {
     const entries = await this.guard('listing', directory, (path) =>
       this.unlessMissing(readdir(path, { withFileTypes: true })),
     );
+    if (entries === null && directory === MANIFESTS) await this.refuseLostManifests();
     for (const entry of entries ?? []) {
       const key = `${directory}/${entry.name}`;
       if (entry.isDirectory()) yield* this.list(key);
@@ -85,6 +87,16 @@ export class DirectoryTarget implements Target {
 
   async sync(directory: string): Promise<void> {
     await this.guard('syncing', directory, (path) => this.unlessMissing(syncDirectory(path)));
+  }
+
+  /** If a missing directory of manifests counted as empty, a prune would delete all chunks. */
+  private async refuseLostManifests(): Promise<void> {
+    // In this order: the first backup creates the directory before it writes a chunk.
+    const shards = await this.guard('listing', CHUNKS, (path) => this.unlessMissing(readdir(path)));
+    if (!shards?.length || (await this.stat(MANIFESTS)) !== null) return;
+    throw new ArchipelagoError('corrupt', `${this.name} has chunks, but no directory '${MANIFESTS}'`, {
+      hint: 'put the directory back; if the target has no backups, create an empty one',
+    });
   }
 
   private async stat(key: string): ReturnType<FileEntry['stat']> {

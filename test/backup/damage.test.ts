@@ -94,6 +94,15 @@ it.each<[string, string, (path: string) => void]>([
   expect(chunks()).toHaveLength(3);
 });
 
+it('does not take a missing directory of manifests for an empty one', async () => {
+  const { target, context, chunks, manifest } = await start();
+  const directory = join(manifest, '..');
+  renameSync(directory, `${directory}.moved`);
+  for (const call of [() => backUp(target, imageOf(3)), () => listBackups(context), () => removeBackups([], context)])
+    await expect(call()).rejects.toMatchObject(failure('corrupt', "no directory 'manifests'"));
+  expect(chunks()).toHaveLength(2);
+});
+
 it('reports a manifest that is listed but cannot be opened', async () => {
   const { context, id, manifest } = await start();
   rmSync(manifest);

@@ -20,8 +20,7 @@ export async function runBackups(run: Run, target: TargetReference, processes: B
   });
   await run.retry(async () => {
     const backups = await list();
-    const { keep } = await run.currentSchedule();
-    const ids = expiredBackups(backups, run.id, keep);
+    const ids = await run.expired((keep) => expiredBackups(backups, run.id, keep));
     if (ids.length === 0) return;
     const { removed, warnings } = await processes.run('remove', { target, ids, skipsInUse: true }, { signal });
     run.outcome.pruned += removed.length;
