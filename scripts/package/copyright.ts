@@ -14,8 +14,9 @@ A package that offers Apache-2.0 as one of several licenses is distributed under
 Apache-2.0.
 `;
 
-/** Debian policy asks for a reference in place of this text. */
-const APACHE_TEXT = /^\s*Apache License\s+Version 2\.0, January 2004[\s\S]*?END OF TERMS AND CONDITIONS/gm;
+/** Debian policy asks for a reference in place of this text. Some copies lack its last line. */
+const APACHE_TEXT =
+  /^\s*Apache License\s+Version 2\.0, January 2004[\s\S]*?(?:END OF TERMS AND CONDITIONS|additional liability\.(?=\s*(?![\s\S])))/gm;
 
 export function renderCopyright(root: string, dependencies: readonly Dependency[]): string {
   const packagesByText = new Map<string, string[]>();
