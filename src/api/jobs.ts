@@ -81,7 +81,7 @@ export const jobOperations = {
   },
   reportProgress: {
     route: 'POST /v1/jobs/:id/progress',
-    summary: 'Report the progress of an import or an export, as its client, to the node on which it began',
+    summary: 'Report the progress of an import, export, backup or restore, as its client, to its node',
     role: 'operator',
     params: idOnly,
     body: (z) =>

@@ -158,7 +158,7 @@ const raftSchema = z.strictObject({
 const leaseSchema = z.strictObject({
   durationMs: milliseconds(500, 120_000)
     .default(2_000)
-    .describe('How long a node may serve I/O after its last acknowledged heartbeat'),
+    .describe('How long the lease of a node lasts after its last acknowledged heartbeat'),
   renewMs: milliseconds(50, 40_000)
     .optional()
     .describe("The interval between a node's lease renewals. Defaults to a quarter of the lease"),
@@ -185,7 +185,8 @@ const gcSchema = z.strictObject({
     .max(30 * 86_400_000)
     .default(600_000)
     .describe(
-      'The interval between full garbage collection (GC) scans. GC also runs after each removal and at low space. ' +
+      'The interval between full garbage collection (GC) scans. GC also runs after each permanent removal ' +
+        'and at low space. ' +
         'With 0, only `archipelago gc run` deletes anything',
     ),
   maxOperationsPerSecond: z

@@ -25,7 +25,7 @@ resolved against \`dataDirectory\`, which is itself relative to the file's direc
 
 - \`raft.electionTimeoutMs\` must be at least three times \`raft.heartbeatMs\`.
 - \`lease.durationMs\` must be at least three times \`lease.renewMs\`, and more than \`lease.driftMs\`.
-- All nodes of a cluster must have the same \`clusterId\`, \`store\`, \`raft\` and \`lease\`.
+- All nodes of a cluster must have the same \`clusterId\`, \`raft\` and \`lease\`, and use the same store.
 - A node that listens on all addresses, such as \`/ip4/0.0.0.0/tcp/7001\`, advertises the addresses of its own entry in
   \`bootstrap.members\` or \`join.members\`.
 

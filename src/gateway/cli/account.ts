@@ -31,7 +31,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     options: [
       new Option('--user <name>', 'user name').default(FIRST_USER),
       new Option('--operator', 'create a cluster operator, with access to all accounts and snapshots'),
-      new Option('--member', 'limit the user to the access that container ACLs grant').conflicts('operator'),
+      new Option('--member', 'limit the user to what ACLs, bucket policies and shares grant').conflicts('operator'),
       new Option(
         '--reuse',
         'take over the objects, metadata and volumes of an account that has no user; ' +

@@ -13,7 +13,8 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
     summary: 'Back up the registry (cluster metadata) to a file',
     details:
       'The backup contains the names and sizes of volumes and snapshots, and the list of nodes, but no volume data. ' +
-      'Keep it private: it also has the token signing secret and the hashes of user keys. ' +
+      'For that, use `backup create`. ' +
+      'Keep the file private: it also has the token signing secret, the S3 secret and the hashes of user keys. ' +
       'The file is replaced atomically; use - for standard output. The cluster keeps a more recent registry backup ' +
       'in the store, so the file is needed only if that one is damaged.',
     examples: [

@@ -49,8 +49,9 @@ export function addDoctorCommand(program: Command, session: CliSession, doctor: 
     hostOnly: true,
     summary: 'Diagnose this host and its cluster, and suggest fixes',
     details:
-      "Checks nodes, quorum, versions, clocks, open file limits, the Raft log's disk, garbage collection, the " +
-      'store, Ceph, sockets, systemd units, kernel modules and tools. It changes nothing, and also works while ' +
+      "Checks nodes, quorum, zones, versions, clocks, open file limits, the Raft log's disk, garbage collection, the " +
+      'store, Ceph, sockets, certificates, systemd units, kernel modules and tools. ' +
+      'It changes nothing, and also works while ' +
       'the node is down. Exits with status 1 if it finds an error or a warning, or cannot run a check.',
     options: [new Option('--config <file>', 'path to node.toml, for a stopped node outside the default directories')],
     examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],

@@ -23,7 +23,7 @@ export function addGcCommands(program: Command, session: CliSession): void {
     details:
       'Reclaims the space of removed volumes, snapshots and objects, and waits until the cycle ends. Garbage ' +
       'collection also runs automatically, after removals and periodically. The data of deleted objects is kept ' +
-      'for two hours, so that running downloads can finish.',
+      'for two hours, so that running downloads can finish. Entries in the trash keep their space.',
     options: [new Option('--now', 'also reclaim recently deleted objects; running downloads of them fail')],
     examples: ['gc run', 'gc run --now --json'],
     async run({ options, api, clock, asJson }) {
@@ -50,7 +50,9 @@ function addAdopt(gc: Command, session: CliSession): void {
     summary: 'After a recovery, adopt volumes that are in the store but not in the registry',
     details:
       'Names, sizes and snapshots are taken from the registry backup in the store. ' +
-      'Garbage collection then resumes, and keeps all adopted data. The command is idempotent.',
+      'Garbage collection then resumes, and keeps all adopted data. The command is idempotent. ' +
+      'Afterwards, check `trash ls` and `schedule ls`: existing entries no longer expire, and a schedule prunes ' +
+      'again only after `schedule update NAME --keep N`.',
     options: [
       new Option('--dry-run', 'show the plan without changing anything'),
       new Option(

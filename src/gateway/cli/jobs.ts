@@ -18,8 +18,9 @@ export function addJobCommands(program: Command, session: CliSession): void {
     usage: 'ls',
     summary: 'List the running and recent jobs of all nodes',
     details:
-      'Checks, hashes, clones of objects, drains, imports, exports, backups, restores, garbage collection and ' +
-      'scrubs are jobs. A warning names the nodes whose jobs are unknown. Also works without a quorum.',
+      'Checks, hashes, clones of objects, drains, imports, exports, backups, restores, scheduled runs, ' +
+      'space scans, repairs, garbage collection and scrubs are jobs. ' +
+      'A warning names the nodes whose jobs are unknown. Also works without a quorum.',
     options: [new Option('--limit <count>', 'list at most this many jobs (default: 100)').argParser(parseLimit)],
     examples: ['job ls', 'job ls --limit 10 --json'],
     async run({ api, options }) {

@@ -28,7 +28,7 @@ export function addUsageCommand(volume: Command, session: CliSession): void {
     usage: 'du [name]',
     summary: 'Show the space that each volume and snapshot uses alone, and what it shares',
     details:
-      'EXCLUSIVE is what removing it and a GC cycle free. SHARED is what other volumes, snapshots or objects use ' +
+      'EXCLUSIVE is what its permanent removal frees. SHARED is what other volumes, snapshots or objects use ' +
       'too. With --by, a row shows what removing its whole group frees, which can be more than the sum of the ' +
       'members. The command reads all maps, and changes nothing.',
     options: [

@@ -255,7 +255,7 @@ export class NodeMetrics {
         'Objects and pages examined by the GC cycles of this node.',
         schedule.seen,
       ),
-      gauge('collection_running', '1 while a GC cycle is running on any node.', running === null ? 0 : 1),
+      gauge('collection_running', '1 while a full GC scan is running on any node.', running === null ? 0 : 1),
       gauge(
         'collection_backlog',
         '1 if data was removed or GC was requested since the last cycle started.',
