@@ -16,7 +16,7 @@ Apache-2.0.
 
 /** Debian policy asks for a reference in place of this text. Some copies lack its last line. */
 const APACHE_TEXT =
-  /^\s*Apache License\s+Version 2\.0, January 2004[\s\S]*?(?:END OF TERMS AND CONDITIONS|additional liability\.(?=\s*(?![\s\S])))/gm;
+  /^\s*Apache License\s+Version 2\.0, January 2004[\s\S]*?(END OF TERMS AND CONDITIONS|liability\.(?!\s*\S))/gm;
 
 export function renderCopyright(root: string, dependencies: readonly Dependency[]): string {
   const packagesByText = new Map<string, string[]>();

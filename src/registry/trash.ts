@@ -114,8 +114,8 @@ export const trashCommands = {
 };
 
 /**
- * Returns the record as it is in the trash. Clients that attached during the removal are disconnected. A snapshot leaves
- * its schedule, which would otherwise prune it right after a restore.
+ * Returns the record as it is in the trash. Clients that attached during the removal are disconnected. A snapshot
+ * leaves its schedule, which would otherwise prune it right after a restore.
  */
 export function intoTrash(live: VolumeRecord, trashed: TrashedRecord['trashed']): VolumeRecord {
   const { protected: _protected, scheduled: _scheduled, ...record } = live;
@@ -129,7 +129,7 @@ export function intoTrash(live: VolumeRecord, trashed: TrashedRecord['trashed'])
   };
 }
 
-/** Keeps everything in the trash until an operator purges it, because a recovery may have lost the record of a restore. */
+/** Keeps everything in the trash until an operator purges it, because a recovery may have lost a restore. */
 export function cancelExpiries(state: State): void {
   for (const { id, trashed } of state.trashed.records())
     update(state, storedVolumeOf(state, id), { trashed: { ...trashed, dueMs: null } });

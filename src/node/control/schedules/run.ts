@@ -90,7 +90,7 @@ export class Run {
     throw new ArchipelagoError('cancelled', 'the run has already ended');
   }
 
-  /** Returns what `select` finds expired under the current retention. While pruning is suspended, the run fails instead. */
+  /** Returns what has expired under the current retention. While pruning is suspended, the run fails instead. */
   async expired<Item>(select: (keep: number) => Item[]): Promise<Item[]> {
     const { name, keep, pruningSuspended } = await this.currentSchedule();
     const items = select(keep);
