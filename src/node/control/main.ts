@@ -20,9 +20,10 @@ import { advertisedAddresses, advertisedNbdAddress } from '../announced.ts';
 import { bootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
+import { becomeDaemonProcess } from '../daemon-process.ts';
 import { FrontLink } from '../front/link.ts';
 import { tokenReader } from '../http-access.ts';
-import { dieOnBugs, openLog } from '../log.ts';
+import { openLog } from '../log.ts';
 import { IndexClient } from '../objects/index-client.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import type { NodeMethods, NodeStatus } from '../protocol.ts';
@@ -101,7 +102,7 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
   const signal = new Promise<string>((resolve) => {
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => resolve(name));
   });
-  dieOnBugs(log);
+  becomeDaemonProcess(log);
   const node = await ControlProcess.start(config, log, options);
   process.on('SIGHUP', () => node.reload());
   void notifyWhenReady(() => node.ready, systemClock, log);

@@ -13,7 +13,8 @@ import { type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { journalBootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
-import { dieOnBugs, openLog } from '../log.ts';
+import { becomeDaemonProcess } from '../daemon-process.ts';
+import { openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import {
   type Activate,
@@ -104,7 +105,7 @@ process.on('SIGHUP', () => undefined);
 
 async function start({ config, bootId, storeExists }: StartData): Promise<DataStarted> {
   const log = openLog(config, 'data');
-  dieOnBugs(log);
+  becomeDaemonProcess(log);
   const takeovers = new Turns();
   const errorDescriptor = front.storeDescriptor;
   const [store, identity] = await Promise.all([

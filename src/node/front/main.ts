@@ -2,7 +2,8 @@
 import { join } from 'node:path';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
-import { dieOnBugs, openLog } from '../log.ts';
+import { becomeDaemonProcess } from '../daemon-process.ts';
+import { openLog } from '../log.ts';
 import { notifyReady } from '../service-manager.ts';
 import { Front } from './front.ts';
 import { FRONT_SOCKET } from './messages.ts';
@@ -12,7 +13,7 @@ export async function runFront(config: NodeConfig): Promise<void> {
   const log = openLog(config, 'front');
   const end = () => process.exit(0);
   await Front.start({ socketPath: join(config.dataDirectory, FRONT_SOCKET), clock: systemClock, log, end });
-  dieOnBugs(log);
+  becomeDaemonProcess(log);
   log.info({}, 'ready');
   void notifyReady(log);
   await new Promise<void>((resolve) => {

@@ -9,7 +9,8 @@ import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
 import { lowerCpuPriority } from '../cpu-priority.ts';
-import { dieOnBugs, openLog } from '../log.ts';
+import { becomeDaemonProcess } from '../daemon-process.ts';
+import { openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import { listenForOwner } from '../own-socket.ts';
 import { INDEX_CLIENT, INDEX_SOCKET, type LocalIndexMethods, PARENT_DESCRIPTOR } from './methods.ts';
@@ -22,7 +23,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal
 
 serveIndex(parent, systemClock, async ({ config }) => {
   const log = openLog(config, 'index');
-  dieOnBugs(log);
+  becomeDaemonProcess(log);
   // GC restores the store's reserve from the space that it frees.
   const store = await openStore(config, true, log, { reserve: 'maintain' });
   lowerCpuPriority();

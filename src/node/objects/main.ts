@@ -26,7 +26,8 @@ import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
 import { lowerCpuPriority } from '../cpu-priority.ts';
-import { dieOnBugs, openLog } from '../log.ts';
+import { becomeDaemonProcess } from '../daemon-process.ts';
+import { openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import { Tasks } from '../tasks.ts';
 import { VERSION } from '../version.ts';
@@ -89,7 +90,7 @@ process.on('SIGHUP', reload);
 
 async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
-  dieOnBugs(log);
+  becomeDaemonProcess(log);
   const blockStore = await openStore(config, true, log, { reserve: 'use', servesGuests: false });
   closeIdle = () => blockStore.closeIdle();
   const send = channel.request;
