@@ -48,7 +48,7 @@ it.each<[string, object, string[]]>([
   ['/nowhere/store', { objects: { listen: '127.0.0.1:8080', accessLog: '/var/tmp/log' } }, ['PrivateTmp=no']],
   ...['cert', 'key', 'clientCa', 'crl'].map((key): [string, object, string[]] => [
     '/nowhere/store',
-    { nbd: { listen: '10.0.0.1:10809', cert: '/etc/c', key: '/etc/k', clientCa: '/etc/a', [key]: '/home/pem' } },
+    { nbd: { listen: '10.0.0.1:10809', cert: '/etc/c', key: '/etc/k', clientCa: '/etc/a', [key]: '/run/user/0/pem' } },
     ['ProtectHome=no'],
   ]),
   [
