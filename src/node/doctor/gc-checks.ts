@@ -30,7 +30,9 @@ export function checkGcSchedule({ gc, nodes }: DiagnosticsView, leader: string |
 
 export async function checkGcCycles(request: AdminRequest, clock: Clock, remedies: Remedies): Promise<Finding[]> {
   const { running, last } = await request('collectionStatus');
-  if (running !== null && clock.wallMs() - Date.parse(running.startedAt) > LONG_CYCLE_MS) {
+  // A cycle whose index process cannot start is replaced before it is old, and leaves no result.
+  const isRepeated = running !== null && running.cycle > (last?.cycle ?? 0) + 1;
+  if (running !== null && (isRepeated || clock.wallMs() - Date.parse(running.startedAt) > LONG_CYCLE_MS)) {
     await pause(clock, WATCH_MS);
     if (isDeepStrictEqual((await request('collectionStatus')).running, running)) {
       const finding =
