@@ -6,7 +6,9 @@ import type { AdminRequest } from './client.ts';
 export async function removePermanently(api: AdminRequest, name: string): Promise<void> {
   await api('removeVolume', { name, query: { ifExists: true, permanent: true } }).catch((error: unknown) => {
     if (ArchipelagoError.from(error, 'removing').code !== 'invalid-argument') throw error;
-    // A node of version 0.3 refuses the parameter, and has no trash.
-    return api('removeVolume', { name, query: { ifExists: true } });
+    // An older node has no trash. Version 0.3 refuses `permanent`, and version 0.1 also `ifExists`.
+    return api('removeVolume', { name }).catch((cause: unknown) => {
+      if (ArchipelagoError.from(cause, 'removing').code !== 'not-found') throw cause;
+    });
   });
 }
