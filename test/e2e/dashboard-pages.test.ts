@@ -24,7 +24,7 @@ const SAMPLES = IS_UPDATING ? 45 : 3;
 
 async function expectAllPresentable(page: Page, moreRoutes: readonly string[] = []): Promise<void> {
   const routes = await navigationRoutes(page);
-  expect(routes).toHaveLength(8);
+  expect(routes).toHaveLength(11);
   for (const route of [...routes, ...moreRoutes]) {
     await visit(page, route);
     for (const width of [390, 820, 1440])

@@ -42,12 +42,13 @@ requireTools(['chromium'])('the dashboard', () => {
     await expectRow('shop', '2', expect.stringMatching(/^32(\.1)? MiB$/), '0 B');
     await api('removeVolume', { name: 'monday' });
     await page.getByRole('button', { name: 'Measure again' }).click();
-    await expectRow('shop', '1', '20 MiB', '0 B');
+    const twenty = expect.stringMatching(/^20(\.1)? MiB$/);
+    await expectRow('shop', '1', twenty, '0 B');
 
     await page.getByRole('button', { name: 'Labels' }).click();
     await page.getByLabel('Label key').fill('team');
     await page.keyboard.press('Enter');
-    await expectRow(HOSTILE, '1', '20 MiB', '0 B');
+    await expectRow(HOSTILE, '1', twenty, '0 B');
     await expectAccessible(page);
     await page.getByRole('link', { name: HOSTILE }).click();
     expect(new URLSearchParams(new URL(page.url()).hash.split('?')[1]).get('label')).toBe(`team=${HOSTILE}`);

@@ -152,7 +152,10 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     for (const [path, bytes] of saved) writeFileSync(path, Buffer.alloc(bytes.length, 7));
     await cluster.up();
     expect((await cluster.cli(['gc', 'run'])).status).not.toBe(0);
-    expect(await problems(cluster)).toEqual([finding('warning', 'gc', 'The last garbage collection failed')]);
+    expect(await problems(cluster)).toEqual([
+      finding('warning', 'gc', 'removed data awaits it'),
+      finding('warning', 'gc', 'The last garbage collection failed'),
+    ]);
     for (const [path, bytes] of saved) writeFileSync(path, bytes);
     await cluster.json('gc', 'run');
 

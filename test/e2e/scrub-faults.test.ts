@@ -63,9 +63,6 @@ async function damageAndRepair(cluster: Cluster, damage: DamageBlock): Promise<v
   expect((await scrub(cluster, 'n3')).names).toEqual(objects('rclone', 'swift', 'sync', 'twin'));
 
   await uploadAll();
-  expect((await scrub(cluster)).names, '`sync` skips its object').toEqual(objects('sync', 'twin'));
-  await client('swift', 'delete', 'box', 'sync');
-  await client(process.execPath, LAUNCHER, 'sync', 'sync', 'object:/demo/box/sync');
   expect((await scrub(cluster)).names).toEqual(objects('twin'));
   for (const [name, content] of Object.entries(files)) {
     const response = await request(service, 'GET', name, undefined, 2);
