@@ -8,6 +8,7 @@ import { ABSENT, type Contents, type Disk } from './contents.ts';
 
 export const CONTAINER = 'box';
 const BLOCK_BYTES = 64 << 10;
+const TRASH_RETENTION_MS = 24 * 3_600_000;
 
 export function fingerprint(bytes: Uint8Array): string {
   return `${bytes.byteLength} bytes with the checksum ${crc32(bytes)}`;
@@ -77,6 +78,21 @@ export class Client {
   async removeDisk(name: string): Promise<void> {
     await this.cluster.until(this.admin.request('removeVolume', { name, query: { ifExists: false, permanent: true } }));
     this.contents.disks.delete(name);
+  }
+
+  async moveToTrash(name: string): Promise<void> {
+    const { cluster, admin, contents } = this;
+    await cluster.until(admin.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_MS } }));
+    await cluster.until(admin.request('removeVolume', { name, query: { ifExists: false, permanent: false } }));
+    contents.trash.set(name, this.disk(name));
+    contents.disks.delete(name);
+  }
+
+  async restoreFromTrash(name: string): Promise<void> {
+    const { disks, trash } = this.contents;
+    await this.cluster.until(this.admin.request('restoreFromTrash', { name, body: {} }));
+    disks.set(name, trash.get(name)!);
+    trash.delete(name);
   }
 
   /** `path` is below the account. */
@@ -168,10 +184,6 @@ export class Client {
     this.contents.s3Secret = secret;
   }
 
-  /**
-   * Runs one cycle of garbage collection, and throws its error. `now` is `gc run --now`, which also checkpoints the
-   * object index.
-   */
   /** Seals the log for its current owner, as a command does that then fails. */
   seal(name: string): Promise<void> {
     const { cluster } = this;
@@ -192,6 +204,10 @@ export class Client {
     if (error !== null) throw ArchipelagoError.fromBody(error);
   }
 
+  /**
+   * Runs one cycle of garbage collection, and throws its error. `now` is `gc run --now`, which also checkpoints the
+   * object index.
+   */
   async collect(now = false): Promise<void> {
     const { cluster } = this;
     const { cycle } = await cluster.until(this.admin.request('collect', { query: { now } }));

@@ -13,6 +13,8 @@ export interface Disk {
 export interface Contents {
   /** Volumes and snapshots, by name. */
   readonly disks: Map<string, Disk>;
+  /** The disks in the trash, which no client can read. */
+  readonly trash: Map<string, Disk>;
   /** By name, the object's `fingerprint`, or `ABSENT` if it must not exist. */
   readonly objects: Map<string, string[]>;
   /** By path with its version id, the `fingerprint` of a version, or `ABSENT` if it was deleted. */
@@ -30,6 +32,7 @@ export const ABSENT = 'absent';
 export function noContents(): Contents {
   return {
     disks: new Map(),
+    trash: new Map(),
     objects: new Map(),
     versions: new Map(),
     probes: new Map(),

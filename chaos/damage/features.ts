@@ -20,6 +20,8 @@ export type Phase =
   | 'last'
   /** While an object is damaged. These requests may fail. */
   | 'damaged'
+  /** After the repair and a cycle of garbage collection, for data that must be made readable first. */
+  | 'collected'
   /** After the last reads, for state that only a change can verify. */
   | 'repaired';
 
@@ -181,6 +183,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       await client.seal('sealed');
     },
     damaged: (client) => client.write('sealed', 2 * REGION_BLOCKS + 1, 105),
+  },
+  'a volume in the trash': {
+    async checkpointed(client) {
+      await client.create('trashed', 1);
+      await client.write('trashed', 0, 111);
+      await client.moveToTrash('trashed');
+    },
+    collected: (client) => client.restoreFromTrash('trashed'),
   },
   'a node status record': {
     async checkpointed({ cluster }) {

@@ -160,6 +160,7 @@ async function runCase(
   await putBack(store, applied);
   trial.isDamaged = false;
   await trial.inspect('read', 'collect');
+  await trial.run('collected');
   // A running owner may serve from memory what the store has lost.
   await cluster.killAll();
   await trial.inspect('read');
