@@ -33,7 +33,7 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
       expectedLog(record) ??
       (mayBeLostLog(record, takeover) ? await expectedByBlocks(blockStore, record.openGenerations) : null);
     log = await openTaken(open, { ...options, expected, ends });
-    if (ends.isEnabled() && !record.logEnd)
+    if (ends.isEnabled() && (!record.logEnd || expected === 'anything'))
       await recordCreation(log, record.kind === 'volume' && takeover.header === null);
     return log;
   } catch (error) {
