@@ -61,7 +61,7 @@ export const SYSTEM = [
     'gateway/cli/{attaching-qemu,transfer-qcow2}',
     'integrations/ganeti/provider',
     'gateway/admin/tls',
-    'gateway/nbd/{clients,unresponsive-clients}',
+    'gateway/nbd/{client-probe,clients,unresponsive-clients}',
     'node/local/{process-threads,up-as-root}',
     'node/backup/target-checks',
     'node/front/units',

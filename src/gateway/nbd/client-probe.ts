@@ -3,14 +3,16 @@
  * unread requests, and the client's delayed writes could overwrite those of its successor.
  *
  * An empty write fails on a Unix socket as soon as the client has closed it. Over TCP it fails only after the client's
- * kernel has answered data with a reset. If no reply was sent recently, the first byte of the next one is that data.
+ * kernel has answered data with a reset. If no reply was sent recently, a byte of the next one is that data, and the
+ * client counts as connected once its kernel has acknowledged that byte.
  */
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { type Clock, EMPTY } from '../../base/index.ts';
 import { handleOf } from './adopt.ts';
+import { inodeOf, readTcpTable } from './tcp-table.ts';
 
-/** A reset has at least this long to arrive. Two intervals must stay below the time that a token bucket saves. */
+/** A probe takes up to three intervals, which must stay below the time that a token bucket saves. */
 const INTERVAL_MS = 30;
 /** The number of intervals for which a confirmation is valid. */
 const VALID_INTERVALS = 4;
@@ -20,22 +22,24 @@ export interface ClientProbeOptions {
   readonly clock: Clock;
   /** Returns true while the socket is paused and requests are waiting. */
   readonly isNeeded: () => boolean;
-  readonly sendByteAhead: () => void;
+  /** Returns false if no further byte of the next reply is known. */
+  readonly sendByteAhead: () => boolean;
 }
 
 export class ClientProbe {
   private readonly options: ClientProbeOptions;
-  private readonly isTcp: boolean;
+  /** Null for a Unix socket. */
+  private readonly tcpInode: string | null;
   private readonly waiting: (() => void)[] = [];
   private isRunning = false;
   private unconfirmedIntervals = 0;
-  /** The bytes that had been sent at the last check, and at the one before it. */
+  /** The bytes that had been sent at the last check, and those that a confirmation has covered. */
   private sentBytes = 0;
   private confirmedBytes = 0;
 
   constructor(options: ClientProbeOptions) {
     this.options = options;
-    this.isTcp = options.socket.localPort !== undefined;
+    this.tcpInode = options.socket.localPort === undefined ? null : inodeOf(handleOf(options.socket));
     // This listener follows that of the connection, so the requests are abandoned by then.
     options.socket.once('close', () => this.release());
   }
@@ -44,21 +48,23 @@ export class ClientProbe {
   start(): void {
     if (this.isRunning) return;
     this.isRunning = true;
-    this.options.clock.setTimer(INTERVAL_MS, () => this.check());
+    this.options.clock.setTimer(INTERVAL_MS, () => void this.check());
   }
 
-  /** Calls back once the client is known to be connected, or the connection has closed. */
+  /** Calls back once the client is known to be connected, the connection has closed, or no probe is possible. */
   confirm(callback: () => void): void {
-    if (!this.isTcp || this.unconfirmedIntervals < VALID_INTERVALS) {
-      callback();
-      return;
-    }
-    this.waiting.push(callback);
-    this.options.sendByteAhead();
+    const { socket, sendByteAhead } = this.options;
+    if (this.isInDoubt && (this.waiting.length > 0 || socket.destroyed || sendByteAhead())) this.waiting.push(callback);
+    else callback();
   }
 
-  private check(): void {
+  private get isInDoubt(): boolean {
+    return this.tcpInode !== null && this.unconfirmedIntervals >= VALID_INTERVALS;
+  }
+
+  private async check(): Promise<void> {
     const { socket, isNeeded } = this.options;
+    const isConfirmed = this.sentBytes > this.confirmedBytes && !(await this.isProbeInFlight());
     this.isRunning = false;
     if (socket.destroyed) return;
     if (!isNeeded() && this.waiting.length === 0) {
@@ -71,12 +77,17 @@ export class ClientProbe {
       this.unconfirmedIntervals = VALID_INTERVALS;
       return;
     }
-    const isConfirmed = this.sentBytes > this.confirmedBytes;
-    this.confirmedBytes = this.sentBytes;
+    if (isConfirmed) this.confirmedBytes = this.sentBytes;
     this.sentBytes = socket.bytesWritten;
     this.unconfirmedIntervals++;
     this.start();
     if (isConfirmed) this.release();
+  }
+
+  private async isProbeInFlight(): Promise<boolean> {
+    // A stream of replies may always have data in flight, and draws a reset within one round trip.
+    if (!this.isInDoubt || this.options.socket.bytesWritten > this.sentBytes) return false;
+    return (await readTcpTable()).get(this.tcpInode!)?.hasDataInFlight === true;
   }
 
   private release(): void {

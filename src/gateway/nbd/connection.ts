@@ -439,7 +439,7 @@ export class Connection implements LateReader, NbdClient {
     const { socket, transmission, replies, next } = this;
     if (socket === null || transmission === null || replies === null || next === null) return false;
     if (this.gone || this.closing || this.finished || transmission.ended) return false;
-    if (replies.isByteAhead || replies.unsentBytes > 0 || socket.writableLength > 0) return false;
+    if (replies.bytesAhead > 0 || replies.unsentBytes > 0 || socket.writableLength > 0) return false;
     const handle = takeHandle(socket);
     if (handle === null) return false;
     handle.readStop();

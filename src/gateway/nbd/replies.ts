@@ -31,8 +31,8 @@ export class ReplyQueue {
   reservedStart = 0;
   /** Committed bytes that the kernel has not accepted yet. */
   unsentBytes = 0;
-  /** True while the client has the first byte of a reply that is not committed yet. */
-  isByteAhead = false;
+  /** The number of bytes that the client has of a reply that is not committed yet. */
+  bytesAhead = 0;
   private readonly pool: BufferPool;
   private readonly socket: Socket;
   private readonly sent: () => void;
@@ -80,23 +80,25 @@ export class ReplyQueue {
     return this.pool.take(SMALL_BUFFER_BYTES);
   }
 
-  /** Sends the byte with which the next committed reply must start, unless that has been done. */
-  sendByteAhead(byte: number): void {
-    if (this.isByteAhead) return;
+  /** Sends one more byte of `magic`, with which the next committed reply must start. Returns false if none is left. */
+  sendByteAhead(magic: number): boolean {
+    const sent = this.bytesAhead;
+    if (sent === Uint32Array.BYTES_PER_ELEMENT) return false;
     this.reserve(1);
-    this.reservedBuffer.bytes[this.reservedStart] = byte;
-    this.commit(this.reservedBuffer, this.reservedStart, 1);
-    this.isByteAhead = true;
+    this.reservedBuffer.bytes[this.reservedStart] = magic >>> (24 - 8 * sent);
+    this.enqueue(this.reservedBuffer, this.reservedStart, 1);
+    this.bytesAhead++;
     this.flush();
+    return true;
   }
 
   /** Queues the first `length` bytes of a region. */
   commit(buffer: PooledBuffer, start: number, length: number): void {
-    if (this.isByteAhead) {
-      this.isByteAhead = false;
-      this.commit(buffer, start + 1, length - 1);
-      return;
-    }
+    this.enqueue(buffer, start + this.bytesAhead, length - this.bytesAhead);
+    this.bytesAhead = 0;
+  }
+
+  private enqueue(buffer: PooledBuffer, start: number, length: number): void {
     this.unsentBytes += length;
     const last = this.committed.at(-1);
     if (last !== undefined && last.buffer === buffer && last.end === start) {

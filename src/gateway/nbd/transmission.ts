@@ -169,9 +169,9 @@ export class Transmission {
     return this.ended ? this.device.isThrottled === true : this.submittedRequests > 0;
   }
 
-  /** Sends the first byte of the next reply. With structured replies, that reply must then be a structured one. */
-  sendByteAhead(): void {
-    this.replies.sendByteAhead((this.structuredReplies ? nbd.STRUCTURED_REPLY_MAGIC : nbd.SIMPLE_REPLY_MAGIC) >>> 24);
+  /** Sends a byte of the next reply. With structured replies, that reply must then be a structured one. */
+  sendByteAhead(): boolean {
+    return this.replies.sendByteAhead(this.structuredReplies ? nbd.STRUCTURED_REPLY_MAGIC : nbd.SIMPLE_REPLY_MAGIC);
   }
 
   /** Serves the received requests, as far as the limits allow. */
@@ -212,7 +212,7 @@ export class Transmission {
     }
     if (error !== null) this.fail(request, error);
     else if (request.command === nbd.CMD_READ) this.replyWithData(request);
-    else if (this.replies.isByteAhead && this.structuredReplies)
+    else if (this.replies.bytesAhead > 0 && this.structuredReplies)
       this.replyWithChunk(request, nbd.REPLY_NONE, EMPTY, true);
     else this.replySimply(request.cookieHigh, request.cookieLow, 0);
     this.recycle(request);
@@ -483,7 +483,7 @@ export class Transmission {
 
   private replyWithError(command: number, cookieHigh: number, cookieLow: number, errno: number, message: string): void {
     // All other commands allow a simple reply, and some clients do not support a structured error for a write.
-    const needsChunk = command === nbd.CMD_READ || command === nbd.CMD_BLOCK_STATUS || this.replies.isByteAhead;
+    const needsChunk = command === nbd.CMD_READ || command === nbd.CMD_BLOCK_STATUS || this.replies.bytesAhead > 0;
     if (!this.structuredReplies || !needsChunk) {
       this.replySimply(cookieHigh, cookieLow, errno);
       return;

@@ -1,12 +1,10 @@
 /**
  * Detects TCP clients whose host became unreachable while data for it was in flight. The kernel retransmits that data
- * for 15 minutes and sends no keep-alive probes meanwhile. Node has no TCP_USER_TIMEOUT, so this polls the kernel's TCP
- * connection table (ADR 10).
+ * for 15 minutes and sends no keep-alive probes meanwhile.
  */
-import { readlinkSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import type { Clock, Log, Timer } from '../../base/index.ts';
 import type { SocketHandle } from './adopt.ts';
+import { inodeOf, readTcpTable } from './tcp-table.ts';
 
 /** The same time that keep-alive takes to drop a client. */
 const TIMEOUT_MS = 15_000;
@@ -55,12 +53,9 @@ export class UnresponsiveClients {
   }
 
   private async poll(): Promise<void> {
-    // The second file is missing without IPv6.
-    const tables = await Promise.all(
-      ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')),
-    );
+    const table = await readTcpTable();
     const nowMs = this.clock.nowMs();
-    for (const [inode, attempts] of unansweredAttempts(tables.join('\n'))) {
+    for (const [inode, { attempts }] of table) {
       const client = this.watched.get(inode);
       if (client === undefined) continue;
       // A lower count than before means that the client acknowledged something in between.
@@ -75,19 +70,4 @@ export class UnresponsiveClients {
       client.disconnect();
     }
   }
-}
-
-/** Yields, by inode, the number of consecutive unacknowledged retransmissions and zero-window probes. */
-function* unansweredAttempts(table: string): Generator<[string, number]> {
-  for (const line of table.split('\n')) {
-    const [, , , , , , retransmits, , probes, inode] = line.trim().split(/\s+/);
-    if (inode !== undefined && /^\d+$/.test(inode))
-      yield [inode, Number.parseInt(retransmits ?? '', 16) + Number(probes)];
-  }
-}
-
-/** Returns null if Node does not expose the file descriptor. */
-function inodeOf(handle: SocketHandle | null): string | null {
-  const fd = handle?.fd;
-  return fd === undefined ? null : (/\[(\d+)\]/.exec(readlinkSync(`/proc/self/fd/${fd}`))?.[1] ?? null);
 }

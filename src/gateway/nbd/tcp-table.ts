@@ -1,0 +1,45 @@
+/** Reads the kernel's table of TCP connections, because Node has neither TCP_INFO nor TCP_USER_TIMEOUT (ADR 10). */
+import { readlinkSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { CoalescedRuns } from '../../base/index.ts';
+import type { SocketHandle } from './adopt.ts';
+
+const RETRANSMISSION_TIMER = '01:';
+
+export interface TcpState {
+  /** The number of consecutive unacknowledged retransmissions and zero-window probes. */
+  readonly attempts: number;
+  /** True if data was sent and is not acknowledged. Data that waits for the peer's receive window does not count. */
+  readonly hasDataInFlight: boolean;
+}
+
+let states = new Map<string, TcpState>();
+
+const reads = new CoalescedRuns(async () => {
+  // The second file is missing without IPv6.
+  const tables = await Promise.all(
+    ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')),
+  );
+  states = new Map(parseTable(tables.join('\n')));
+});
+
+/** Returns the connections by socket inode. Concurrent callers share a read. */
+export async function readTcpTable(): Promise<ReadonlyMap<string, TcpState>> {
+  await reads.run();
+  return states;
+}
+
+function* parseTable(table: string): Generator<[string, TcpState]> {
+  for (const line of table.split('\n')) {
+    const [, , , , , timer = '', retransmits = '', , probes, inode = ''] = line.trim().split(/\s+/);
+    if (!/^\d+$/.test(inode)) continue;
+    const attempts = Number.parseInt(retransmits, 16) + Number(probes);
+    yield [inode, { attempts, hasDataInFlight: timer.startsWith(RETRANSMISSION_TIMER) }];
+  }
+}
+
+/** Returns null if the socket is closed, or Node does not expose its file descriptor. */
+export function inodeOf(handle: SocketHandle | null): string | null {
+  const fd = handle?.fd ?? -1;
+  return fd < 0 ? null : (/\[(\d+)\]/.exec(readlinkSync(`/proc/self/fd/${fd}`))?.[1] ?? null);
+}
