@@ -7,7 +7,7 @@
  * is ever executed.
  */
 import { type ArchipelagoError, assert, type Clock, type Timer } from '../base/index.ts';
-import { abandonedError, type VolumeIo } from './device.ts';
+import { abandonedError, changes, type VolumeIo } from './device.ts';
 
 const WAIT_MS = 10_000;
 /** The interval at which the oldest change is retried as a probe for all. */
@@ -63,6 +63,21 @@ export class FreeSpaceQueue {
     else this.waiting.push({ io, error });
     this.timer ??= this.clock.setTimer(PROBE_MS, () => this.poll());
     return true;
+  }
+
+  /**
+   * Called for each new I/O. Fails the waiting changes that it overwrites: their client may have died unnoticed, and
+   * they must not undo the writes of its successor.
+   */
+  supersede(later: VolumeIo): void {
+    if ((this.waiting.length === 0 && this.probe === null) || !changes(later.kind)) return;
+    this.refuseOverlapping(later);
+  }
+
+  private refuseOverlapping({ offset, length }: VolumeIo): void {
+    const overlaps = (io: VolumeIo) => io.offset < offset + length && offset < io.offset + io.length;
+    if (this.probe !== null && overlaps(this.probe)) this.probe.spaceDeadlineMs = this.clock.nowMs();
+    this.refuseWhere(({ io }) => overlaps(io));
   }
 
   /** Suspends retries until `start`. */

@@ -133,7 +133,7 @@ class Guest {
 
 test('a write waits for free space while I/O that needs none continues, and then completes', async () => {
   const guest = await Guest.start();
-  expect(await guest.ended(guest.write(0, 1))).toBe('done');
+  for (const offset of [0, 4 * BLOCK_BYTES]) expect(await guest.ended(guest.write(offset, 1))).toBe('done');
   guest.disk.isFull = true;
   const waiting = [
     guest.write(SECTOR, 2),
@@ -146,16 +146,45 @@ test('a write waits for free space while I/O that needs none continues, and then
   const { journal } = guest;
   expect(await guest.ended(guest.submit(IO_FLUSH, 0))).toBe('done');
   expect(guest.journal, 'what was answered is durable without a mark').toEqual(journal);
-  expect(await guest.ended(guest.submit(IO_ZERO, 0, BLOCK_BYTES))).toBe('done');
+  expect(await guest.ended(guest.submit(IO_ZERO, 4 * BLOCK_BYTES, BLOCK_BYTES))).toBe('done');
   guest.pass(WAIT_MS - 2000);
   for (const io of waiting) expect(await guest.ended(io)).toBe('waits');
   guest.disk.isFull = false;
   guest.pass(1000);
   for (const io of waiting) expect(await guest.ended(io)).toBe('done');
   const found = await Promise.all(
-    [0, SECTOR, BLOCK_BYTES, 2 * BLOCK_BYTES - SECTOR, 2 * BLOCK_BYTES].map((offset) => guest.read(offset)),
+    [4 * BLOCK_BYTES, SECTOR, BLOCK_BYTES, 2 * BLOCK_BYTES - SECTOR, 2 * BLOCK_BYTES].map((offset) =>
+      guest.read(offset),
+    ),
   );
   expect(found).toEqual([0, 2, 3, 4, 4]);
+});
+
+test.each([
+  ['a write', IO_WRITE, 9],
+  ['zeroing', IO_ZERO, 0],
+] as const)('a waiting write does not undo %s that arrives later', async (_, kind, value) => {
+  const guest = await Guest.start();
+  guest.disk.isFull = true;
+  const inTwoBlocks = guest.write(BLOCK_BYTES - SECTOR, 1, 2 * SECTOR);
+  const [inside, adjacent] = [guest.write(BLOCK_BYTES + SECTOR, 2), guest.write(2 * BLOCK_BYTES, 3)];
+  expect(await guest.ended(adjacent)).toBe('waits');
+  guest.disk.isFull = false;
+  expect(await guest.ended(guest.submit(kind, BLOCK_BYTES, BLOCK_BYTES, value))).toBe('done');
+  guest.pass(1000);
+  expect(await guest.ended(adjacent)).toBe('done');
+  expect([await guest.read(BLOCK_BYTES), await guest.read(BLOCK_BYTES + SECTOR)]).toEqual([value, value]);
+  for (const io of [inTwoBlocks, inside]) expect(await guest.ended(io)).toBe('no-space');
+});
+
+test('a write that is overwritten during its retry does not wait again', async () => {
+  const guest = await Guest.start();
+  guest.disk.isFull = true;
+  const older = guest.write(0, 1);
+  expect(await guest.ended(older)).toBe('waits');
+  guest.pass(500);
+  guest.submit(IO_ZERO, 0, BLOCK_BYTES);
+  expect(await guest.ended(older)).toBe('no-space');
 });
 
 // Counterexample: the store keeps the write and executes it once there is free space, over the client's later data.

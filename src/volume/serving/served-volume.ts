@@ -114,6 +114,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       this.responses.respondWhenDurable(io);
       return;
     }
+    this.freeSpaceQueue?.supersede(io);
     const index = Math.floor(io.offset / this.blockSizeBytes);
     const start = io.offset - index * this.blockSizeBytes;
     if (start + io.length <= this.blockSizeBytes) this.submitToBlock(io, index, start);
