@@ -43,7 +43,7 @@ export class Admission {
   private readonly options: AdmissionOptions;
   /** Null unless the volume has I/O limits. */
   private throttle: Throttle | null = null;
-  /** The number of I/Os that have left the throttle, and wait for the check of their client. */
+  /** The number of delayed I/Os that wait for the check of their client. */
   private clientChecks = 0;
   /** The refusal of the latest record under which this node had no write access. */
   private lastRefusal: ArchipelagoError | null = null;
@@ -99,16 +99,26 @@ export class Admission {
   /** Reads are checked too, because their completion lets the front end receive a dead client's further writes. */
   private passDelayed(io: VolumeIo): void {
     if (this.isRefused(io)) {
-      this.passHeld(io);
+      this.resume(io);
       return;
     }
     const { lastRefusal } = this;
     this.clientChecks++;
     io.checkClient(() => {
       this.clientChecks--;
-      if (this.lastRefusal !== lastRefusal && changes(io.kind)) io.done(this.lastRefusal);
-      else this.passHeld(io);
+      if (this.lastRefusal !== lastRefusal && changes(io.kind)) this.finish(io, this.lastRefusal);
+      else this.resume(io);
     });
+  }
+
+  private resume(io: VolumeIo): void {
+    if (this.target instanceof ServedVolume && io.sequence !== 0) this.passForwarded(io);
+    else this.passHeld(io);
+  }
+
+  private finish(io: VolumeIo, error: ArchipelagoError | null): void {
+    this.sequences?.retire(io);
+    io.done(error);
   }
 
   private isRefused(io: VolumeIo): boolean {
@@ -120,8 +130,7 @@ export class Admission {
     if (this.volume.restricted && changes(io.kind)) {
       const refusal = this.volume.changeRefusal(this.node);
       if (refusal !== null) {
-        this.sequences?.retire(io);
-        io.done(refusal);
+        this.finish(io, refusal);
         return;
       }
     }
@@ -134,8 +143,7 @@ export class Admission {
     this.target = target;
     this.held.stopTimer();
     for (let io = this.held.shift(); io !== null; io = this.held.shift()) {
-      if (target instanceof ServedVolume && io.sequence !== 0) this.passForwarded(io);
-      else this.passHeld(io);
+      this.passDelayed(io);
       if (this.target === null) break;
     }
     this.throttle?.resume();
@@ -147,17 +155,10 @@ export class Admission {
   }
 
   private passHeld(io: VolumeIo): void {
-    const fits = io.offset + io.length <= this.volume.record.sizeBytes;
-    if (fits && !io.isAbandoned()) {
-      this.pass(io);
-      return;
-    }
-    this.sequences?.retire(io);
-    io.done(
-      fits
-        ? abandonedError()
-        : new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk'),
-    );
+    if (io.offset + io.length > this.volume.record.sizeBytes)
+      this.finish(io, new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk'));
+    else if (io.isAbandoned()) this.finish(io, abandonedError());
+    else this.pass(io);
   }
 
   /**
@@ -189,10 +190,7 @@ export class Admission {
   }
 
   failHeld(error: ArchipelagoError): void {
-    for (let io = this.held.shift(); io !== null; io = this.held.shift()) {
-      this.sequences?.retire(io);
-      io.done(error);
-    }
+    for (let io = this.held.shift(); io !== null; io = this.held.shift()) this.finish(io, error);
   }
 }
 

@@ -106,6 +106,8 @@ export class RemoteVolume {
   private readonly every: RemoteIo[] = [];
   private readonly returned: RemoteIo[] = [];
   private readonly waiting = new IoQueue();
+  /** True once a change without a sequence number has had to wait. */
+  private hasNewChanges = false;
   private readonly unsubscribe: (() => void)[];
   private clients: number;
   /** Until then the end of a connection is harmless: an idle one may have been closing when the session started. */
@@ -156,7 +158,14 @@ export class RemoteVolume {
 
   submit(io: VolumeIo): void {
     if (this.state === 'open' && this.waiting.empty && this.fits(io)) this.send(io);
-    else this.waiting.push(io);
+    else if (io.sequence !== 0 && this.hasNewChanges) {
+      // A new change may be waiting for the sequence window, which only the older changes can advance.
+      this.waiting.unshiftAll([io]);
+      this.sendWaiting();
+    } else {
+      this.hasNewChanges ||= changes(io.kind) && io.sequence === 0;
+      this.waiting.push(io);
+    }
   }
 
   /**

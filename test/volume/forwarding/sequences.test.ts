@@ -2,7 +2,7 @@
  * Sequence numbers of forwarded changes: how the sender assigns them, how the owner tracks them, and how both handle
  * lost responses.
  */
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { assert, Prng } from '../../../src/base/index.ts';
@@ -107,6 +107,7 @@ describe('nodes', () => {
   let cluster: Cluster;
 
   afterEach(() => {
+    vi.restoreAllMocks();
     expect(cluster.internalErrors).toEqual([]);
   });
 
@@ -186,6 +187,42 @@ describe('nodes', () => {
     store.faults.noSpace = 0;
     await cluster.until(write(b, BLOCK_BYTES, 2));
     expect(await cluster.until(read(a, BLOCK_BYTES))).toBe(2);
+  });
+
+  /** Returns a write of b whose response was lost, and that waits for the check of its client after `interrupt`. */
+  async function writeAwaitingCheck(interrupt: () => void) {
+    const devices = await start();
+    const checks = vi.spyOn(VolumeIo.prototype, 'checkClient').mockReturnValueOnce();
+    cluster.link('a', 'b').slow = [];
+    const held = write(devices.b, 0, 1);
+    await cluster.turns(20);
+    cluster.cut('a', 'b');
+    cluster.link('a', 'b').slow = null;
+    interrupt();
+    await cluster.turns(200, 2000);
+    expect(checks).toHaveBeenCalledOnce();
+    return { ...devices, held, io: checks.mock.contexts[0] as VolumeIo, endCheck: checks.mock.calls[0]![0] };
+  }
+
+  test('a failover does not resend the change of a client that has died unnoticed', async () => {
+    const { b, held, io, endCheck } = await writeAwaitingCheck(() => {
+      cluster.kill('a');
+      cluster.voidOwnerships('a');
+    });
+    await cluster.until(write(b, 0, 2));
+    io.isAbandoned = () => true;
+    endCheck();
+    await expect(held).rejects.toMatchObject({ code: 'unavailable' });
+    expect(await cluster.until(read(b, 0))).toBe(2);
+  });
+
+  test('a change that is resent late overtakes those that wait for the window', async () => {
+    const { b, held, endCheck } = await writeAwaitingCheck(() => cluster.restore('a', 'b'));
+    const others = Array.from({ length: SEQUENCE_WINDOW + 1 }, () => write(b, 0, 2));
+    await cluster.until(Promise.all(others.slice(0, -2)), 120_000);
+    endCheck();
+    await cluster.until(Promise.all([held, ...others]));
+    expect(await cluster.until(read(b, 0))).toBe(2);
   });
 
   test('an unacknowledged change blocks later ones only at the end of the window', async () => {
