@@ -1,5 +1,6 @@
 /** The Schedules and Backups pages, in Chromium. */
 import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { openDashboard, shareBrowser } from './support/browser.ts';
@@ -7,6 +8,7 @@ import { temporaryDirectory } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { expectPresentable, visit } from './support/dashboard-pages.ts';
+import { button, field, sees } from './support/volume-pages.ts';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
 
@@ -72,5 +74,44 @@ requireTools(['chromium'])('the Schedules and Backups pages', () => {
     await submit('Remove');
     await page.getByText('No schedules yet').waitFor();
     expect(await request('listSchedules')).toEqual([]);
+  });
+
+  daemonTest('resume pruning after a recovery only on request', async () => {
+    const cluster = await startCluster();
+    const target = temporaryDirectory();
+    const request = cluster.admin('n1').request;
+    const labels = { tier: 'gold' };
+    await request('createVolume', { body: { name: 'disk', size: 1 << 20, labels } });
+    await request('createSchedule', { body: { name: 'nightly', labels, cron: '@monthly', keep: 1, target } });
+    await cluster.json('schedule', 'run', 'nightly');
+    await cluster.kill('n1', 'n2', 'n3');
+    for (const lost of ['n2', 'n3']) rmSync(join(cluster.directory, lost), { recursive: true });
+    await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
+    await cluster.up();
+    await cluster.json('gc', 'adopt');
+
+    const page = await openDashboard(browser(), cluster, { route: '#/schedules' });
+    const click = async (...names: string[]) => {
+      for (const name of names) await button(page, name).click();
+    };
+    const backupsAfterRun = async (state: string) => {
+      await click('Actions for nightly', 'Run now', 'Run');
+      await page.getByRole('table').getByText(state).waitFor();
+      return (await request('listBackups', { query: { target } })).backups;
+    };
+    await sees(page, 'Not pruning');
+    await click('Actions for nightly', 'Edit');
+    await field(page, 'Cron expression').fill('@yearly');
+    await click('Save');
+    expect(await backupsAfterRun('Failed')).toHaveLength(2);
+
+    await click('Actions for nightly', 'Edit');
+    await field(page, 'Keep').fill('2');
+    await click('Save');
+    await sees(page, /to change Keep/);
+    await field(page, 'Keep').fill('1');
+    await page.getByRole('checkbox').check();
+    await click('Save');
+    expect(await backupsAfterRun('OK, 1 volume')).toHaveLength(1);
   });
 });

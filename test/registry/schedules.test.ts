@@ -71,3 +71,20 @@ it('refuses a taken name, a schedule without a label, and more than 256 schedule
   for (let number = 1; number < 256; number++) harness.do(creation(number));
   harness.refuse(creation(256), 'conflict', /limit/);
 });
+
+it('prunes nothing after a recovery until `keep` is set', () => {
+  const { harness, begin, finish, snapshot } = setUp();
+  const setKeep = () => harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 1 });
+  setKeep();
+  begin(runAt(13));
+  const old = harness.do(snapshot(runAt(13), 'old'));
+  finish(runAt(13));
+  begin(runAt(14));
+  harness.do(snapshot(runAt(14), 'fresh'));
+  harness.do({ type: 'recover', incarnation: 1 });
+  harness.do({ type: 'endAdoption' });
+  const prune = () => harness.do({ type: 'pruneSnapshot', id: old.id, run: runAt(14) });
+  expect(prune()).toBeNull();
+  setKeep();
+  expect(prune()).toMatchObject({ name: 'old' });
+});

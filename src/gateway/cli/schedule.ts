@@ -150,10 +150,11 @@ function scheduleTable(views: readonly ScheduleView[]): string {
   return [table(header, rows, ['KEEP']), ...views.flatMap(failureReport)].join('\n\n');
 }
 
-function stateOf({ runningSince, lastRun, overdue }: ScheduleView): string {
+function stateOf({ runningSince, lastRun, overdue, pruningSuspended }: ScheduleView): string {
   if (runningSince !== null) return 'running';
   if (lastRun?.ok === false) return 'failed';
   if (overdue) return 'overdue';
+  if (pruningSuspended) return 'not pruning';
   if (lastRun === null) return 'new';
   return lastRun.succeeded === 0 ? 'no volumes' : 'ok';
 }

@@ -20,7 +20,7 @@ type Changed = () => Promise<unknown>;
 
 const RIGHTS = [
   ['owner', 'Owner: full access to the account'],
-  ['member', 'Member: only what container ACLs grant'],
+  ['member', 'Member: only what ACLs, policies and shares grant'],
   ['operator', 'Operator: access to all accounts'],
 ];
 const SIZE_UNITS = ['', ...'KMGTP'];

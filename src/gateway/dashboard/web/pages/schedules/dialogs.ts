@@ -3,7 +3,7 @@ import type { ScheduleView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { formatList, plural } from '../../format.ts';
 import { can } from '../../session.ts';
-import { confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
+import { Checkbox, confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
 
 export const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
 
@@ -40,21 +40,30 @@ export function showCreate(): void {
   <//>`);
 }
 
-export function showEdit({ name, cron, keep }: ScheduleView): void {
-  const submit = async ({ cron, keep }: FormValues) => {
-    await api('updateSchedule', { name, body: { cron, keep: Number(keep) } });
+export function showEdit({ name, cron, keep, pruningSuspended }: ScheduleView): void {
+  const submit = async ({ cron, keep: newKeep, resume }: FormValues) => {
+    const isKeepChanged = Number(newKeep) !== keep;
+    if (pruningSuspended && isKeepChanged && !resume) throw new Error('select "Resume pruning" to change Keep');
+    // Any `keep` resumes pruning.
+    await api('updateSchedule', { name, body: isKeepChanged || resume ? { cron, keep: Number(newKeep) } : { cron } });
     toast(`Updated ${name}.`);
   };
+  const resumeField = html`<${Checkbox} name="resume" label="Resume pruning"
+    hint="A recovery has suspended it. Check Keep, and protect the snapshots that you need first." />`;
   showDialog(html`<${FormDialog} title="Edit ${name}" action="Save" onSubmit=${submit}>
     <${SettingFields} cron=${cron} keep=${keep} />
+    ${pruningSuspended && resumeField}
   <//>`);
 }
 
 export function confirmRun(schedule: ScheduleView): void {
-  const { name, keep } = schedule;
+  const { name, keep, pruningSuspended } = schedule;
+  const effect = pruningSuspended
+    ? 'nothing until you resume pruning'
+    : `like any other: it keeps ${plural(keep, nounOf(schedule))} of each volume`;
   confirmAction({
     title: `Run ${name} now?`,
-    body: html`<p>The run prunes like any other: it keeps ${plural(keep, nounOf(schedule))} of each volume.</p>`,
+    body: html`<p>The run prunes ${effect}.</p>`,
     action: 'Run',
     run: () => api('runSchedule', { name }),
   });

@@ -79,10 +79,11 @@ function retention(schedule: ScheduleView) {
   return html`<div>${count}<div class="muted small"><${Name} text=${target} href=${href} /></div></div>`;
 }
 
-function state({ runningSince, lastRun, overdue }: ScheduleView) {
+function state({ runningSince, lastRun, overdue, pruningSuspended }: ScheduleView) {
   if (runningSince !== null) return html`<${Status} tone="info">Running<//>`;
   if (lastRun?.ok === false) return html`<${Status} tone="danger">Failed<//>`;
   if (overdue) return html`<${Status} tone="warning">Overdue<//>`;
+  if (pruningSuspended) return html`<${Status} tone="warning">Not pruning<//>`;
   if (lastRun === null) return html`<${Status} tone="neutral">New<//>`;
   if (lastRun.succeeded === 0) return html`<${Status} tone="warning">No volumes<//>`;
   return html`<${Status} tone="good">OK, ${plural(lastRun.succeeded, 'volume')}<//>`;
