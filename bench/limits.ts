@@ -3,11 +3,14 @@
  * from the node of one job to that of the other, and then to the third node. Each figure is the sum of both jobs, and
  * is compared with the limit. A run without a limit shows that the limit, and not the machine, sets the rate.
  *
- * Arguments: `--seconds N` for each case (default 10).
+ * Arguments: `--seconds N` for each case (default 10), and `--tcp` to connect over TCP instead of Unix sockets.
  */
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Cluster, startCluster } from '../chaos/process/cluster.ts';
 import { sleep } from '../chaos/process/wait.ts';
+import { loadConfig } from '../src/node/config.ts';
 import type { BenchResult } from './main.ts';
 import { figure } from './support/figures.ts';
 import { runFio } from './support/fio.ts';
@@ -15,6 +18,8 @@ import { interruptible } from './support/interruptible.ts';
 
 const MIB = 1 << 20;
 const VOLUME = 'limited';
+const CLIENT_NODES = ['n1', 'n2'];
+const FIRST_TCP_PORT = 19970;
 const CASES = [
   { name: 'no limit', iops: 0, bandwidth: 0, size: '4k', depth: 16 },
   { name: '200 IOPS', iops: 200, bandwidth: 0, size: '4k', depth: 1 },
@@ -24,15 +29,16 @@ const CASES = [
 ];
 
 export function run(args: readonly string[]): Promise<BenchResult[]> {
-  const { values } = parseArgs({ args: [...args], options: { seconds: { type: 'string', default: '10' } } });
+  const { values } = parseArgs({
+    args: [...args],
+    options: { seconds: { type: 'string', default: '10' }, tcp: { type: 'boolean' } },
+  });
   const seconds = Number(values.seconds);
   return interruptible(async ({ atEnd, signal }) => {
     const cluster = await startCluster(atEnd);
     await cluster.createVolume(VOLUME, '64M');
-    const targets = ['n1', 'n2'].map((name) => ({
-      name,
-      engine: ['--ioengine=nbd', `--uri=${cluster.uri(VOLUME, name)}`],
-    }));
+    const uris = values.tcp ? await listenOnTcp(cluster) : CLIENT_NODES.map((name) => cluster.uri(VOLUME, name));
+    const targets = CLIENT_NODES.map((name, at) => ({ name, engine: ['--ioengine=nbd', `--uri=${uris[at]}`] }));
     const results: BenchResult[] = [];
     for (const { name, iops, bandwidth, size, depth } of CASES) {
       await cluster.migrate(VOLUME, 'n1');
@@ -52,6 +58,19 @@ export function run(args: readonly string[]): Promise<BenchResult[]> {
       figure('largest deviation from a limit', 100 * deviation, null, '%', { of: 'ours', limit: 10 }),
     ];
   });
+}
+
+/** Returns the volume's URI at each client node. */
+async function listenOnTcp(cluster: Cluster): Promise<string[]> {
+  await cluster.down();
+  const uris = CLIENT_NODES.map((name, at) => {
+    const file = join(cluster.directory, name, 'node.toml');
+    const address = `${loadConfig(file).objects!.host}:${FIRST_TCP_PORT + at}`;
+    appendFileSync(file, `\n[nbd]\nlisten = "${address}"\ninsecure = true\n`);
+    return `nbd://${address}/${VOLUME}`;
+  });
+  await cluster.up();
+  return uris;
 }
 
 async function migrateTwice(cluster: Cluster, seconds: number): Promise<void> {
