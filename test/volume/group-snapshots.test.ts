@@ -120,6 +120,18 @@ test('no snapshot is published if the last name is taken meanwhile', async () =>
   await expectNoTrace();
 });
 
+test('a store that fills up during the capture aborts the whole group', async () => {
+  const { faults } = cluster.node('b').store;
+  const taking = takeGroup('s', (step) => {
+    if (step === 'capture') faults.noSpace = 1;
+  });
+  await expect(cluster.until(taking)).rejects.toMatchObject({ code: 'no-space' });
+  faults.noSpace = 0;
+  await passTimeout();
+  expect([await contentOf('x'), await contentOf('y')]).toEqual([1, 1]);
+  await expectNoTrace();
+});
+
 test('overlapping groups and a plain snapshot all succeed', async () => {
   const slowLocks: Intercept = (step) => step === 'lock' && sleep(20);
   const plain = sleep(30).then(() => cluster.node('a').volumes.snapshot(cluster.record('x').id, 'plain'));

@@ -10,7 +10,7 @@ import { flush, read, write } from '../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError, silentLog, Turns } from '../../src/base/index.ts';
 import { ClosedLogs, GcCycle, PageCache } from '../../src/mapper/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
-import { type Command, doubtLabel, LOG_IS_MISSING } from '../../src/registry/index.ts';
+import { type Command, doubtLabel, LOG_IS_MISSING, UNKNOWN_LOG_END } from '../../src/registry/index.ts';
 import { type Device, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../blocker/support.ts';
@@ -268,4 +268,14 @@ it('neither serves nor snapshots a doubtful volume, and gives it no empty log', 
   await expect(host.volumes.snapshot(host.id, 'monday')).rejects.toMatchObject(refusal);
   await expect(host.volumes.own(host.id)).rejects.toMatchObject({ code: 'corrupt' });
   expect(existsSync(join(host.logs, '0000000000000001'))).toBe(false);
+});
+
+it('records the end of an adopted log when the volume is first opened', async () => {
+  const host = await Host.start(4);
+  await host.fill(0);
+  await host.halt();
+  host.story.do({ type: 'noteLog', id: host.id, epoch: host.record.epoch, end: UNKNOWN_LOG_END });
+  await host.boot();
+  await host.volumes.own(host.id);
+  expect(host.record.logEnd).not.toEqual(UNKNOWN_LOG_END);
 });

@@ -55,7 +55,7 @@ async function stalledClient(isStructured = true) {
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   const evaluate = async (expression: string) => {
     child.stdin.write(`${expression}\n`);
-    return (await lines.next()).value;
+    return (await lines.next()).value!;
   };
   await evaluate('None');
   const io = volume.lastIo!;

@@ -180,6 +180,23 @@ describe('DeleteVolume', () => {
     expect(await names('reused')).toEqual(['reused']);
   });
 
+  it('refuses a protected volume, and moves any other to the trash once', async () => {
+    const setRetention = async (retentionMs: number) =>
+      void (await csi.api('setTrashRetention', { body: { retentionMs } }));
+    await setRetention(3_600_000);
+    onTestFinished(() => setRetention(0));
+    const name = 'precious';
+    const volumeId = await createId(name);
+    await write(volumeId, 7);
+    await csi.api('protectVolume', { name });
+    await fails(csi.controller.DeleteVolume({ volumeId }), status.FAILED_PRECONDITION, 'is protected');
+    await csi.api('unprotectVolume', { name });
+    for (let attempt = 0; attempt < 2; attempt++) await csi.controller.DeleteVolume({ volumeId });
+    expect(await names(name)).toEqual([]);
+    await csi.api('restoreFromTrash', { name });
+    expect(await firstByte(volumeId)).toBe(7);
+  });
+
   it.each([MODE.writer, MODE.multiWriter])('refuses a volume that is published in mode %i', async (mode) => {
     const volumeId = await createId(`published-${mode}`);
     await publish(volumeId, block(mode));
