@@ -39,7 +39,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
-    seed: 16,
+    seed: 78,
     caughtBy: 'reads-are-current',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
     hooks: {
