@@ -22,6 +22,8 @@ const STUCK_MS = 60 * 60_000;
  * a timer can start new work.
  */
 const QUIET_TURNS = 6;
+/** No time passes while the store is busy, so only this limit ends a loop that has no timer. */
+const MAX_BUSY_TURNS = 10_000;
 const SHORTEST_STEP_MS = 10;
 
 export class SweptCluster extends Cluster {
@@ -90,7 +92,11 @@ export class SweptCluster extends Cluster {
   }
 
   private async rest(): Promise<void> {
-    for (let quiet = 0; quiet < QUIET_TURNS; quiet++) {
+    for (let quiet = 0, turns = 0; quiet < QUIET_TURNS; quiet++, turns++) {
+      if (turns === MAX_BUSY_TURNS) {
+        for (const name of this.names) this.kill(name);
+        throw new Stuck('the nodes call the store in an endless loop');
+      }
       // A registry backup is compressed in another thread.
       const backups = [...this.nodes.values()].flatMap((node) => node.backups['writing'] ?? []);
       if (backups.length > 0 || !this.calls.isIdle) quiet = 0;

@@ -22,6 +22,7 @@ import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
 import { type AttemptMessage, type Preparation, Preparations } from './preparation.ts';
 import { SEAL_LEVEL } from './seals.ts';
+import { SealedOwnerships } from './serving/sealed-ownerships.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { dropShrunkSpace } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
@@ -63,6 +64,7 @@ export class Volume {
   private lastError: ArchipelagoError | null = null;
   /** The ownership under which the log was last found damaged. */
   private refusedEpoch: Epoch | null = null;
+  private readonly sealedOwnerships = new SealedOwnerships();
   /** A maintenance operation controls admission, so steps must not touch the served volume. */
   private suspended = false;
   private wanted = 0;
@@ -388,6 +390,7 @@ export class Volume {
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,
       blockBudget: context.blockBudget,
+      sealedOwnerships: this.sealedOwnerships,
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();

@@ -10,12 +10,14 @@ import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 
 requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
-  // Log 1 is that of a volume, log 8 that of the object index.
+  // Log 1 is that of a volume, log 8 that of the object index, and log b is sealed.
   it('gives correct data or an error while an object or an attribute is damaged, and loses nothing', async () => {
     const ceph = await sharedCeph();
     await expectOutcomes(() => new SweptRados(ceph), {
       'running: maps/header.1 emptied': 'error',
       'running, then handed over: maps/journal.1.4 cut by a frame': 'error',
+      'running, then written to and restarted: attribute epoch of maps/journal.b.ffffffff flipped in the middle':
+        'error',
       'stopped: blocks/block.6.2 flipped in the middle': 'error',
       'stopped: maps/header.1 deleted': 'error',
       'stopped: maps/page.1.1 deleted': 'error',

@@ -10,6 +10,7 @@ import { eachRange, type OpenMap } from '../../mapper/index.ts';
 import { VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 import type { Responses } from './responses.ts';
+import type { SealedOwnerships } from './sealed-ownerships.ts';
 
 /** 256 MiB at the default block size. The log stores block ranges, so this is no part of its format. */
 export const REGION_BLOCKS = 64;
@@ -32,6 +33,7 @@ export interface HotSetOptions {
   readonly map: OpenMap;
   readonly lease: ServingLease;
   readonly responses: Responses;
+  readonly sealedOwnerships: SealedOwnerships;
   /** Without a clock no region cools. */
   readonly clock: Clock | null;
   /** Returns true if a change of the block's objects may be in flight. */
@@ -66,9 +68,11 @@ export class HotSet {
   /** The block of the last change, which identifies a sequential writer. */
   private lastIndex = -1;
   private readonly ownership = new AbortController();
+  private readonly sinceMs: number;
 
   constructor(options: HotSetOptions) {
     this.options = options;
+    this.sinceMs = options.clock?.nowMs() ?? 0;
   }
 
   /**
@@ -149,21 +153,23 @@ export class HotSet {
    * this host's clock has stopped. The check of a response comes first, because it waits while the outcome is open.
    */
   private async confirmOwnership(mayWait: boolean): Promise<void> {
-    const { lease, responses, map, clock } = this.options;
+    const { lease, responses, map, clock, sealedOwnerships } = this.options;
     if (!mayWait && !lease.valid)
       throw new ArchipelagoError('unavailable', 'this node has no lease', { hint: 'see `archipelago cluster status`' });
     const confirmation = new Confirmation();
     responses.inFlight++;
     responses.respond(confirmation, null);
     await confirmation.outcome.promise;
-    for (let check = 0; check < SEAL_CHECKS; check++) if (await map.store.isUnsealed()) return;
+    for (let check = 0; check < SEAL_CHECKS; check++)
+      if (await map.store.isUnsealed()) return sealedOwnerships.foundUnsealed();
     if (responses.revoked) throw ownershipEnded();
     // Only a takeover yields an unsealed log. The change is resent if the ownership ends in time.
     const sealed = new ArchipelagoError('io-error', `the log of volume ${map.store.volume} is sealed or unreadable`, {
-      hint: 'the volume is taken over; if that fails, check the store',
+      hint: 'if this persists, the seal is damaged or the store is failing; see the troubleshooting guide',
     });
     // The journal stays usable, so that other I/O in flight does not fail.
-    responses.isSealed = true;
+    responses.isSealed ||= sealedOwnerships.foundSealed((clock?.nowMs() ?? 0) - this.sinceMs);
+    if (!responses.isSealed) throw sealed;
     responses.onFailed?.();
     if (mayWait && clock !== null) await pause(clock, SEALED_WAIT_MS, this.ownership.signal);
     throw map.failed ?? sealed;

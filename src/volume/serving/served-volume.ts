@@ -32,6 +32,7 @@ import {
   withZeroed,
 } from './partial-blocks.ts';
 import { Responses } from './responses.ts';
+import { SealedOwnerships } from './sealed-ownerships.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 
@@ -49,6 +50,8 @@ export interface ServedVolumeOptions {
   readonly meter?: IoMeter | null;
   /** The process-wide bound on cached blocks. Without it, the volume has a bound of its own. */
   readonly blockBudget?: BlockBudget | undefined;
+  /** Shared with this node's earlier ownerships of the volume. */
+  readonly sealedOwnerships?: SealedOwnerships;
 }
 
 export class ServedVolume implements SplitOwner, BlockTableOwner {
@@ -89,6 +92,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
         map: options.owned.map,
         lease: options.owned.lease,
         responses: this.responses,
+        sealedOwnerships: options.sealedOwnerships ?? new SealedOwnerships(),
         clock: options.fencing?.clock ?? null,
         isChanging: (index) => this.blocks.get(index)?.isChanging === true,
       });
