@@ -27,6 +27,7 @@ export class Account {
   readonly ledger = new Ledger();
   reference = new ReferenceDisk();
   private writes = 0;
+  private takeoverEpoch = 0;
   /** Unacknowledged writes, including those that will never be acknowledged. */
   private readonly open = new Set<Change>();
   private readonly volume: number;
@@ -62,11 +63,22 @@ export class Account {
   }
 
   /** Records a takeover. Unacknowledged writes are resent, and the new owner cannot deduplicate them. */
-  takenOver(): void {
-    for (const { first, write, operations, repeated } of this.open) {
-      const again = operations.map((operation) => this.ledger.again(operation));
-      repeated.push({ operations: again, change: this.reference.beginChange(first, again.length, write) });
-    }
+  takenOver(epoch: number): void {
+    this.takeoverEpoch = Math.max(this.takeoverEpoch, epoch);
+    for (const change of this.open) this.allowRepetition(change);
+  }
+
+  /** An owner without a lease executes writes even after a takeover. It cannot acknowledge them, so they are resent. */
+  executed(epoch: number, first: number, write: number): void {
+    if (epoch >= this.takeoverEpoch) return;
+    for (const change of this.open)
+      if (change.first === first && change.write === write && change.repeated.length === 0)
+        this.allowRepetition(change);
+  }
+
+  private allowRepetition({ first, write, operations, repeated }: Change): void {
+    const again = operations.map((operation) => this.ledger.again(operation));
+    repeated.push({ operations: again, change: this.reference.beginChange(first, again.length, write) });
   }
 
   beginRead(first: number, count: number): GuestRead {

@@ -1,13 +1,15 @@
 /** One randomized run of the ownership scenario: nodes, guests that share a volume, and all checkers. */
 import { type ArchipelagoError, Prng } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
-import { IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
+import { changes, IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../../checkers/leases-end-first.ts';
+import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import type { Network } from '../../network.ts';
 import type { DiskCounts } from '../../raft/disk.ts';
-import { insideMap, watchServed } from '../bugs/bug.ts';
+import { insideMap, watchServed, wrap } from '../bugs/bug.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
+import { writeIn } from '../ledger.ts';
 import { Account } from './account.ts';
 import type { BugHooks, DataBugTarget } from './bugs/bug.ts';
 import type { ControlProcess } from './control-process.ts';
@@ -133,9 +135,15 @@ export class OwnershipSimulation extends SimCluster {
   plantData(bugTarget: DataBugTarget): void {
     const { ledger } = this.account;
     ledger.watch(bugTarget);
-    watchServed(bugTarget, ({ epoch, map }) => {
+    watchServed(bugTarget, (served) => {
+      const { epoch, map } = served;
       this.leases.serves(epoch);
-      if ('generation' in insideMap(map).options.naming) this.account.takenOver();
+      if ('generation' in insideMap(map).options.naming) this.account.takenOver(epoch);
+      wrap(served, 'submit', (submit) => (io) => {
+        const first = io.offset / SECTOR_BYTES;
+        if (changes(io.kind)) this.account.executed(epoch, first, io.kind === IO_WRITE ? writeIn(io.data, first) : 0);
+        submit(io);
+      });
     });
     this.bug?.data?.(bugTarget);
   }
