@@ -1,4 +1,5 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
+export { localBackupParts } from './file/backup-parts.ts';
 export { countsWarnings } from './file/ext4-warnings.ts';
 export { openSmallReads } from './file/native-reads.ts';
 export { openFileStore } from './file/open.ts';

@@ -3,13 +3,18 @@ import { ArchipelagoError, hex16 } from '../../base/index.ts';
 import type { BackupParts, PartName } from '../backup-parts.ts';
 import { hex8 } from '../errors.ts';
 import { syncDirectory, writeDurably } from './durability.ts';
-import type { FileSystem } from './file-system.ts';
+import { type FileSystem, systemFiles } from './file-system.ts';
 import { REGISTRY } from './layout.ts';
 
 const NAME = /^([0-9a-f]{16})\.([0-9a-f]{8})$/;
 
-export function backupPartsIn(files: FileSystem, directory: string): BackupParts {
-  const home = `${directory}/${REGISTRY}`;
+/** Keeps parts outside any store, in the subdirectory `name`. */
+export function localBackupParts(directory: string, name: string): BackupParts {
+  return backupPartsIn(systemFiles, directory, name);
+}
+
+export function backupPartsIn(files: FileSystem, directory: string, subdirectory = REGISTRY): BackupParts {
+  const home = `${directory}/${subdirectory}`;
   const pathOf = ({ set, part }: PartName) => `${home}/${hex16(set)}.${hex8(part)}`;
   return {
     readPart: (name) => unlessMissing(files.promises.readFile(pathOf(name)), null, `reading ${pathOf(name)}`),

@@ -12,6 +12,7 @@ import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import type { DataMethods } from '../protocol.ts';
 import { computePlan } from '../recovery/adoption.ts';
+import { localBasesOf } from '../recovery/registry-backup/base.ts';
 import { ADOPTION_PARENT, type AdoptionParentMethods, type AdoptionProcessMethods, BATCH_ITEMS } from './methods.ts';
 
 const handlers: Handlers<AdoptionProcessMethods> = {
@@ -21,7 +22,7 @@ const handlers: Handlers<AdoptionProcessMethods> = {
     // The backups are too large to pass through the control process.
     const parts = await readCopies((await openStore(config, true, log)).backups);
     const plan = await computePlan(
-      { clusterId: config.clusterId, registry: await readRegistry(), clock, request },
+      { clusterId: config.clusterId, registry: await readRegistry(), clock, request, localBases: localBasesOf(config) },
       parts,
     );
     for (const [list, value] of Object.entries(plan)) {

@@ -27,6 +27,7 @@ import { openLog } from '../log.ts';
 import { IndexClient } from '../objects/index-client.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import type { NodeMethods, NodeStatus } from '../protocol.ts';
+import { localBasesOf } from '../recovery/registry-backup/base.ts';
 import { BackupWriter } from '../recovery/registry-backup/writer.ts';
 import { notifyWhenReady } from '../service-manager.ts';
 import {
@@ -403,6 +404,7 @@ class ControlProcess {
       events: this.events,
       request: this.child.request,
       files: this.callIndex,
+      localBases: localBasesOf(config),
       planInChild,
       layOut: (request, job) => this.objectGateway.layOut(request, job),
     });

@@ -6,12 +6,14 @@
 
 import type { AdoptionView } from '../../api/admin.ts';
 import { ArchipelagoError, batchesOf, type Clock } from '../../base/index.ts';
+import type { BackupParts } from '../../blocker/index.ts';
 import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
+import { readCopies } from '../data/registry-backups.ts';
 import type { DataMethods } from '../protocol.ts';
 import type { Plan, Step } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
-import { baseSetOf } from './registry-backup/base.ts';
+import { baseSetOf, baseSetsUpTo, removeBases } from './registry-backup/base.ts';
 import type { States } from './registry-backup/newer-changes.ts';
 import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups, type StoredPart } from './registry-backup/reader.ts';
@@ -28,6 +30,7 @@ export interface AdoptionOptions {
   ) => Promise<CommandValues[Type]>;
   /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
+  readonly localBases: BackupParts;
 }
 
 export interface AdoptionRequest {
@@ -47,7 +50,7 @@ export async function computePlan(
   options: Omit<AdoptionOptions, 'propose'>,
   parts: readonly StoredPart[],
 ): Promise<FlatPlan> {
-  const { copy, problems, ...backups } = backupsIn(parts, options);
+  const { copy, problems, ...backups } = backupsIn([...parts, ...(await readCopies(options.localBases))], options);
   const { outcome, ...steps } = await new AdoptionPlanner(options, await options.request('listLogs', {})).plan(backups);
   return { copy, problems, ...outcome, ...steps };
 }
@@ -68,6 +71,7 @@ export async function adopt(
   for (const steps of batchesOf(additions, PARALLEL)) await Promise.all(steps.map((step) => execute(options, step)));
   for (const step of marks) await execute(options, step);
   await propose<'endAdoption'>({ type: 'endAdoption' });
+  await removeBases(options.localBases, registry.incarnation);
   return { ...view, collects: true };
 }
 
@@ -95,7 +99,7 @@ function backupsIn(
   const { backups, problems } = earlierIn(parts);
   const states = backups.map(stateOfBackup);
   // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
-  const bases = new Set(Array.from({ length: registry.incarnation }, (_, before) => baseSetOf(before + 1)));
+  const bases = new Set(baseSetsUpTo(registry.incarnation));
   const origin =
     earlierIn(parts.filter(({ set }) => !bases.has(set))).backups.length > 0 ? backups[0]?.origin : undefined;
   let baseSavedAt: string | null = null;

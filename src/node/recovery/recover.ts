@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, assert, type Clock, silentLog } from '../../base/index.ts';
-import type { NodeStore } from '../../blocker/index.ts';
+import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Recovery } from '../../gateway/cli/recover.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { type NodeRecord, Registry, withMember } from '../../registry/index.ts';
@@ -17,7 +17,7 @@ import { type OtherNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
-import { storeBase } from './registry-backup/base.ts';
+import { localBasesOf, storeBase } from './registry-backup/base.ts';
 import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
 import { startFile } from './status-records/start-file.ts';
@@ -28,6 +28,8 @@ export interface RecoveryEnvironment {
   readonly version: string;
   /** Replaces the store that node.toml configures. For the simulator. */
   readonly openStore?: typeof openStore;
+  /** Replaces those in the data directory. For the simulator. */
+  readonly localBases?: BackupParts;
 }
 
 /** The node must be stopped. Without `acceptsLoss`, this only reports what would be lost. */
@@ -79,7 +81,7 @@ interface RecoveryInput {
 async function recoverFrom(
   { config, record, log, store }: RecoveryInput,
   acceptsLoss: boolean,
-  { clock, version }: RecoveryEnvironment,
+  { clock, version, localBases = localBasesOf(config) }: RecoveryEnvironment,
 ): Promise<Recovery> {
   const { name, clusterId } = config;
   const { index, indexTerm: term } = log.survivor;
@@ -112,7 +114,7 @@ async function recoverFrom(
   } as const;
   await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
-  await storeBase(store.backups, (await store.incarnation()) + 1, newest);
+  await storeBase(store.backups, localBases, (await store.incarnation()) + 1, newest);
   if (newest !== own) await log.replace(newest, record);
   const { livenessEpoch: _, alive: __, ...self } = { ...record, version };
   const { registry, survivor } = log;

@@ -21,7 +21,7 @@ import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
-import { storeBase } from './registry-backup/base.ts';
+import { localBasesOf, storeBase } from './registry-backup/base.ts';
 import { decodeBackup } from './registry-backup/format.ts';
 import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
@@ -69,7 +69,7 @@ async function restoreFrom(
   config: NodeConfig,
   given: SavedState | null,
   store: NodeStore,
-  { clock, version }: RecoveryEnvironment,
+  { clock, version, localBases = localBasesOf(config) }: RecoveryEnvironment,
 ): Promise<Restoration> {
   const { name } = config;
   const parts = await readCopies(store.backups);
@@ -95,7 +95,7 @@ async function restoreFrom(
   await checkAllStopped(store, statusRecords, clock);
   const revokedGrants = unconfirmedGrants(saved, parts, await store.incarnation());
   const revoked = unconfirmedTokens(saved, parts, await store.incarnation());
-  await storeBase(store.backups, (await store.incarnation()) + 1, saved);
+  await storeBase(store.backups, localBases, (await store.incarnation()) + 1, saved);
   const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
     startIncarnation({
       config: { raftDirectory },

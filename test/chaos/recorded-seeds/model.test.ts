@@ -71,6 +71,10 @@ it('a volume that was found by its log does not read as empty once that log is g
   expect((await runSeed(MODEL, 222_719_865, null)).failure?.text).toBeUndefined();
 });
 
+it('an adoption applies the users of a newer backup after a recovery on a full store', async () => {
+  expect((await runSeed(MODEL, 332_380_542, null)).failure?.text).toBeUndefined();
+});
+
 itCatchesBugsAtRecordedSeeds(MODEL);
 
 it('a failure is reported with the few steps that lead to it', async () => {

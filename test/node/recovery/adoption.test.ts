@@ -3,6 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
+import { backupPartsInMemory } from '../../../src/blocker/memory-backup-parts.ts';
 import { OpenTable, PageCache, type TableEntry } from '../../../src/mapper/index.ts';
 import {
   blocksOf,
@@ -41,6 +42,7 @@ const MIB = 1024 ** 2;
 const ENTRY = { key: Buffer.from('key'), value: Buffer.from('value'), blocks: [] };
 
 class Lost {
+  readonly localBases = backupPartsInMemory();
   readonly harness = new GcFixture();
   readonly store = this.harness.store as NodeStore;
   readonly here = new RegistryHarness();
@@ -94,7 +96,7 @@ class Lost {
   /** Stores the recovered registry as the base of an incarnation. */
   storeBase(of: number, incarnation: number, index: number): Promise<void> {
     const origin = { clusterId: CLUSTER, incarnation, index, term: 1, savedAt: NOON };
-    return storeBase(this.store.backups, of, { origin, entries: [...this.here.registry.entries()] });
+    return storeBase(this.store.backups, this.localBases, of, { origin, entries: [...this.here.registry.entries()] });
   }
 
   /** Returns the reason for each doubtful volume, by name. */
@@ -174,6 +176,7 @@ class Lost {
       {
         clusterId: CLUSTER,
         registry: here.registry,
+        localBases: this.localBases,
         clock: { wallMs: () => 0 } as Clock,
         propose: async (command) => {
           this.beforeCommand();

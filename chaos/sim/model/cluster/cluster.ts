@@ -1,5 +1,5 @@
 /** Simulated nodes over one store and one registry log. */
-import type { NodeStore } from '../../../../src/blocker/index.ts';
+import { type BackupParts, type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
 import type { Settings } from './config.ts';
 import { Node } from './node.ts';
 import { RegistryLog } from './registry-log.ts';
@@ -15,6 +15,7 @@ export class Cluster {
   readonly nodes = new Map<string, Node>();
   /** Receives the warnings that nodes log. */
   onWarning: (text: string) => void = () => undefined;
+  private readonly localBases = new Map<string, BackupParts>();
   private namesUsed = 0;
 
   constructor(settings: Settings) {
@@ -28,6 +29,11 @@ export class Cluster {
   /** The store as that node has opened it. */
   storeOf(_name: string): NodeStore {
     return this.faults.store;
+  }
+
+  localBasesOf(name: string): BackupParts {
+    if (!this.localBases.has(name)) this.localBases.set(name, openMemoryStore().backups);
+    return this.localBases.get(name)!;
   }
 
   newName(): string {

@@ -220,6 +220,7 @@ export class Node {
       raft,
       request: (method, parameters) => this.requestForAdoption(method, parameters) as never,
       files: gateway.ask,
+      localBases: this.cluster.localBasesOf(this.name),
       layOut: (request) => gateway.disks.layOut(request),
     };
     return localAdmin(adminHandlers(access, options as AdminOptions));

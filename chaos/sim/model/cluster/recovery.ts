@@ -43,7 +43,8 @@ async function inDirectory(
   try {
     const config = configOf(name, cluster.settings, directory);
     const { clock } = new Host(name, cluster.time.scheduler, 1, () => undefined);
-    await work(config, { clock, version: VERSION, openStore: async () => cluster.faults.store });
+    const localBases = cluster.localBasesOf(name);
+    await work(config, { clock, version: VERSION, localBases, openStore: async () => cluster.faults.store });
     const registry = new Registry();
     const { index, term } = await withStorage(config, (storage) => Survivor.open(storage, registry));
     cluster.log.restart({ index, term, entries: [...registry.entries()] });

@@ -2,6 +2,7 @@
 import type { GcView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { retryUntil } from '../../../base/index.ts';
+import type { BackupParts } from '../../../blocker/index.ts';
 import type { IndexCaller } from '../../../objects/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { type GcRecord, gcSuspendedError, rewordError } from '../../../registry/index.ts';
@@ -23,11 +24,15 @@ export interface GcOptions {
   readonly request: Caller<DataMethods>;
   /** Calls the owner of the object index. */
   readonly files: IndexCaller;
+  readonly localBases: BackupParts;
   /** Absent where no other process can open the store. */
   readonly planInChild?: typeof planInChild;
 }
 
-export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files, planInChild }: GcOptions) {
+export function gcHandlers(
+  cluster: ClusterAccess,
+  { config, raft, request, files, localBases, planInChild }: GcOptions,
+) {
   const { registry, clock } = cluster;
   return {
     async collect({ query }) {
@@ -52,7 +57,7 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
     async adopt({ body: { dryRun, acceptLoss } }, { signal }) {
       await cluster.barrier();
       const propose: AdoptionOptions['propose'] = (command) => proposeUntilKnown(raft, clock, command);
-      const options = { clusterId: config.clusterId, registry, clock, propose, request };
+      const options = { clusterId: config.clusterId, registry, clock, propose, request, localBases };
       const plan = planInChild && (() => planInChild(options, config, signal));
       return adopt(options, { dryRun, acceptsLoss: acceptLoss }, plan);
     },

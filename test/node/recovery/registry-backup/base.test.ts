@@ -1,9 +1,9 @@
 /** A recovery stores the state that it starts from. */
 import { expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { openMemoryStore } from '../../../../src/blocker/index.ts';
+import { type BackupParts, openMemoryStore } from '../../../../src/blocker/index.ts';
 import { readCopies } from '../../../../src/node/data/registry-backups.ts';
-import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
+import { baseSetOf, storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
 import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
@@ -14,6 +14,17 @@ const originAt = (place: string) => {
   const [incarnation, index] = place.split('/').map(Number) as [number, number];
   return { clusterId: CLUSTER, incarnation, index, term: 1, savedAt: NOON };
 };
+
+async function localBasesWith(places: Record<number, string>) {
+  const { backups } = openMemoryStore();
+  for (const [incarnation, place] of Object.entries(places))
+    await backups.writePart({ set: baseSetOf(Number(incarnation)), part: 0 }, await packBackup(originAt(place), []));
+  return backups;
+}
+
+async function originsIn(parts: BackupParts) {
+  return findBackups(await readCopies(parts), CLUSTER).backups.map(({ origin }) => origin);
+}
 
 it.each([
   ['an older backup', ['1/40'], false, ['1/50']],
@@ -28,10 +39,11 @@ it.each([
   for (const place of before)
     await copies.writePart({ set: setOf(0, place), part: 0 }, await packBackup(originAt(place), []));
   if (isFull) vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));
-  await storeBase(copies, 3, { origin: originAt('1/50'), entries: [] });
-  expect(findBackups(await readCopies(copies), CLUSTER).backups.map(({ origin }) => origin)).toEqual(
-    after.map(originAt),
-  );
+  // These are left from an adoption on another node, and from an interrupted attempt.
+  const local = await localBasesWith({ 1: '0/5', 3: '1/55' });
+  await storeBase(copies, local, 3, { origin: originAt('1/50'), entries: [] });
+  expect(await originsIn(local)).toEqual(isFull ? [originAt('1/50')] : []);
+  expect(await originsIn(copies)).toEqual(after.map(originAt));
 });
 
 it('a state whose adoption has not ended keeps the backups of earlier incarnations in a full store', async () => {
@@ -42,6 +54,8 @@ it('a state whose adoption has not ended keeps the backups of earlier incarnatio
   harness.startNode('a');
   harness.do({ type: 'raiseLevel', level: 3 });
   harness.do({ type: 'recover', incarnation: 1 });
-  await storeBase(copies, 2, { origin: originAt('1/50'), entries: [...harness.registry.entries()] });
+  const local = await localBasesWith({ 1: '0/5' });
+  await storeBase(copies, local, 2, { origin: originAt('1/50'), entries: [...harness.registry.entries()] });
   expect(await readCopies(copies)).toHaveLength(1);
+  expect(await originsIn(local)).toEqual(['1/50', '0/5'].map(originAt));
 });
