@@ -29,6 +29,7 @@ import { planAdoption } from './registry-backup/adoption-plan.ts';
 import { limitChanges } from './registry-backup/limit-changes.ts';
 import {
   labelChanges,
+  lacksSettingsOf,
   newerS3Secret,
   newerSecret,
   revokedTokens,
@@ -52,6 +53,8 @@ export interface Backups {
    * that recovery.
    */
   readonly since: ReadonlyMap<number, Omit<States, 'current'>>;
+  /** The backups from before each recovery whose base is missing. Their changes cannot be told from later ones. */
+  readonly withoutBase: readonly Registry[];
   /** The time of the recovered state if the store has no backup, otherwise null. */
   readonly usersLostSince: string | null;
 }
@@ -71,7 +74,7 @@ export class AdoptionPlanner {
     this.registry = this.draft.registry;
   }
 
-  async plan({ backups, mayBeOutdated, since, usersLostSince }: Backups): Promise<Plan> {
+  async plan({ backups, mayBeOutdated, since, withoutBase, usersLostSince }: Backups): Promise<Plan> {
     const { registry, draft } = this;
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
     const trash = new TrashAdoption(draft, this.options.request, backups);
@@ -90,6 +93,12 @@ export class AdoptionPlanner {
       await trash.applySettings({ ...states, current: registry });
       await this.planNewer({ ...states, current: registry });
     }
+    if (withoutBase.some((backup) => lacksSettingsOf(backup, registry)))
+      draft.risk(
+        'a registry backup has users, protection or a trash retention that this cluster lacks, ' +
+          "and applying them needs the recovery's initial state, which is missing; " +
+          'if the store was full, run `gc adopt` on the recovered node',
+      );
     await this.planFoundLogs(backedUp);
     for (const record of backedUp) if (!isHiddenSnapshot(record)) await this.planBackedUp(record, mayBeOutdated);
     for (const record of missedReverts) await this.planMissedRevert(record);

@@ -100,10 +100,11 @@ function backupsIn(
   const states = backups.map(stateOfBackup);
   // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
   const bases = new Set(baseSetsUpTo(registry.incarnation));
-  const origin =
-    earlierIn(parts.filter(({ set }) => !bases.has(set))).backups.length > 0 ? backups[0]?.origin : undefined;
+  const ofLeaders = earlierIn(parts.filter(({ set }) => !bases.has(set))).backups;
+  const origin = ofLeaders.length > 0 ? backups[0]?.origin : undefined;
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();
+  const withoutBase: Registry[] = [];
   // Each recovery since the last adoption may have missed a backup.
   const adopted = states.find((state) => state.registry.collection().suspended !== true)?.origin.incarnation ?? 0;
   for (let incarnation = adopted + 1; incarnation <= registry.incarnation; incarnation++) {
@@ -112,6 +113,8 @@ function backupsIn(
     const before = states.filter((state) => state.origin.incarnation < incarnation);
     const newer = base && newestState(base, before);
     if (base && newer && newer !== base) since.set(incarnation, { base: base.registry, newer: newer.registry });
+    const previous = ofLeaders.find((backup) => backup.origin.incarnation === incarnation - 1);
+    if (!base && previous) withoutBase.push(stateOfBackup(previous).registry);
   }
   return {
     copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
@@ -119,6 +122,7 @@ function backupsIn(
     backups: states.map((state) => state.registry),
     mayBeOutdated: problems.length > 0 || origin === undefined,
     since,
+    withoutBase,
     usersLostSince: origin === undefined ? baseSavedAt : null,
   };
 }

@@ -770,3 +770,23 @@ it.each([
   // A node of version 0.3.0 cannot decode a record with this field.
   expect(lost.here.registry.byName('copy')!.ancestorIds).toEqual(isStored ? [id] : undefined);
 });
+
+it.each(['user', 'retention', 'protection'] as const)(
+  'without a base, refuses to drop the %s that only a backup has',
+  async (setting) => {
+    const lost = new Lost();
+    const { id } = await missRevert(lost);
+    const user = { account: 'demo', name: 'new', role: 'owner', keyHash: 'k', changedAtMs: 0 } as const;
+    const commands = {
+      user: { type: 'addUser', user, tokenSecret: 'f'.repeat(64) },
+      retention: { type: 'setTrashRetention', retentionMs: 3_600_000 },
+      protection: { type: 'protect', id, isProtected: true },
+    } as const;
+    for (const registry of [lost.harness.registry, lost.here]) registry.do({ type: 'raiseLevel', level: 4 });
+    lost.harness.registry.do(commands[setting]);
+    await lost.copy();
+    lost.recover();
+    await expect(lost.adopt()).rejects.toThrow('run `gc adopt` on the recovered node');
+    expect(await lost.adopt({ acceptsLoss: true })).toMatchObject({ collects: true });
+  },
+);

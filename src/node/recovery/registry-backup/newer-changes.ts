@@ -76,3 +76,12 @@ export function labelChanges({ base, newer, current }: States): LabelChange[] {
       : [{ type: 'label', id, labels: Object.fromEntries(keys.map((key) => [key, wants.get(key) ?? null])) }];
   });
 }
+
+/** Returns true if `current` lacks a user, or a setting that keeps data from deletion. It needs no base. */
+export function lacksSettingsOf(backup: Registry, current: Registry): boolean {
+  return (
+    backup.users().some(({ account, name }) => !current.user(account, name)) ||
+    backup.trash().retentionMs > current.trash().retentionMs ||
+    current.sortedRecords().some((record) => !record.protected && backup.byId(record.id)?.protected)
+  );
+}
