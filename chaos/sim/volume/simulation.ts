@@ -83,6 +83,8 @@ export class VolumeSimulation {
   nextWrite = 1;
   life = 0;
   failure: unknown = null;
+  /** The page cache has dropped data whose write-back failed. */
+  private hasDroppedPages = false;
   private abortedTakeovers = 0;
   private allowsRegions = false;
   private readonly everServed: ServedVolume[] = [];
@@ -162,8 +164,10 @@ export class VolumeSimulation {
     if (prng.chance(0.02)) cloneOne(this);
     if (prng.chance(0.005)) this.guard(remove(this, volume));
     this.stepCollectors();
-    if (prng.chance(0.03) && this.disk.writeBack(prng))
+    if (prng.chance(0.03) && this.disk.writeBack(prng)) {
+      this.hasDroppedPages = true;
       for (const { reference } of this.volumes) reference.forgetPages();
+    }
     if (prng.chance(0.05)) this.cache.loaded.evict(0);
     if (prng.chance(0.02)) this.changeFaultRates();
     // Removals are short and rare.
@@ -294,8 +298,10 @@ export class VolumeSimulation {
     for (const { outcome, freed } of this.collectors) {
       if (outcome === null) continue;
       const code = outcome.error instanceof ArchipelagoError ? outcome.error.code : null;
+      // Until an owner has recorded the loss, a dropped page of its journal looks like damage, and must stop the cycle.
+      const isGap = this.hasDroppedPages && String(outcome.error).endsWith('does not parse, but a later frame does');
       if (code === 'unavailable') this.overtaken++;
-      else if (outcome.error && !(code === 'io-error' && this.mayFail)) throw outcome.error;
+      else if (outcome.error && !isGap && !(code === 'io-error' && this.mayFail)) throw outcome.error;
       this.collected += freed;
     }
     this.collectors = this.collectors.filter(({ outcome }) => outcome === null);

@@ -1,7 +1,7 @@
 /** The file scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { FILE } from '../../../chaos/sim/file/scenario.ts';
-import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const SEEDS = 25;
 const MOST_SEEDS = 150;
@@ -14,5 +14,8 @@ it(`${SEEDS} seeds or more pass all checkers, and crashes interrupt every kind o
   }
   for (const [name, count] of counts) expect(count, name).toBeGreaterThan(0);
 });
+
+// A GC cycle reads a journal whose failed write-back no owner has noticed yet.
+itRunsClean(FILE, [562_196_733]);
 
 itCatchesBugsAtRecordedSeeds(FILE);
