@@ -5,7 +5,7 @@
  */
 import type { VolumeId } from '../../../src/base/index.ts';
 import { doubtOf, hadLog, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
-import { either, offsetOf } from './cells.ts';
+import { either, offsetOf, ZEROS } from './cells.ts';
 import { checkRegistry, labelsOf, usersOf } from './checks.ts';
 import { type RegistryState, registryOf } from './cluster/registry-log.ts';
 import type { Disk } from './model.ts';
@@ -77,8 +77,10 @@ export class Rollback {
     run.damaged.add(logId);
     const content = run.model.contentOf({ logId });
     const isLogRecorded = hadLog(record) || (content.loggedAt !== null && content.loggedAt <= position);
+    // The record of a clone that was found by its log has no root.
+    const created = record.root === null ? ZEROS : content.initial;
     // Allowance: if this registry cannot know that the deleted log ever existed, the volume reads as it was created.
-    if (!run.cluster.faults.logs.has(logId) && !isLogRecorded) content.cells = either(content.cells, content.initial);
+    if (!run.cluster.faults.logs.has(logId) && !isLogRecorded) content.cells = either(content.cells, created);
   }
 
   /**

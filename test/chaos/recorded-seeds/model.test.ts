@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { BUGS } from '../../../chaos/sim/model/bugs.ts';
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
 import { runSeed } from '../../../chaos/sim/scenario.ts';
-import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
   ...['write', 'snapshot', 'clone', 'revert', 'grow', 'shrink', 'rename', 'label', 'remove'],
@@ -74,6 +74,9 @@ it('a volume that was found by its log does not read as empty once that log is g
 it('an adoption applies the users of a newer backup after a recovery on a full store', async () => {
   expect((await runSeed(MODEL, 332_380_542, null)).failure?.text).toBeUndefined();
 });
+
+// At level 3, a recovery brings back a removed clone that was found by its log.
+itRunsClean(MODEL, [700_353_755]);
 
 itCatchesBugsAtRecordedSeeds(MODEL);
 
