@@ -6,7 +6,8 @@ import { ArchipelagoError, AssertionFailure, type Timer, type VolumeId } from '.
 import { pendingReservation } from '../registry/generations.ts';
 import type { GroupPoint } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
-import { cancelReservation, OPEN_TIMEOUT_MS, takeSnapshotPoint } from './operations.ts';
+import { OPEN_TIMEOUT_MS } from './operations.ts';
+import { cancelReservation, takeSnapshotPoint } from './snapshot.ts';
 import type { Volume } from './volume.ts';
 
 /** The longest wait of a paused volume for the others, and of any member for a heartbeat of its coordinator. */

@@ -29,16 +29,11 @@ import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
 import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
-import {
-  type RemovalOptions,
-  type RemovedVolume,
-  type Resize,
-  releaseVolume,
-  removeVolume,
-  resizeVolume,
-  snapshotVolume,
-} from './operations.ts';
+import { releaseVolume } from './operations.ts';
+import { type RemovalOptions, type RemovedVolume, removeVolume } from './removal.ts';
+import { type Resize, resizeVolume } from './resize.ts';
 import { ServedVolume } from './serving/served-volume.ts';
+import { snapshotVolume } from './snapshot.ts';
 import { Volume } from './volume.ts';
 
 /** How long an attach waits for the volume to become usable. */

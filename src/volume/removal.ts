@@ -1,0 +1,88 @@
+/** The owner's part of a removal. */
+import { ArchipelagoError, type Epoch } from '../base/index.ts';
+import { logOf } from '../registry/generations.ts';
+import type { VolumeRecord } from '../registry/index.ts';
+import type { VolumeContext } from './context.ts';
+import { mapOf, OPEN_TIMEOUT_MS, refuseClients, waitForDetach } from './operations.ts';
+import { SEAL_LEVEL, sealLogs, sealOfPreviousOwners } from './seals.ts';
+import type { ServedVolume } from './serving/served-volume.ts';
+import type { Volume } from './volume.ts';
+
+/** The last known statistics of a removed volume. */
+export interface RemovedVolume {
+  /** Null if its map was not open. */
+  readonly blocks: number | null;
+}
+
+export interface RemovalOptions {
+  /** Moves the volume to the trash, from level 4 on. Without it, the removal is permanent. */
+  readonly trash?: { readonly removedAt: string; readonly retentionMs: number };
+}
+
+/** Removes a volume that has no attached clients, either here or on other nodes (`otherClients`). */
+export function removeVolume(
+  context: VolumeContext,
+  volume: Volume,
+  otherClients: () => number,
+  { trash }: RemovalOptions = {},
+): Promise<RemovedVolume> {
+  return volume.exclusively(async () => {
+    const { id } = volume.record;
+    const propose = async (epoch: Epoch): Promise<VolumeRecord> => {
+      refuseClients(volume.record, volume.clients + otherClients());
+      if (trash === undefined) return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
+      const isDrained = served !== null && (await drainForTrash(served));
+      return context.registry.propose<'trash'>({ type: 'trash', id, epoch, isDrained, ...trash, blocks });
+    };
+    await waitForDetach(context, () => volume.clients + otherClients());
+    const { trashed } = volume.record;
+    if (trashed) throw new ArchipelagoError('not-found', `volume '${trashed.name}' was removed`);
+    const served = await volume.own(OPEN_TIMEOUT_MS).catch((error: unknown) => {
+      // A volume that is damaged, or on a full store without a reserve, cannot be opened, but must still be removable.
+      if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
+      throw error;
+    });
+    const blocks = served?.pages.blocks ?? null;
+    if (served === null) {
+      await volume.whileUnserved(async () => {
+        const { record } = volume;
+        // The failed takeover may not have sealed the log.
+        if (context.level() >= SEAL_LEVEL) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
+        await propose(record.epoch);
+      });
+    } else await volume.whileStopped(served, () => propose(served.epoch));
+    if (trash !== undefined) return { blocks };
+    // The volume is removed once the registry has applied the command. A checkpoint in progress may take long, and if
+    // this process dies first, GC removes the log.
+    removeLogLater(context, volume.record, served).catch((error: unknown) => {
+      context.log.warn(
+        { error: String(error), volume: id },
+        'could not remove the log of a removed volume; the next garbage collection retries',
+      );
+    });
+    return { blocks };
+  });
+}
+
+/** Does what a release requires. Returns false if the store cannot take a checkpoint. */
+async function drainForTrash(served: ServedVolume): Promise<boolean> {
+  try {
+    await mapOf(served).checkpoint();
+    await mapOf(served).drain();
+    return true;
+  } catch (error) {
+    // The journal has every acknowledged write, and the next owner replays it.
+    if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return false;
+    throw error;
+  }
+}
+
+async function removeLogLater(
+  context: VolumeContext,
+  record: VolumeRecord,
+  served: ServedVolume | null,
+): Promise<void> {
+  if (served !== null) await mapOf(served).drain();
+  // A scoped GC cycle finds the volume's blocks through its log, and then removes it.
+  if (record.gcScope === undefined) await context.blockStore.removeLog(logOf(record));
+}
