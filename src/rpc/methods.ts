@@ -10,8 +10,10 @@ export interface MethodOptions {
   readonly level?: number;
   /** Exempts the method from the limit on pending calls. Its callers must bound their own number. */
   readonly essential?: boolean;
-  /** The link credit to reserve for the response, in place of the codec's sizes. */
+  /** The link credit to reserve for the response at first. Only an idempotent call is repeated with more. */
   readonly replyBytes?: number;
+  /** Another method stops the work. A signal therefore cancels the call only until it is sent. */
+  readonly stoppable?: boolean;
   /** The parameter that may be a long list. A `Channel` sends it in parts, and the handler receives it whole. */
   readonly longList?: string;
 }

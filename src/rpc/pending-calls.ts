@@ -12,6 +12,9 @@ interface PendingCall {
   readonly abandon: (reason: string) => void;
 }
 
+/** Removes a call from its transport's queue. Returns false if it has been sent. */
+type Withdraw = () => boolean;
+
 export class PendingCalls {
   private readonly methods: MethodTable;
   private readonly clock: Clock;
@@ -25,8 +28,8 @@ export class PendingCalls {
   }
 
   /**
-   * Registers a call and passes its id to `send`. Rejects with `unavailable`, or with the reason of a signal that has
-   * already aborted, only if nothing was sent. A timeout or a later abort rejects with `timeout`, because the handler
+   * Registers a call and passes its id to `send`. Rejects with `unavailable`, or with the signal's reason, only if
+   * nothing was sent or ever will be. After that, a timeout or an abort rejects with `timeout`, because the handler
    * keeps running and may still succeed.
    */
   start<Result>(
@@ -34,7 +37,7 @@ export class PendingCalls {
     name: string,
     timeoutMs: number | undefined,
     signal: AbortSignal | undefined,
-    send: (id: number) => void,
+    send: (id: number) => Withdraw | undefined,
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       const method = this.methods[name]!;
@@ -45,8 +48,15 @@ export class PendingCalls {
       }
       const id = this.nextId++;
       const limitMs = timeoutMs ?? method.timeoutMs;
-      const expire = () => abandon(`no response to '${name}' from ${peer} within ${limitMs} ms`);
-      const cancel = () => abandon(`the call of '${name}' on ${peer} was cancelled`);
+      let withdraw: Withdraw | undefined;
+      const expire = () => {
+        if (withdraw?.()) this.take(id)?.reject(queueTimeout(peer, name, limitMs));
+        else abandon(`no response to '${name}' from ${peer} within ${limitMs} ms`);
+      };
+      const cancel = () => {
+        if (withdraw?.()) this.take(id)?.reject(signal!.reason);
+        else if (!method.stoppable) abandon(`the call of '${name}' on ${peer} was cancelled`);
+      };
       const timer = Number.isFinite(limitMs) ? this.clock.setTimer(limitMs, expire) : null;
       const settle = <Value>(finish: (value: Value) => void, value: Value) => {
         timer?.cancel();
@@ -62,7 +72,7 @@ export class PendingCalls {
         abandon,
       });
       try {
-        send(id);
+        withdraw = send(id);
       } catch (error) {
         this.take(id);
         settle(reject, error);
@@ -80,4 +90,11 @@ export class PendingCalls {
   abandonAll(reason: string): void {
     for (const id of [...this.calls.keys()]) this.take(id)?.abandon(reason);
   }
+}
+
+function queueTimeout(peer: string, name: string, limitMs: number): ArchipelagoError {
+  const message = `'${name}' was not sent to ${peer}: it waited ${limitMs} ms behind earlier calls`;
+  return new ArchipelagoError('unavailable', message, {
+    hint: 'try again; `archipelago cluster status` shows the state of the node',
+  });
 }

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, EMPTY, type VolumeId } from '../../src/base/index.ts';
 import type { Handler, Link, Responder } from '../../src/net/index.ts';
-import { NODE_CODEC } from '../../src/node/control/cluster-links.ts';
+import { NODE_CODEC } from '../../src/node/control/node-codec.ts';
 import { nodeHandlers } from '../../src/node/control/node-handlers.ts';
 import { IndexRoutes } from '../../src/node/data/index-routes.ts';
 import { type IndexCall, NODE_METHODS, type NodeMethods } from '../../src/node/protocol.ts';
@@ -21,7 +21,8 @@ function linkReplying(...replies: [number, string][]) {
     const reply = replies.shift();
     if (reply) completion.replied(reply[0], EMPTY, Buffer.from(reply[1]));
   };
-  return { link: { name: 'n2', connected: true, request } as Link, frames };
+  const credit: Partial<Link> = { canRequest: () => true, onWritable: () => () => {}, onDown: () => () => {} };
+  return { link: { name: 'n2', connected: true, request, ...credit } as Link, frames };
 }
 
 /** Resolves to the status, metadata and payload of the reply, or to the error body. */
@@ -42,7 +43,7 @@ describe('calls between control processes', () => {
   it('are sent as in 0.3.0', async () => {
     const { link, frames } = linkReplying([0, '{"epoch":3}']);
     expect(await create({}).over(link)('own', { id })).toEqual({ epoch: 3 });
-    expect(frames).toEqual([[2, '', '{"method":"own","parameters":{"id":7}}', 16_777_216]]);
+    expect(frames).toEqual([[2, '', '{"method":"own","parameters":{"id":7}}', 65_536]]);
   });
 
   it('are served as in 0.3.0', async () => {

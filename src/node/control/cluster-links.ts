@@ -12,10 +12,11 @@ import {
 } from '../../net/index.ts';
 import type { RaftTransport } from '../../raft/index.ts';
 import type { NodeRecord } from '../../registry/index.ts';
-import { type Handlers, LinkCalls, type LinkCodec, type ParametersOf, type ResultOf } from '../../rpc/index.ts';
+import { type Handlers, LinkCalls, type ParametersOf, type ResultOf } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { NODE_METHODS, type NodeMethods } from '../protocol.ts';
 import { planLinks, type Topology } from './link-plan.ts';
+import { NODE_CODEC } from './node-codec.ts';
 
 /** The frame type of Raft messages. */
 const RAFT = 1;
@@ -23,13 +24,6 @@ const RAFT = 1;
 const EXPIRED_DIAL_MS = 1000;
 /** How long a dial may delay any call. It covers an attempt at each of several addresses. */
 const MAX_DIAL_MS = 10_000;
-export const NODE_CODEC: LinkCodec = {
-  frameType: 2,
-  replyBytes: [16 << 20],
-  tooLong: () => new ArchipelagoError('internal', 'the response exceeds 16 MiB'),
-  encode: (method, parameters) => ({ method, parameters }),
-  decode: (call) => call,
-};
 
 /** A member's identity and addresses, from the registry or, before it has a record, from the configuration. */
 export type Member = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;

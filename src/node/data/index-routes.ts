@@ -9,7 +9,16 @@ import { ArchipelagoError, type Clock, type VolumeId } from '../../base/index.ts
 import type { Handler, Link } from '../../net/index.ts';
 import { RECEIPTS_LEVEL } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { Channel, fromJson, type Handlers, LinePort, type LinkFormat, LinkRequests, toJson } from '../../rpc/index.ts';
+import {
+  Channel,
+  fromJson,
+  type Handlers,
+  type Lane,
+  LinePort,
+  type LinkFormat,
+  LinkRequests,
+  toJson,
+} from '../../rpc/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { INDEX_CLIENT, INDEX_ROUTER, type IndexClientMethods, type IndexRouterMethods } from '../index/methods.ts';
@@ -18,11 +27,17 @@ import { listenForOwner } from '../own-socket.ts';
 import type { IndexCall } from '../protocol.ts';
 import type { IndexChild } from './index-child.ts';
 
+const REPLY_BYTES = [256 << 10, 16 << 20];
+/** Long listings have their own lane. Both together leave link credit for the I/O of VMs. */
+const SMALL_CALLS: Lane = { maxRequests: 128, maxBytes: 24 << 20 };
+const LARGE_CALLS: Lane = { maxRequests: 2, maxBytes: 33 << 20 };
 const INDEX_FRAMES: LinkFormat = {
   // `src/volume/forwarding/wire.ts` has the other frame types of bulk links.
   frameType: 32,
   // The reservation competes with the I/O of VMs. Only listings exceed the first size, and they are safe to repeat.
-  replyBytes: [256 << 10, 16 << 20],
+  reservations: () => REPLY_BYTES,
+  maxReplyBytes: REPLY_BYTES[1]!,
+  lane: (_method, bytes) => (bytes < REPLY_BYTES[1]! ? SMALL_CALLS : LARGE_CALLS),
   tooLong: () =>
     new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', {
       hint: 'list fewer names at a time',

@@ -76,13 +76,13 @@ export interface NodeReport {
   readonly attachments: Attachments;
 }
 
-const OPTIONS = { timeoutMs: 1000, idempotent: true, level: FANOUT_LEVEL, replyBytes: 1 << 20 };
+const OPTIONS = { timeoutMs: 1000, idempotent: true, level: FANOUT_LEVEL };
 
 export const FANOUT_METHODS = {
-  relay: method<RelayRequest, RelayResponse>({ ...OPTIONS, replyBytes: RELAY_BYTES + (64 << 10) }),
+  relay: method<RelayRequest, RelayResponse>({ ...OPTIONS, replyBytes: 256 << 10 }),
   report: method<NodeReport>({ ...OPTIONS, timeoutMs: REGISTER_TIMEOUT_MS, replyBytes: 1024 }),
   /** These two fail with `unavailable` unless the node leads in `term` or later. They omit nodes without a report. */
-  reportedStatuses: method<{ term: number }, [string, MemberStatus][]>(OPTIONS),
+  reportedStatuses: method<{ term: number }, [string, MemberStatus][]>({ ...OPTIONS, replyBytes: 256 << 10 }),
   /** Returns, for each node, those of `ids` that have clients there. */
   reportedClients: method<{ term: number; ids: readonly VolumeId[] }, [string, VolumeId[]][]>(OPTIONS),
 };

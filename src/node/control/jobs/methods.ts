@@ -5,7 +5,6 @@ import { method } from '../../../rpc/index.ts';
 /** The most that one node contributes to a list. */
 export const JOB_LIST_BYTES = 512 << 10;
 
-/** These reserve little link credit, so that they work while the calls of slow jobs hold most of it. */
 const JOB_QUERY = { timeoutMs: 5000, idempotent: true, level: 4, replyBytes: 16 << 10 };
 
 export const JOB_METHODS = {
