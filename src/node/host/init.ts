@@ -11,6 +11,7 @@ import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuse
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { checkSocketPath } from '../../gateway/sockets/unix-socket.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
+import { TRASH_LEVEL } from '../../registry/index.ts';
 import { loadConfig, type NodeConfig, parseConfig } from '../config.ts';
 import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
@@ -171,7 +172,7 @@ async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnv
   const client = new AdminClient(http.socket, clock);
   const { level, latestLevel, nodes, trash } = await client.request('clusterStatus');
   if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
-  const hasTrash = level === latestLevel || nodes.length === 1;
+  const hasTrash = level >= TRASH_LEVEL || nodes.length === 1;
   // An operator may have set another retention since an interrupted run.
   if (hasTrash && trash === undefined)
     await client.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_HOURS * 3_600_000 } });
