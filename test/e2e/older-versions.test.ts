@@ -1,14 +1,16 @@
 /**
- * Rolling upgrades from 0.1.0 and 0.2.0 to this version, and back, under a client that writes and verifies.
+ * Rolling upgrades from 0.1.0, 0.2.0 and 0.3.0 to this version, and back, under a client that writes and verifies.
  * `versions.test.ts` has the previous version.
  */
 import { join } from 'node:path';
-import { beforeAll, expect } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 import { LAUNCHER } from '../../chaos/process/programs.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
+import { expectEqualRegistries } from '../registry/released-logs.ts';
 import { earlierVersion } from '../support/released.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
+import { expectUpgradeAndRollback } from './support/mixed-versions.ts';
 import { replaceNodes } from './support/rolling-upgrade.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
@@ -84,3 +86,12 @@ daemonTest('nodes of 0.2.0 interoperate with this version', async () => {
   expect((await cluster.status()).level).toBe(LATEST_LEVEL);
   for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
 });
+
+daemonTest('nodes of 0.3.0 interoperate with this version, and can roll back until the upgrade is finished', () =>
+  expectUpgradeAndRollback(3),
+);
+
+// The previous version is repeated here, because this tier draws a fresh seed.
+it.each([1, 2, 3, 4] as const)('the version of level %i applies random registry logs as this one does', (level) =>
+  expectEqualRegistries(level, level),
+);

@@ -18,7 +18,6 @@ import { damageFiles, flipBit, scrub } from './support/scrub.ts';
 import { eventually } from './support/wait.ts';
 
 const MIB = 1 << 20;
-const PREVIOUS_LEVEL = 3;
 const DISK = Buffer.concat([Buffer.alloc(MIB, 0x11), Buffer.alloc(7 * MIB)]);
 /** It has more blocks than a record, and one block of zeros. */
 const IMAGE = Buffer.concat([randomBytes(4 * MIB), Buffer.alloc(4 * MIB), randomBytes(29 * MIB)]);
@@ -39,7 +38,7 @@ const collectGarbage = (cluster: Cluster) =>
   eventually('garbage collection succeeds', async () => (await cluster.cli(['gc', 'run', '--now'])).status === 0);
 
 async function startPrevious(nodes: number) {
-  const previous = join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
+  const previous = join(await earlierVersion(3), 'bin/archipelago.js');
   const cluster = await startCluster({ nodes, launcher: previous, store: 'file' });
   const service = await serveObjects(cluster, 'box');
   await cluster.createVolume('disk', '8M');

@@ -11,14 +11,19 @@ const EARLIER = [
   { version: '0.1.0', commit: '65dc588c65a23ab88c747825fdcafc48e7ca05a0' },
   { version: '0.2.0', commit: '59e6b8d3cca2773553f36f15982299550c2012f2' },
   { version: '0.3.0', commit: '50a6b2f87f6351ec33470693b7073b85a2b0e66c' },
+  { version: '0.4.0', commit: 'f72f27c8b6967d64e2c0b999176d99c3c574564c' },
 ] as const;
+
+export type EarlierLevel = 1 | 2 | 3 | 4;
+/** The level of the latest release. */
+export const PREVIOUS_LEVEL = EARLIER.length;
 
 const ROOT = resolve(import.meta.dirname, '../..');
 /** Git ignores this directory, so each version is installed once per checkout. */
 const PLACE = join(ROOT, 'build/released');
 
 /** Returns the root directory of the version that introduced a feature level. */
-export async function earlierVersion(level: 1 | 2 | 3): Promise<string> {
+export async function earlierVersion(level: EarlierLevel): Promise<string> {
   const { version, commit } = EARLIER[level - 1] as (typeof EARLIER)[number];
   const folder = join(PLACE, version);
   if (existsSync(folder)) return folder;
