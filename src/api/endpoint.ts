@@ -1,6 +1,6 @@
 /** The two ways to reach the admin API: a Unix socket, and the URL of a TCP listener with a token. */
 import type { ClientRequest, OutgoingHttpHeaders } from 'node:http';
-import { ArchipelagoError, startHint } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, startHint } from '../base/index.ts';
 import { request } from './node-http.ts';
 
 export interface Endpoint {
@@ -20,7 +20,7 @@ export function socketEndpoint(socketPath: string): Endpoint {
     isRemote: false,
     start: (method, path, headers) => request({ socketPath, method, path, headers, agent: false }),
     explain(cause) {
-      if (cause.code === 'EACCES' || cause.code === 'EPERM')
+      if (isSystemError(cause, 'EACCES', 'EPERM'))
         return new ArchipelagoError('forbidden', `no permission for ${socketPath}`, {
           cause,
           hint: 'use sudo, or the user or the group that runs the node',

@@ -3,7 +3,15 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, type Clock, type HostPaths, hostPaths, serviceNodes, startHint } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type HostPaths,
+  hostPaths,
+  isSystemError,
+  serviceNodes,
+  startHint,
+} from '../base/index.ts';
 import { AdminClient } from './client.ts';
 import { remoteEndpoint } from './remote.ts';
 
@@ -165,9 +173,8 @@ function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] 
   try {
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
     // A working directory that this user cannot enter, as after `sudo -u` in /root, has no cluster of this user.
-    if (code === 'EACCES' && existsSync(directory)) {
+    if (isSystemError(error, 'EACCES') && existsSync(directory)) {
       const own = serviceNodes(host).length > 0 ? '' : ', or start your own cluster with `archipelago up`';
       const hint = `run the command as the user of the node, name a socket with --socket${own}`;
       throw new ArchipelagoError('forbidden', `no permission to read ${file}`, { cause: error, hint });

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { ClientRequest } from 'node:http';
-import { ArchipelagoError, type Clock, isLoopback } from '../base/index.ts';
+import { ArchipelagoError, type Clock, isLoopback, isSystemError } from '../base/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import { request as httpRequest } from './node-http.ts';
 
@@ -120,7 +120,7 @@ function connectError(cause: NodeJS.ErrnoException, address: string, host: strin
       `is not trusted: ${cause.message.split(';')[0]}`,
       'set ARCHIPELAGO_CA_FILE to the certificate of the authority that signed it',
     );
-  if (code === 'EPROTO' || code.startsWith('ERR_SSL_'))
+  if (isSystemError(cause, 'EPROTO') || code.startsWith('ERR_SSL_'))
     return new ArchipelagoError('unavailable', `the TLS handshake with ${address} failed`, {
       cause,
       hint: 'check the port; a node without `http.cert` serves http://, not https://',

@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs';
 import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, isOutOfSpace, isSystemError } from '../base/index.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import type { FileEntry, Target } from './target.ts';
@@ -109,7 +109,7 @@ export class DirectoryTarget implements Target {
     const made =
       this.directories.get(path) ??
       this.createDirectory(path).catch((error: NodeJS.ErrnoException) => {
-        if (error.code === 'EEXIST') return;
+        if (isSystemError(error, 'EEXIST')) return;
         this.directories.delete(path);
         throw error;
       });
@@ -136,7 +136,7 @@ export class DirectoryTarget implements Target {
     await change(uid, gid).catch(async (cause: NodeJS.ErrnoException) => {
       // Some file systems have fixed owners, and NFS may map root to the owner.
       if ((await lstat(path)).uid === uid) return;
-      if (cause.code === 'EDQUOT' || cause.code === 'ENOSPC') throw cause;
+      if (isOutOfSpace(cause)) throw cause;
       const message = `${this.name} belongs to uid ${uid}, but changing the owner of ${path} failed (${cause.code})`;
       throw new ArchipelagoError('forbidden', message, {
         cause,
@@ -148,7 +148,7 @@ export class DirectoryTarget implements Target {
   /** Resolves to null for a missing file in an existing target. */
   private unlessMissing<Result>(call: Promise<Result>): Promise<Result | null> {
     return call.catch(async (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
+      if (!isSystemError(error, 'ENOENT')) throw error;
       await stat(this.name);
       return null;
     });
@@ -159,10 +159,10 @@ export class DirectoryTarget implements Target {
     try {
       return await call(path);
     } catch (cause) {
-      const { code, path: failedPath } = cause as NodeJS.ErrnoException;
-      if (code === 'ENOENT' && failedPath === this.name)
+      const { path: failedPath } = cause as NodeJS.ErrnoException;
+      if (isSystemError(cause, 'ENOENT') && failedPath === this.name)
         throw new ArchipelagoError('not-found', `the target directory ${this.name} does not exist`, { cause });
-      if (code === 'EACCES' || code === 'EPERM')
+      if (isSystemError(cause, 'EACCES', 'EPERM'))
         throw new ArchipelagoError('forbidden', `${verb} ${path}: permission denied`, {
           cause,
           hint: 'the target directory must belong to the user who runs the backup',
@@ -179,7 +179,7 @@ async function syncDirectory(path: string): Promise<void> {
     await directory.sync();
   } catch (error) {
     // Some network file systems change directories synchronously, and refuse this call.
-    if ((error as NodeJS.ErrnoException).code !== 'EINVAL') throw error;
+    if (!isSystemError(error, 'EINVAL')) throw error;
   } finally {
     await directory.close();
   }

@@ -1,7 +1,7 @@
 /** Restore leases: heartbeats that keep a backup from being removed while it is being restored. */
 import { readFile, readlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { ArchipelagoError, EMPTY } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { RESTORING, randomId, sha256 } from './format.ts';
 import { withHeartbeat } from './heartbeat.ts';
@@ -55,6 +55,6 @@ function hasExited(pid: number): boolean {
     process.kill(pid, 0);
     return false;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+    return isSystemError(error, 'ESRCH');
   }
 }

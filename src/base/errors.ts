@@ -2,6 +2,7 @@
  * The errors that users, scripts and other nodes see, with one set of codes from the store to the CLI. A test keeps the
  * table in `docs/reference/errors.md` equal to this list.
  */
+import { isOutOfSpace, isSystemError, systemErrorName } from './system-errors.ts';
 
 /** Each code with its CLI exit status (see `ArchipelagoError.exitStatus`) and HTTP status. */
 const CODES = {
@@ -88,15 +89,17 @@ export class ArchipelagoError extends Error {
   /** Converts any thrown value. A system error gets a code by its errno, and anything else becomes `internal`. */
   static from(error: unknown, context: string): ArchipelagoError {
     if (error instanceof ArchipelagoError) return error;
-    const errno = (error as NodeJS.ErrnoException | null)?.code;
     const text = error instanceof Error ? error.message : String(error);
-    if (errno === 'ENOSPC' || errno === 'EDQUOT') {
-      return new ArchipelagoError('no-space', `${context}: no space left`, {
+    if (isOutOfSpace(error)) {
+      const isQuota = isSystemError(error, 'EDQUOT');
+      return new ArchipelagoError('no-space', `${context}: no space left${isQuota ? ' in the disk quota' : ''}`, {
         cause: error,
-        hint: 'free space in the store; writes resume automatically',
+        hint: `free space in the store${isQuota ? ', or raise the quota' : ''}; writes resume automatically`,
       });
     }
-    const code: ErrorCode = errno === undefined ? 'internal' : 'io-error';
-    return new ArchipelagoError(code, `${context}: ${text}`, { cause: error });
+    const code = (error as NodeJS.ErrnoException | null)?.code === undefined ? 'internal' : 'io-error';
+    // Node's own text may only say "unknown error".
+    const name = /unknown (system )?error/i.test(text) ? systemErrorName(error) : null;
+    return new ArchipelagoError(code, `${context}: ${text}${name === null ? '' : ` (${name})`}`, { cause: error });
   }
 }

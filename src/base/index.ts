@@ -62,6 +62,7 @@ export {
 export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';
+export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
-import { ArchipelagoError, EMPTY } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
 import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, SIGNATURE_BYTES } from './formats.ts';
 import { type Extent, referencesOf } from './references.ts';
 
@@ -212,7 +212,7 @@ async function realPath(path: string, what: string): Promise<string> {
   try {
     return await realpath(path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, what);
+    if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, what);
     throw new ArchipelagoError('not-found', `${what}: ${path} does not exist`, { cause: error });
   }
 }

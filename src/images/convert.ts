@@ -1,6 +1,6 @@
 /** Copies images in QEMU's formats with qemu-img. Passing the data through this process would double the time. */
 import { spawn } from 'node:child_process';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, isOutOfSpace, systemErrorIn } from '../base/index.ts';
 import type { CopyOptions } from './copy.ts';
 import { cannotStart } from './qemu-nbd.ts';
 
@@ -46,7 +46,7 @@ export async function convert(
         .replace(/^qemu-img: /, '')
         .replaceAll('\n', '; ') || `qemu-img exited with status ${status}`
     }`;
-    throw new ArchipelagoError(/No space left/.test(stderrText) ? 'no-space' : 'io-error', message);
+    throw new ArchipelagoError(isOutOfSpace(systemErrorIn(stderrText)) ? 'no-space' : 'io-error', message);
   } finally {
     signal.removeEventListener('abort', stop);
   }

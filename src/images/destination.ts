@@ -8,7 +8,7 @@ import { createWriteStream } from 'node:fs';
 import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, type Clock } from '../base/index.ts';
+import { ArchipelagoError, type Clock, isSystemError } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
 import { formatSize } from '../terminal/sizes.ts';
 import { type ConvertOptions, convert } from './convert.ts';
@@ -132,7 +132,7 @@ async function createTemporarySibling(path: string, destination: string): Promis
   try {
     await (await open(name, 'wx', 0o600)).close();
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+    if (!isSystemError(error, 'ENOENT'))
       throw ArchipelagoError.from(error, `creating a temporary file for ${destination}`);
     throw new ArchipelagoError('not-found', `the directory of ${destination} does not exist`, { cause: error });
   }
@@ -198,6 +198,6 @@ async function resolveLinks(path: string): Promise<string> {
 }
 
 function nullIfMissing(error: NodeJS.ErrnoException): null {
-  if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
+  if (isSystemError(error, 'ENOENT', 'ENOTDIR')) return null;
   throw ArchipelagoError.from(error, 'checking the destination');
 }

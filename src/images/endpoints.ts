@@ -2,7 +2,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable, Writable } from 'node:stream';
-import { ArchipelagoError, EMPTY } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
 import type { NbdClient } from '../gateway/nbd/client.ts';
 import type { ImageSink, ImageSource } from './copy.ts';
 
@@ -170,8 +170,7 @@ async function openFile(path: string, flags: number, role: string, what = path):
   try {
     return await open(path, flags, 0o666);
   } catch (error) {
-    const errno = (error as NodeJS.ErrnoException).code;
-    if (errno === 'ENOENT') throw new ArchipelagoError('not-found', `no ${role} ${what}`, { cause: error });
+    if (isSystemError(error, 'ENOENT')) throw new ArchipelagoError('not-found', `no ${role} ${what}`, { cause: error });
     throw ArchipelagoError.from(error, `opening the ${role} ${what}`);
   }
 }

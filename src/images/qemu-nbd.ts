@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, retryUntil } from '../base/index.ts';
+import { ArchipelagoError, type Clock, isOutOfSpace, isSystemError, retryUntil, systemErrorIn } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
 
 const START_TIMEOUT_MS = 15_000;
@@ -110,7 +110,7 @@ export function cannotStart(
   error: NodeJS.ErrnoException,
   debianPackage = 'qemu-utils',
 ): ArchipelagoError {
-  if (error.code !== 'ENOENT') return ArchipelagoError.from(error, `starting ${program}`);
+  if (!isSystemError(error, 'ENOENT')) return ArchipelagoError.from(error, `starting ${program}`);
   return new ArchipelagoError('unavailable', `the program ${program} is not installed`, {
     cause: error,
     hint: `apt-get install ${debianPackage}`,
@@ -127,5 +127,7 @@ export function qemuError(what: string, complaint: string): ArchipelagoError {
     return new ArchipelagoError('unavailable', message, { hint: 'apt-get install qemu-block-extra' });
   if (/Failed to get .*lock/.test(complaint))
     return new ArchipelagoError('in-use', message, { hint: 'stop the process that uses it, or import a copy' });
-  return new ArchipelagoError(/No such file or directory/.test(complaint) ? 'not-found' : 'invalid-argument', message);
+  const cause = systemErrorIn(complaint);
+  if (isOutOfSpace(cause)) return new ArchipelagoError('no-space', message, { hint: 'free space, or raise the quota' });
+  return new ArchipelagoError(isSystemError(cause, 'ENOENT') ? 'not-found' : 'invalid-argument', message);
 }

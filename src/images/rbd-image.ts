@@ -5,7 +5,7 @@
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { ArchipelagoError, type Clock } from '../base/index.ts';
+import { ArchipelagoError, type Clock, isSystemError, systemErrorIn } from '../base/index.ts';
 import type { ImageSink, ImageSource } from './copy.ts';
 import { nbdSink, nbdSource } from './endpoints.ts';
 import { cannotStart, qemuError, serveImage } from './qemu-nbd.ts';
@@ -60,7 +60,7 @@ async function createImage(image: string, sizeBytes: number): Promise<void> {
         { cause: error },
       );
     if (typeof code === 'string') throw cannotStart('qemu-img', error as NodeJS.ErrnoException);
-    if (/File exists/.test(stderr))
+    if (isSystemError(systemErrorIn(stderr), 'EEXIST'))
       throw new ArchipelagoError('exists', `${image} exists`, {
         cause: error,
         hint: 'choose another name, or remove it with `rbd rm`',

@@ -3,7 +3,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../base/index.ts';
 import { pathOf, unnamedFile } from './backing-chain.ts';
 import { copyImage, type ImageSource } from './copy.ts';
 import { fileSource, handleSink, streamSource } from './endpoints.ts';
@@ -42,7 +42,7 @@ export function decompress(layer: Layer, format: PackedFormat): Layer {
   });
   // If the decompressor closes its input early, it reports the reason itself.
   const fed = pipeline(Readable.from(piecesOf(source)), program.child.stdin).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE' && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+    if (!isSystemError(error, 'EPIPE') && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
       failure = ArchipelagoError.from(error, `reading ${what}`);
   });
   return { what, fileName: withoutExtension(layer.fileName), path: null, source: sourceOf(program, source) };

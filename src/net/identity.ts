@@ -5,7 +5,7 @@
 import { chmod, link, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../base/index.ts';
 
 export interface Identity {
   readonly peerId: string;
@@ -35,7 +35,7 @@ async function load(path: string): Promise<Identity | null> {
     }
     bytes = await readFile(path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
   const { privateKeyFromProtobuf } = await import('@libp2p/crypto/keys');
@@ -73,7 +73,7 @@ async function create(path: string): Promise<Identity | null> {
     await link(temporary, path);
     await syncDirectory(dirname(path));
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return null;
+    if (isSystemError(error, 'EEXIST')) return null;
     throw ArchipelagoError.from(error, `creating ${path}`);
   } finally {
     await rm(temporary, { force: true });

@@ -4,7 +4,14 @@ import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
-import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem, zoneProblem } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  isLoopback,
+  isSystemError,
+  nodeNameProblem,
+  zoneProblem,
+} from '../base/index.ts';
 import type { MutualTlsFiles } from '../gateway/sockets/certificates.ts';
 import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
@@ -335,7 +342,7 @@ export function loadConfig(file: string): NodeConfig {
   try {
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `cannot read ${file}`);
+    if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `cannot read ${file}`);
     const hint = 'it is the node.toml in the directory of a node; see docs/reference/configuration.md';
     throw new ArchipelagoError('not-found', `there is no configuration file ${file}`, { cause: error, hint });
   }

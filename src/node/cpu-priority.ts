@@ -1,6 +1,7 @@
 /** When CPU time is scarce, volume I/O in the data process takes precedence over the other work of a node. */
 import { readdirSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
+import { isSystemError } from '../base/index.ts';
 
 /** On Linux each thread has its own priority, which the threads that it creates inherit. */
 export function lowerCpuPriority(): void {
@@ -10,7 +11,7 @@ export function lowerCpuPriority(): void {
       setPriority(Number(thread), priority);
     } catch (error) {
       // The thread has exited since the listing.
-      if ((error as { info?: { code?: string } }).info?.code !== 'ESRCH') throw error;
+      if (!isSystemError(error, 'ESRCH')) throw error;
     }
   }
 }

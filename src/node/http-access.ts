@@ -1,6 +1,6 @@
 /** The token file of the admin API on TCP. */
 import { readFileSync, statSync } from 'node:fs';
-import { ArchipelagoError, type Log, permissionHint } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, type Log, permissionHint } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 /** Runs before anything is started, so that a node without a usable token fails at once. */
@@ -17,7 +17,7 @@ export function checkTokenFile(
     const remedy = permissionHint(error);
     if (remedy !== null)
       throw new ArchipelagoError('forbidden', `${context}: permission denied`, { cause: error, hint: remedy });
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, context);
+    if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, context);
     const hint = 'write a long random token into it, for example with: openssl rand -hex 32';
     throw new ArchipelagoError('not-found', `there is no file ${tokenFile}, which 'http.tokenFile' names`, {
       cause: error,

@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
-import { ArchipelagoError, type Clock, EMPTY, pause } from '../base/index.ts';
+import { ArchipelagoError, type Clock, EMPTY, isSystemError, pause } from '../base/index.ts';
 
 /** The longest time without a byte in either direction. A gateway waits 30 s for the object index by itself. */
 const IDLE_TIMEOUT_MS = 120_000;
@@ -14,7 +14,18 @@ const MAX_BODY_BYTES = 128 << 20;
 const MAX_ERROR_BYTES = 1 << 20;
 const MAX_HEADER_BYTES = 64 << 10;
 const TRANSIENT_STATUSES = [408, 429, 502, 503, 504];
-const TRANSIENT_ERRORS = /^(ECONN|EPIPE|ETIMEDOUT|EHOST|ENET|EAI_AGAIN)/;
+const TRANSIENT_ERRORS = [
+  'ECONNABORTED',
+  'ECONNREFUSED',
+  'ECONNRESET',
+  'EHOSTDOWN',
+  'EHOSTUNREACH',
+  'ENETDOWN',
+  'ENETRESET',
+  'ENETUNREACH',
+  'EPIPE',
+  'ETIMEDOUT',
+] as const;
 
 export interface Request {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
@@ -126,7 +137,8 @@ async function receive(incoming: IncomingMessage, maxBodyBytes: number): Promise
 }
 
 function isTransient(error: unknown): boolean {
-  return error instanceof TruncatedResponse || TRANSIENT_ERRORS.test((error as NodeJS.ErrnoException).code ?? '');
+  const isResolverBusy = (error as NodeJS.ErrnoException).code === 'EAI_AGAIN';
+  return error instanceof TruncatedResponse || isResolverBusy || isSystemError(error, ...TRANSIENT_ERRORS);
 }
 
 function connectionError({ origin }: URL, cause: unknown): ArchipelagoError {

@@ -93,8 +93,8 @@ export class RaftNode {
 
   /**
    * Reads and verifies the storage, loads the state machine and starts the member. Rejects, without changing anything,
-   * with `corrupt` (damaged or missing synced records), `conflict` (another member's directory), `in-use`, `io-error`
-   * or `unsupported-version`.
+   * with `corrupt` (damaged or missing synced records), `conflict` (another member's directory), `in-use`, `io-error`,
+   * `no-space` or `unsupported-version`.
    *
    * The loaded state is the last one stored, which can be up to a second behind. Later commands are in the log and are
    * applied again once a leader reports them committed.

@@ -1,5 +1,12 @@
 /** Command output: results as one JSON value or as tables, and errors as JSON or text. */
-import { ArchipelagoError, escapeJsonControls, isJournal, JOURNAL_PREFIXES } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  escapeJsonControls,
+  isJournal,
+  isOutOfSpace,
+  isSystemError,
+  JOURNAL_PREFIXES,
+} from '../base/index.ts';
 import { visible, visibleLines, width, withoutControls } from './text.ts';
 
 /** A command's result, in machine-readable and human-readable form. */
@@ -29,8 +36,8 @@ export function watchOutput(): () => Promise<void> {
   return async () => {
     await new Promise<void>((resolve) => process.stdout.write('', () => resolve()));
     // The reader may close the pipe early, as `head` does.
-    if (failure === null || failure.code === 'EPIPE') return;
-    const isFull = failure.code === 'ENOSPC' || failure.code === 'EDQUOT';
+    if (failure === null || isSystemError(failure, 'EPIPE')) return;
+    const isFull = isOutOfSpace(failure);
     const message = `cannot write the result to standard output: ${isFull ? 'no space left' : failure.message}`;
     throw new ArchipelagoError(isFull ? 'no-space' : 'io-error', message, {
       cause: failure,

@@ -1,5 +1,5 @@
 /** The registry backup: one file `registry/<set>.<part>` per part. */
-import { ArchipelagoError, hex16 } from '../../base/index.ts';
+import { ArchipelagoError, hex16, isSystemError } from '../../base/index.ts';
 import type { BackupParts, PartName } from '../backup-parts.ts';
 import { hex8 } from '../errors.ts';
 import { syncDirectory, writeDurably } from './durability.ts';
@@ -60,7 +60,7 @@ async function unlessMissing<Value, Otherwise>(
   try {
     return await call;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return otherwise;
+    if (isSystemError(error, 'ENOENT')) return otherwise;
     throw ArchipelagoError.from(error, what);
   }
 }

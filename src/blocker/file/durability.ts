@@ -1,5 +1,6 @@
 /** Helpers that make files and directory entries survive a power failure. */
 import { constants } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import { writeAll } from './transfer.ts';
 
@@ -45,7 +46,7 @@ export async function unlessGone(sync: Promise<void>): Promise<void> {
   try {
     await sync;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    if (!isSystemError(error, 'ENOENT')) throw error;
   }
 }
 

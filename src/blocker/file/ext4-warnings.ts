@@ -8,6 +8,7 @@
  * Any other warning of ext4 passes for a write-back error too. A healthy file system logs none.
  */
 import { existsSync } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import { mountOf } from './mount.ts';
 import { cacheName, readOrNull } from './stored-logs.ts';
@@ -52,7 +53,7 @@ export class Ext4Warnings {
       return Number(this.files.readFileSync(this.counter).toString());
     } catch (error) {
       // Other file systems and older kernels have no counter, and a sandbox may hide it.
-      if (['ENOENT', 'EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')) return 0;
+      if (isSystemError(error, 'ENOENT', 'EACCES', 'EPERM')) return 0;
       throw error;
     }
   }

@@ -24,6 +24,7 @@
  * safe: no data has been promised durable since the copy, and every process that had the old file open is dead by then.
  */
 import { constants } from 'node:fs';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { closeFile, openFile, syncData } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import type { FileStoreParts } from './parts.ts';
@@ -74,12 +75,9 @@ async function openCopy(parts: FileStoreParts, path: string, temporary: string):
       await files.promises.copyFile(path, temporary, constants.COPYFILE_FICLONE_FORCE);
       return await openFile(files, temporary, constants.O_RDWR);
     } catch (error) {
-      if (
-        ['no-space', 'ENOENT', 'ENOSPC', 'EDQUOT', 'EIO', 'EMFILE', 'ENFILE'].includes(
-          (error as NodeJS.ErrnoException).code ?? '',
-        )
-      )
-        throw error;
+      // These say nothing about the file system's support for clones.
+      const isFull = ArchipelagoError.from(error, path).code === 'no-space';
+      if (isFull || isSystemError(error, 'ENOENT', 'EIO', 'EMFILE', 'ENFILE')) throw error;
       parts.features.sharesExtents = false;
     }
   }

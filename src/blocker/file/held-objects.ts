@@ -4,6 +4,7 @@
  * descriptor cache. If some objects do not fit, the previous owner must sync instead.
  */
 import { constants } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 import type { ObjectHold, ObjectName } from '../store.ts';
 import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
@@ -54,7 +55,7 @@ export class HeldObjects {
       opened.push(files.openSync(objectPath(directory, generation, index), constants.O_RDONLY));
     } catch (error) {
       // The object was removed, or the name only stands for its directory.
-      return (error as NodeJS.ErrnoException).code === 'ENOENT';
+      return isSystemError(error, 'ENOENT');
     }
     descriptors.lend();
     return true;

@@ -1,6 +1,6 @@
 /** The journal of one volume under one epoch. Each segment is a file that is appended to in place. */
 import { constants } from 'node:fs';
-import { type ArchipelagoError, assert, CoalescedRuns } from '../../base/index.ts';
+import { type ArchipelagoError, assert, CoalescedRuns, isSystemError } from '../../base/index.ts';
 import { refuse } from '../errors.ts';
 import type { StoreWaiter } from '../store.ts';
 import { Descriptor } from './descriptors.ts';
@@ -143,7 +143,7 @@ export class Journal {
       try {
         await this.owner.parts.files.promises.unlink(this.path(segment.number));
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+        if (!isSystemError(error, 'ENOENT'))
           throw this.owner.logError(error, `removing ${segmentName(segment.number)}`);
       }
       this.segments.delete(segment.number);

@@ -1,5 +1,5 @@
 /** Lists and removes the objects and pages of a store directory, for GC. */
-import { ArchipelagoError, type Generation, hex16, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Generation, hex16, isSystemError, type VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ListingCursor, ObjectName, RemovalResult } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
@@ -74,7 +74,7 @@ async function removeFile(files: FileSystem, path: string): Promise<number | nul
     await files.promises.unlink(path);
     return blocks * UNIT_BYTES;
   } catch (error) {
-    if (isCode(error, 'ENOENT')) return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw ArchipelagoError.from(error, `removing ${path}`);
   }
 }
@@ -84,8 +84,7 @@ export async function removeIfEmpty(files: FileSystem, path: string): Promise<vo
     await files.promises.rmdir(path);
   } catch (error) {
     // The directory is not empty, or another collector removed it first.
-    if (!isCode(error, 'ENOTEMPTY') && !isCode(error, 'EEXIST') && !isCode(error, 'ENOENT'))
-      throw ArchipelagoError.from(error, `removing ${path}`);
+    if (!isSystemError(error, 'ENOTEMPTY', 'EEXIST', 'ENOENT')) throw ArchipelagoError.from(error, `removing ${path}`);
   }
 }
 
@@ -94,7 +93,7 @@ async function* entries(files: FileSystem, path: string): AsyncGenerator<Entry> 
   try {
     for await (const entry of await files.promises.opendir(path, { bufferSize: LIST_BATCH })) yield entry;
   } catch (error) {
-    if (!isCode(error, 'ENOENT')) throw ArchipelagoError.from(error, `listing ${path}`);
+    if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `listing ${path}`);
   }
 }
 
@@ -112,8 +111,4 @@ async function* inBatches<Item>(
     batch = [];
   }
   if (batch.length > 0) yield batch;
-}
-
-function isCode(error: unknown, code: string): boolean {
-  return (error as NodeJS.ErrnoException | null)?.code === code;
 }

@@ -1,16 +1,13 @@
 /** Small reads through the optional native helper (ADR 21). Whatever the host does not support falls back to Node. */
-import { constants } from 'node:os';
-import { getSystemErrorName } from 'node:util';
-import type { Clock, Log } from '../../base/index.ts';
+import { type Clock, ERRNO, type Log, systemErrorName } from '../../base/index.ts';
 import { systemFiles } from './file-system.ts';
 import { loadReadHelper, type ReadHelper } from './read-helper.ts';
 import { ReadRing } from './read-ring.ts';
 import { type ReadHistory, type SmallReads, TimedReads } from './small-reads.ts';
 import type { Reader } from './transfer.ts';
 
-const { EINVAL, ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 /** The errors with which a file system, a kernel or a seccomp filter refuses `RWF_NOWAIT`. */
-const UNSUPPORTED = [EINVAL, ENOSYS, EOPNOTSUPP, EPERM];
+const UNSUPPORTED = [ERRNO.EINVAL, ERRNO.ENOSYS, ERRNO.EOPNOTSUPP, ERRNO.EPERM];
 
 /** Returns the fastest implementation that the installation in `directory` has. Call it once, on the main thread. */
 export function openSmallReads(directory: string, clock: Clock, log: Log): SmallReads {
@@ -41,7 +38,7 @@ export class NativeReads implements SmallReads {
     const ring = new ReadRing(helper, fallback);
     this.reader = ring.status === 0 ? ring : fallback;
     if (ring.status === 0) log.info({}, 'the read helper is used, with io_uring');
-    else log.info({ reason: getSystemErrorName(ring.status) }, 'the read helper is used, without io_uring');
+    else log.info({ reason: systemErrorName(ring.status) }, 'the read helper is used, without io_uring');
   }
 
   tryRead(history: ReadHistory, fd: number, into: Uint8Array, length: number, position: number): number {
@@ -52,7 +49,7 @@ export class NativeReads implements SmallReads {
       this.isSupported = false;
       // On such a file system, io_uring would only pass each read to a kernel thread.
       this.reader = this.fallback;
-      this.log.info({ reason: getSystemErrorName(result) }, 'the read helper is not used: RWF_NOWAIT is unsupported');
+      this.log.info({ reason: systemErrorName(result) }, 'the read helper is not used: RWF_NOWAIT is unsupported');
     }
     // The asynchronous read reports any other error.
     return 0;

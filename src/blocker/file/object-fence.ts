@@ -1,5 +1,5 @@
 /** An owner's side of fencing one of its object files. `fence.ts` has the protocol. */
-import { ArchipelagoError, assert } from '../../base/index.ts';
+import { ArchipelagoError, assert, isSystemError } from '../../base/index.ts';
 import { objectMissing } from '../errors.ts';
 import { type Copy, replaceByCopy } from './fence.ts';
 import { fenceCopyPath } from './layout.ts';
@@ -35,8 +35,8 @@ export function fenceError(file: ObjectFile, error: unknown): ArchipelagoError {
   // A later owner may have cancelled our fences or removed our log.
   const stale = file.owner.supersededNow();
   if (stale !== null) return stale;
-  const { code, path } = error as NodeJS.ErrnoException;
-  return code === 'ENOENT' && path === file.path
+  const { path } = error as NodeJS.ErrnoException;
+  return isSystemError(error, 'ENOENT') && path === file.path
     ? objectMissing(file.generation, file.index)
     : ArchipelagoError.from(error, `fencing ${file.path}`);
 }

@@ -5,7 +5,7 @@
  * Small transfers are synchronous and allocate nothing if they will not block on the disk: writes, and reads from
  * the page cache (`small-reads.ts`). Everything else is asynchronous.
  */
-import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Generation, isSystemError } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../errors.ts';
 import type { StoreWaiter, WritableBlockObject } from '../store.ts';
 import { storeFull } from '../upload-gate.ts';
@@ -173,10 +173,9 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     try {
       fd = createFile(this);
     } catch (error) {
-      const code = (error as NodeJS.ErrnoException).code;
       return refuse(
         waiter,
-        code === 'EEXIST' ? objectExists(this.generation, this.index) : this.failed('creating', error),
+        isSystemError(error, 'EEXIST') ? objectExists(this.generation, this.index) : this.failed('creating', error),
       );
     }
     const descriptor = new Descriptor(fd, this.parts);
@@ -199,7 +198,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.owner.operationStarted();
     this.detach();
     this.parts.files.unlink(this.path, (error) => {
-      const gone = error === null || error.code === 'ENOENT';
+      const gone = error === null || isSystemError(error, 'ENOENT');
       if (gone) this.owner.removed(this);
       this.finish(waiter, gone ? null : this.failed('removing', error));
     });
@@ -461,8 +460,9 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   private openFailed(error: NodeJS.ErrnoException): void {
-    const failure =
-      error.code === 'ENOENT' ? objectMissing(this.generation, this.index) : this.failed('opening', error);
+    const failure = isSystemError(error, 'ENOENT')
+      ? objectMissing(this.generation, this.index)
+      : this.failed('opening', error);
     this.openGate(failure);
   }
 

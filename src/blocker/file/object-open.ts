@@ -1,5 +1,6 @@
 /** The synchronous ways to open the file of a block object. */
 import { constants } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 import type { ObjectFile } from './object-file.ts';
 
 /** Creates the file, and its directory if necessary. Throws system errors. */
@@ -9,7 +10,7 @@ export function createFile({ owner, path, generation }: ObjectFile): number {
   try {
     return dataFiles.openSync(path, flags, 0o600);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    if (!isSystemError(error, 'ENOENT')) throw error;
     owner.prepareGeneration(generation);
     return dataFiles.openSync(path, flags, 0o600);
   }

@@ -5,6 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 
 export interface OwnerProcess {
   readonly bootId: string;
@@ -59,7 +60,7 @@ function exists(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
+    return !isSystemError(error, 'ESRCH');
   }
 }
 

@@ -1,7 +1,7 @@
 /** Writes the map pages of one owner. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, type Generation, isSystemError } from '../../base/index.ts';
 import { closeFile, openFile } from './durability.ts';
 import type { FileStoreParts } from './parts.ts';
 import { writeAll, writeWholeSync } from './transfer.ts';
@@ -48,7 +48,7 @@ export class PageWrites {
     let fd: number | null = null;
     try {
       fd = await openFile(files, path, NEW_PAGE).catch(async (error: NodeJS.ErrnoException) => {
-        if (error.code !== 'ENOENT') throw error;
+        if (!isSystemError(error, 'ENOENT')) throw error;
         await files.promises.mkdir(dirname(path), { recursive: true, mode: 0o700 });
         return openFile(files, path, NEW_PAGE);
       });

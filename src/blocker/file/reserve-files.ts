@@ -1,11 +1,8 @@
 /** File system calls that release a part of the reserve when they fail for lack of space, and then try again. */
+
+import { isOutOfSpace } from '../../base/index.ts';
 import { storeFull } from '../upload-gate.ts';
 import type { FileSystem } from './file-system.ts';
-
-export function isOutOfSpace(error: unknown): boolean {
-  const code = (error as NodeJS.ErrnoException | null)?.code;
-  return code === 'ENOSPC' || code === 'EDQUOT';
-}
 
 /** `release` returns false when nothing is left to release; the call then fails with `no-space`. */
 export function usingReserve(files: FileSystem, release: () => boolean): FileSystem {

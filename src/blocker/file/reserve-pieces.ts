@@ -4,6 +4,7 @@
  * reserves an inode.
  */
 import { readdirSync, unlinkSync } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 import { RESERVE } from './layout.ts';
 
 export function pieceBytes(number: number): number {
@@ -38,7 +39,7 @@ export function releasePiece(directory: string, keep: number): boolean {
     return true;
   } catch (error) {
     // If only the piece is missing, another process has released it. Otherwise the caller reports its own error.
-    const { code, syscall } = error as NodeJS.ErrnoException;
-    return code === 'ENOENT' && syscall === 'unlink';
+    const { syscall } = error as NodeJS.ErrnoException;
+    return isSystemError(error, 'ENOENT') && syscall === 'unlink';
   }
 }

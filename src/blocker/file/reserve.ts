@@ -9,11 +9,19 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { type Clock, CoalescedRuns, type Log, SerialQueue, type Timer, withTimeout } from '../../base/index.ts';
+import {
+  type Clock,
+  CoalescedRuns,
+  isOutOfSpace,
+  isSystemError,
+  type Log,
+  SerialQueue,
+  type Timer,
+  withTimeout,
+} from '../../base/index.ts';
 import type { IndexReserve } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import { RESERVE } from './layout.ts';
-import { isOutOfSpace } from './reserve-files.ts';
 import { pieceBytes, piecePath, piecesAmong, piecesFor, releasePiece } from './reserve-pieces.ts';
 
 const MIB = 2 ** 20;
@@ -76,6 +84,10 @@ export class Reserve implements IndexReserve {
   private freedBytes = 0;
   private isMaintained = false;
   private hasLongJournals = false;
+  /** A write has failed for lack of space since the reserve was last complete. */
+  private wasFull = false;
+  /** The last restore failed for lack of space, although the file system reported enough. */
+  private isRestoreRefused = false;
 
   constructor(directory: string, clock: Clock, log: Log) {
     this.directory = directory;
@@ -101,6 +113,7 @@ export class Reserve implements IndexReserve {
   /** Returns false if no piece is left for that use. */
   release(use: ReserveUse): boolean {
     this.isTight = true;
+    this.wasFull = true;
     if (use === 'data') return false;
     const capacityBytes = this.state?.capacityBytes ?? 0;
     const keptBytes = { log: 0, fence: capacityBytes / 128, page: capacityBytes / 24 }[use];
@@ -129,7 +142,12 @@ export class Reserve implements IndexReserve {
    */
   async admitsGrowth(bytes: number): Promise<boolean> {
     const { missing, availableBytes } = await this.measure();
-    return missing.length === 0 || availableBytes >= bytes;
+    if (missing.length === 0) return true;
+    if (availableBytes < bytes) return false;
+    if (!this.wasFull) return true;
+    // A disk quota may not show in the measurement. Only writing the missing pieces proves that there is space.
+    await this.restore();
+    return !this.isRestoreRefused;
   }
 
   /** True if all free inodes belong to the reserve, as of the last measurement. */
@@ -183,15 +201,16 @@ export class Reserve implements IndexReserve {
     this.hasLongJournals ||= names.includes(LONG_JOURNALS);
     this.state = reserveState(await statfs(this.directory), names, this.hasLongJournals);
     const { availableBytes, missing, freeBytes } = this.state;
+    if (missing.length === 0) this.wasFull = false;
     // With a deficit, guests could write all free space before the next check.
-    this.isTight = availableBytes < TIGHT_BYTES || (missing.length > 0 && freeBytes < GIB);
+    this.isTight = this.wasFull || availableBytes < TIGHT_BYTES || (missing.length > 0 && freeBytes < GIB);
   }
 
   private async names(): Promise<string[]> {
     try {
       return await readdir(`${this.directory}/${RESERVE}`);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+      if (isSystemError(error, 'ENOENT')) return [];
       throw error;
     }
   }
@@ -212,9 +231,11 @@ export class Reserve implements IndexReserve {
       if (this.hasLongJournals && !names.includes(LONG_JOURNALS))
         await writeFile(`${this.directory}/${RESERVE}/${LONG_JOURNALS}`, '', { mode: 0o600 });
       if (missing.length > 0) await this.measure();
+      this.isRestoreRefused = false;
     } catch (error) {
-      if (!isOutOfSpace(error))
-        this.log.debug({ error: String(error) }, 'restoring the reserve failed; the next check tries again');
+      this.isRestoreRefused = isOutOfSpace(error);
+      if (this.isRestoreRefused) this.wasFull = true;
+      else this.log.debug({ error: String(error) }, 'restoring the reserve failed; the next check tries again');
     }
   }
 
@@ -247,7 +268,7 @@ export class Reserve implements IndexReserve {
 
 /** Ignores EEXIST: another process created the file first. */
 function ignoreExisting(error: NodeJS.ErrnoException): void {
-  if (error.code !== 'EEXIST') throw error;
+  if (!isSystemError(error, 'EEXIST')) throw error;
 }
 
 type FileSystemCounts = Readonly<Record<'bsize' | 'blocks' | 'bfree' | 'bavail' | 'files' | 'ffree', number>>;

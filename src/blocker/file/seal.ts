@@ -5,7 +5,7 @@
  * A seal need not survive a power failure of a single host, which also ends every owner. In a shared directory, a
  * host's cached lookup may be stale, so the owner creates a file in `unsealed`, which only the server can do.
  */
-import { ArchipelagoError, type Epoch, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Epoch, isSystemError, type VolumeId } from '../../base/index.ts';
 import { volumeText } from '../errors.ts';
 import { syncDirectory, unlessGone } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
@@ -36,9 +36,8 @@ function removeMarker(files: FileSystem, marker: string): void {
       files.rmdirSync(marker);
       return;
     } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (code === 'ENOENT') return;
-      if (code !== 'ENOTEMPTY') throw error;
+      if (isSystemError(error, 'ENOENT')) return;
+      if (!isSystemError(error, 'ENOTEMPTY')) throw error;
     }
   }
   throw new ArchipelagoError('unavailable', `cannot remove ${marker}: its owner keeps checking it`, {
@@ -55,8 +54,8 @@ export async function sealLog(parts: LogParts, volume: VolumeId, below: Epoch): 
     sealLogsSync(files, directory, names, below);
     if (isShared) for (const log of logsBelow(directory, names, below)) await unlessGone(syncDirectory(files, log));
   } catch (error) {
-    const { code, path } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' && path === directory) return;
+    const { path } = error as NodeJS.ErrnoException;
+    if (isSystemError(error, 'ENOENT') && path === directory) return;
     throw ArchipelagoError.from(error, `sealing the log of ${volumeText(volume)} in ${directory}`);
   }
 }

@@ -1,7 +1,7 @@
 /** Settling: makes the copy of a log durable in the background, after its takeover (`takeover.ts`). */
 
 import { dirname } from 'node:path';
-import { ArchipelagoError, forEachBounded, takeAll, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded, isSystemError, takeAll, type VolumeId } from '../../base/index.ts';
 import { volumeText } from '../errors.ts';
 import type { VolumeLog } from '../store.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from './durability.ts';
@@ -112,8 +112,9 @@ export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): P
           ...(lost && { lost }),
         };
     } catch (error) {
-      const { code, path } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOENT') throw ArchipelagoError.from(error, `reading the log of ${volumeText(volume)}`);
+      const { path } = error as NodeJS.ErrnoException;
+      if (!isSystemError(error, 'ENOENT'))
+        throw ArchipelagoError.from(error, `reading the log of ${volumeText(volume)}`);
       if (path === directory) return null;
     }
   }

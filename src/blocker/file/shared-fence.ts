@@ -4,7 +4,8 @@
  * directories of all previous owners (`takeover.ts`). So if a file can no longer be created there, another owner has
  * taken over.
  */
-import { constants } from 'node:os';
+
+import { ERRNO, isSystemError } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import { FENCE_COPIES } from './layout.ts';
 
@@ -17,9 +18,8 @@ export function checkFenceOnServer(files: FileSystem, logDirectory: string): voi
     files.writeFileSync(path, '', { mode: 0o600 });
     files.rmSync(path, { force: true });
   } catch (error) {
-    // An NFS client returns ESTALE for a removed directory that it had cached. libuv has no name for that error.
-    if ((error as NodeJS.ErrnoException).errno === -constants.errno.ESTALE)
-      throw Object.assign(error as Error, { code: 'ENOENT' });
+    // An NFS client returns ESTALE for a removed directory that it had cached.
+    if (isSystemError(error, 'ESTALE')) throw Object.assign(error as Error, { code: 'ENOENT', errno: -ERRNO.ENOENT });
     throw error;
   }
 }

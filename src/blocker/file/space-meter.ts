@@ -3,7 +3,7 @@
  * through libuv's thread pool. A process that serves clients must not use the meter.
  */
 import { lstatSync, readdirSync } from 'node:fs';
-import { ArchipelagoError, hex16, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, hex16, isSystemError, type VolumeId } from '../../base/index.ts';
 import type { SpaceMeter } from '../space-meter.ts';
 import type { VolumeLog } from '../store.ts';
 import { BLOCKS, objectPath, PAGES, pagePath, volumePath } from './layout.ts';
@@ -33,7 +33,7 @@ function measure(path: string, isRecursive: boolean): number {
     const children = isRecursive && status.isDirectory() ? readdirSync(path) : [];
     return children.reduce((bytes, name) => bytes + measure(`${path}/${name}`, true), status.blocks * UNIT_BYTES);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0;
+    if (isSystemError(error, 'ENOENT')) return 0;
     throw ArchipelagoError.from(error, `measuring ${path}`);
   }
 }
@@ -51,8 +51,8 @@ function peekLog(parts: LogParts, volume: VolumeId): VolumeLog | null {
       if (findLogs(parts, directory, files.readdirSync(directory)).source?.path === source.path)
         return { epoch: source.epoch, header, segments, isCacheLost: !source.isCached, lost };
     } catch (error) {
-      const { code, path } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOENT') throw ArchipelagoError.from(error, `reading ${directory}`);
+      const { path } = error as NodeJS.ErrnoException;
+      if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `reading ${directory}`);
       if (path === directory) return null;
     }
   }

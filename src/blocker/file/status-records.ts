@@ -5,7 +5,7 @@
  *   0  u32 CRC of the following bytes    4  u64 sequence number    12  the record
  */
 import { constants } from 'node:fs';
-import { ArchipelagoError, assert, crc32, readCounter, viewOf, writeCounter } from '../../base/index.ts';
+import { ArchipelagoError, assert, crc32, isSystemError, readCounter, viewOf, writeCounter } from '../../base/index.ts';
 import { STATUS_RECORD_BYTES } from '../store.ts';
 import { closeFile, openFile, syncData, syncDirectory } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
@@ -62,7 +62,7 @@ async function readNewest(files: FileSystem, path: string): Promise<Slot | null>
   try {
     bytes = await files.promises.readFile(path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   }
   const slots = [0, SLOT_BYTES]

@@ -1,4 +1,4 @@
-import { ArchipelagoError, crc32, EMPTY, type Epoch, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, crc32, EMPTY, type Epoch, isSystemError, type VolumeId } from '../../base/index.ts';
 import { hex8, volumeText } from '../errors.ts';
 import type { JournalSegment } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
@@ -41,7 +41,7 @@ export function readNewestHeader(parts: LogParts, volume: VolumeId): Uint8Array 
     return source && readOrNull(parts.files, `${source.path}/${HEADER}`);
   } catch (error) {
     // The volume was never owned, was just removed, or a new owner's log replaced this one during the read.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw ArchipelagoError.from(error, `reading the header of ${volumeText(volume)} in ${directory}`);
   }
 }
@@ -175,7 +175,7 @@ export function readOrNull(files: FileSystem, path: string): Buffer | null {
   try {
     return files.readFileSync(path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   }
 }

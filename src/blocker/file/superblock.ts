@@ -1,6 +1,6 @@
 /** The superblock file, which identifies a directory as the store of one cluster, in one format. */
 import { dirname, resolve } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
 import { syncDirectory, writeDurably } from './durability.ts';
 import { type FileSystem, systemFiles } from './file-system.ts';
@@ -47,7 +47,7 @@ async function createDirectory(files: FileSystem, path: string): Promise<void> {
       await files.promises.mkdir(path, { recursive: true, mode: 0o700 });
       return;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || attempt === MKDIR_ATTEMPTS) throw error;
+      if (!isSystemError(error, 'ENOENT') || attempt === MKDIR_ATTEMPTS) throw error;
     }
   }
 }
@@ -109,7 +109,7 @@ async function createSuperblock(files: FileSystem, directory: string, clusterId:
     try {
       await files.promises.link(created, `${directory}/${SUPERBLOCK}`);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+      if (!isSystemError(error, 'EEXIST')) throw error;
     }
   });
 }
@@ -134,7 +134,7 @@ async function readSuperblock(files: FileSystem, directory: string): Promise<Uin
   try {
     return await files.promises.readFile(`${directory}/${SUPERBLOCK}`);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   }
 }

@@ -7,7 +7,7 @@
  * call with Perl, which is an essential package of Debian. Where that is impossible, it falls back to `sync -f`.
  */
 import { spawn } from 'node:child_process';
-import { constants } from 'node:os';
+import { ERRNO } from '../../base/index.ts';
 
 const SYSCALL_NUMBERS: Partial<Record<NodeJS.Architecture, number>> = { x64: 306, arm64: 267 };
 const SYSCALL = SYSCALL_NUMBERS[process.arch];
@@ -25,7 +25,7 @@ export function runSyncfs(path: string, marker: string, fd?: number): Promise<vo
 /** Returns true if `runSyncfs` uses a descriptor on this host. The probe's is invalid, so it syncs nothing. */
 export async function canSyncfsByDescriptor(): Promise<boolean> {
   if (SYSCALL === undefined) return false;
-  const probe = `syscall(${SYSCALL}, -1); exit($! == ${constants.errno.EBADF} ? 0 : 1)`;
+  const probe = `syscall(${SYSCALL}, -1); exit($! == ${ERRNO.EBADF} ? 0 : 1)`;
   return run('setsid', ['perl', '-e', probe]).then(
     () => true,
     () => false,

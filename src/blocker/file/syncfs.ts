@@ -11,7 +11,7 @@
  * waits for the outcome of all concurrent ones, any of which may have received the error instead.
  */
 import { constants } from 'node:fs';
-import { ArchipelagoError, type Clock, CoalescedRuns, hex16, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, CoalescedRuns, hex16, isSystemError, pause } from '../../base/index.ts';
 import type { Ext4Warnings } from './ext4-warnings.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
@@ -46,7 +46,7 @@ export function failedSyncs({ files, directory }: Pick<FileSystemSyncsOptions, '
     return Math.max(0, ...files.readdirSync(`${directory}/${SYNCS}`).map((name) => countOf(name) ?? 0));
   } catch (error) {
     // The store was created by 0.1.0 and was full when it was opened.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0;
+    if (isSystemError(error, 'ENOENT')) return 0;
     throw error;
   }
 }
@@ -139,7 +139,7 @@ export class FileSystemSyncs {
     const { promises } = this.options.files;
     const marker = `${this.directory}/${markerName(this.options.process, ++this.begun)}`;
     await promises.writeFile(marker, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
+      if (!isSystemError(error, 'ENOENT')) throw error;
       await promises.mkdir(this.directory, { recursive: true, mode: 0o700 });
       await promises.writeFile(marker, '', { mode: 0o600 });
     });
@@ -200,10 +200,9 @@ export class FileSystemSyncs {
         // Other processes have raised the count meanwhile, so the lower number would go unnoticed.
         await promises.rm(pathOf(count), { force: true });
       } catch (error) {
-        const { code } = error as NodeJS.ErrnoException;
         // The sync has completed after all, or another process has counted it.
-        if (code === 'ENOENT') return false;
-        if (code !== 'EEXIST') throw error;
+        if (isSystemError(error, 'ENOENT')) return false;
+        if (!isSystemError(error, 'EEXIST')) throw error;
       }
       count = Math.max(count, failedSyncs(this.options)) + 1;
     }

@@ -23,7 +23,7 @@
  * the journal that must be replayed.
  */
 import { constants } from 'node:fs';
-import { ArchipelagoError, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Epoch, hex16, isSystemError, type VolumeId } from '../../base/index.ts';
 import { superseded, volumeText } from '../errors.ts';
 import { closeFile } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
@@ -139,7 +139,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
       throw noSpaceForTakeover(takeoverBytes(parts, volume), error);
     }
     // A later owner may have removed what we were reading.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') refuseStale(files.readdirSync(directory), volume, epoch);
+    if (isSystemError(error, 'ENOENT')) refuseStale(files.readdirSync(directory), volume, epoch);
     throw ArchipelagoError.from(error, `taking over ${volumeText(volume)} in ${directory}`);
   }
 }
@@ -225,9 +225,8 @@ function cancelFences(files: FileSystem, directory: string, drained: boolean): v
       files.rmdirSync(directory);
       return;
     } catch (error) {
-      const code = (error as NodeJS.ErrnoException).code;
-      if (code === 'ENOENT') return;
-      if (code !== 'ENOTEMPTY') throw error;
+      if (isSystemError(error, 'ENOENT')) return;
+      if (!isSystemError(error, 'ENOTEMPTY')) throw error;
     }
   }
   throw new ArchipelagoError('unavailable', `cannot empty ${directory}: a previous owner is still fencing objects`);

@@ -7,6 +7,7 @@ import {
   forEachBounded,
   type Generation,
   hex16,
+  isSystemError,
   SerialQueue,
   type VolumeId,
 } from '../../base/index.ts';
@@ -423,8 +424,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   /** Translates a system error. A missing log means that a later owner has taken over and removed it. */
   logError(error: unknown, what: string): ArchipelagoError {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
-      return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
+    if (!isSystemError(error, 'ENOENT')) return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
     return new ArchipelagoError(
       'stale-epoch',
       `${volumeText(this.volume)} was taken over from epoch ${this.epoch}: ${this.logDirectory} is gone`,
@@ -441,7 +441,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private fail(error: unknown, what: string): ArchipelagoError {
     // All other syncs tolerate missing files, so ENOENT means that the log is gone. No data is lost, and the next owner
     // serves the flush.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.failure ??= this.logError(error, what);
+    if (isSystemError(error, 'ENOENT')) this.failure ??= this.logError(error, what);
     if (this.failure?.code === 'stale-epoch') return this.failure;
     this.recordLostWrites();
     if (this.failure === null) {

@@ -1,7 +1,14 @@
 /** Immutable block objects, which are written once, in full, and are durable when the write completes. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, CoalescedRuns, forEachBounded, type Generation, isPageAligned } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  CoalescedRuns,
+  forEachBounded,
+  type Generation,
+  isPageAligned,
+  isSystemError,
+} from '../../base/index.ts';
 import { objectExists } from '../errors.ts';
 import { closeFile, openFile, syncDirectory } from './durability.ts';
 import { BLOCKS, objectPath } from './layout.ts';
@@ -39,7 +46,7 @@ export class WholeBlocks {
       }
       if (linked.status === 'rejected') throw linked.reason;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw objectExists(generation, index);
+      if (isSystemError(error, 'EEXIST')) throw objectExists(generation, index);
       throw ArchipelagoError.from(error, `writing ${path}`);
     }
   }
@@ -49,7 +56,7 @@ export class WholeBlocks {
     try {
       return await openFile(files, path, NEW);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+      if (!isSystemError(error, 'ENOENT')) throw error;
       await files.promises.mkdir(dirname(path), { recursive: true, mode: 0o700 });
       this.durableDirectories.delete(dirname(path));
       return openFile(files, path, NEW);
@@ -78,7 +85,7 @@ export class WholeBlocks {
       await writeAll(files, fd, bytes, 0);
       return true;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'EINVAL') return false;
+      if (isSystemError(error, 'EINVAL')) return false;
       throw error;
     } finally {
       if (fd !== null) await closeFile(files, fd);

@@ -5,9 +5,10 @@
  * commit. Small writes therefore wait here instead, and then share one guard and one commit. None completes before the
  * OSD has acknowledged the operation that carries it. RADOS applies the operations of one object in the order sent.
  */
+
+import { isOutOfSpace } from '../../base/index.ts';
 import type { StoreWaiter } from '../store.ts';
 import { GUARD, WRITE } from './binding.ts';
-import { isOutOfSpace } from './errors.ts';
 
 /** A write of this size goes alone and does not wait, so that its transfer overlaps the previous commit. */
 const LARGE_WRITE_BYTES = 1 << 20;

@@ -1,30 +1,29 @@
 /** Translates librados error numbers for the layers above. */
-import { constants } from 'node:os';
-import { ArchipelagoError, type Epoch, type ErrorCode, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Epoch,
+  ERRNO,
+  type ErrorCode,
+  systemErrorName,
+  type VolumeId,
+} from '../../base/index.ts';
 import { volumeText } from '../errors.ts';
 
-const { errno } = constants;
-
-export const MISSING = -errno.ENOENT;
-export const EXISTS = -errno.EEXIST;
+export const MISSING = -ERRNO.ENOENT;
+export const EXISTS = -ERRNO.EEXIST;
 /** The attribute does not exist. */
-export const NO_DATA = -errno.ENODATA;
-/** The client is on the cluster's blocklist. This is Linux's ESHUTDOWN, for which Node has no constant. */
-export const BLOCKLISTED = -108;
+export const NO_DATA = -ERRNO.ENODATA;
+/** The client is on the cluster's blocklist. */
+export const BLOCKLISTED = -ERRNO.ESHUTDOWN;
 /** An epoch guard failed. */
-export const STALE = -errno.ECANCELED;
-
-/** True if a full pool or its quota refused the operation, which then had no effect. */
-export function isOutOfSpace(result: number): boolean {
-  return result === -errno.ENOSPC || result === -errno.EDQUOT;
-}
+export const STALE = -ERRNO.ECANCELED;
 
 const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>([
-  [errno.ENOENT, { code: 'not-found', what: 'does not exist' }],
-  [errno.EEXIST, { code: 'exists', what: 'already exists' }],
-  [errno.ECANCELED, { code: 'stale-epoch', what: 'belongs to an owner with a higher epoch' }],
+  [ERRNO.ENOENT, { code: 'not-found', what: 'does not exist' }],
+  [ERRNO.EEXIST, { code: 'exists', what: 'already exists' }],
+  [ERRNO.ECANCELED, { code: 'stale-epoch', what: 'belongs to an owner with a higher epoch' }],
   [
-    errno.ENXIO,
+    ERRNO.ENXIO,
     {
       code: 'io-error',
       what: 'is in a pool that no longer exists',
@@ -36,11 +35,11 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     { code: 'io-error', what: 'failed, because this client is on the blocklist', hint: 'see `ceph osd blocklist ls`' },
   ],
   [
-    errno.ENOSPC,
+    ERRNO.ENOSPC,
     { code: 'no-space', what: 'failed for lack of free space', hint: 'add OSDs or free space in the Ceph cluster' },
   ],
   [
-    errno.EDQUOT,
+    ERRNO.EDQUOT,
     {
       code: 'no-space',
       what: 'reached the quota of its pool',
@@ -48,11 +47,11 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     },
   ],
   [
-    errno.ETIMEDOUT,
+    ERRNO.ETIMEDOUT,
     { code: 'unavailable', what: 'timed out', hint: 'check that the monitors and OSDs are running: ceph -s' },
   ],
   [
-    errno.EACCES,
+    ERRNO.EACCES,
     {
       code: 'forbidden',
       what: 'is not allowed',
@@ -60,7 +59,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     },
   ],
   [
-    errno.EPERM,
+    ERRNO.EPERM,
     {
       code: 'forbidden',
       what: 'is not allowed',
@@ -73,7 +72,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
 export function radosError(result: number, what: string): ArchipelagoError {
   const known = CODES.get(-result);
   if (known === undefined) {
-    const name = Object.entries(errno).find(([, number]) => number === -result)?.[0] ?? String(result);
+    const name = systemErrorName(result) ?? String(result);
     return new ArchipelagoError('io-error', `${what}: Ceph returned ${name}`, {
       hint: 'see `ceph -s` and the logs of the OSDs',
     });

@@ -2,7 +2,7 @@
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { descriptorOf } from '../../images/locations.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
@@ -54,7 +54,7 @@ async function replaceFile(file: string, bytes: Uint8Array): Promise<void> {
     await entry.sync().finally(() => entry.close());
   } catch (error) {
     await rm(written, { force: true });
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT')
+    if (isSystemError(error, 'ENOENT'))
       throw new ArchipelagoError('not-found', `the directory of ${file} does not exist`, { cause: error });
     throw ArchipelagoError.from(error, `writing ${file}`);
   }

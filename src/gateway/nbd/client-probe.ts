@@ -8,7 +8,7 @@
  */
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { type Clock, EMPTY } from '../../base/index.ts';
+import { type Clock, EMPTY, isSystemError } from '../../base/index.ts';
 import { handleOf } from './adopt.ts';
 import { inodeOf, readTcpTable } from './tcp-table.ts';
 
@@ -103,6 +103,6 @@ function isReset(socket: Socket): boolean {
     if (descriptor !== undefined) writeSync(descriptor, EMPTY);
     return false;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== 'EAGAIN';
+    return !isSystemError(error, 'EAGAIN');
   }
 }

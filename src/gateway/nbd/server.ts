@@ -2,7 +2,15 @@
  * The NBD server: accepts clients on a Unix socket or a TCP port, and serves them the devices of a `DeviceDirectory`.
  */
 import { createServer, type Server, type Socket } from 'node:net';
-import { ArchipelagoError, type Clock, type Log, Turns, tcpAddress, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  isSystemError,
+  type Log,
+  Turns,
+  tcpAddress,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
 import type { MutualTlsFiles } from '../sockets/certificates.ts';
 import { bindUnixSocket } from '../sockets/unix-socket.ts';
@@ -262,7 +270,6 @@ export class NbdServer {
 
 function listenError(error: unknown, address: object): ArchipelagoError {
   const where = Object.values(address).join(':');
-  if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
-    return ArchipelagoError.from(error, `cannot serve NBD on ${where}`);
+  if (!isSystemError(error, 'EADDRINUSE')) return ArchipelagoError.from(error, `cannot serve NBD on ${where}`);
   return new ArchipelagoError('in-use', `cannot serve NBD on ${where}: the address is in use`, { cause: error });
 }

@@ -5,7 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/node-http.ts';
-import { ArchipelagoError, type Log } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, type Log } from '../../base/index.ts';
 import { type TlsFiles, tlsServer } from '../sockets/certificates.ts';
 import { limitConnections } from '../sockets/connection-limit.ts';
 import { listenAt } from '../sockets/listeners.ts';
@@ -294,7 +294,7 @@ function refuseBroken(error: NodeJS.ErrnoException, socket: Duplex, request: Inc
   // No body with another transfer coding would have been accepted (RFC 9112, section 6.1).
   const isUnsupported = (request?.headers['transfer-encoding']?.toLowerCase() ?? 'chunked') !== 'chunked';
   const status = isUnsupported ? '501 Not Implemented' : (BROKEN[error.code ?? ''] ?? '400 Bad Request');
-  if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
+  if (!socket.writable || isSystemError(error, 'ECONNRESET')) socket.destroy();
   else socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
 }
 

@@ -4,7 +4,7 @@
  */
 import { lookup } from 'node:dns/promises';
 import net from 'node:net';
-import { getSystemErrorName } from 'node:util';
+import { systemErrorName } from '../../base/index.ts';
 
 export interface BoundSocket {
   readonly fd: number;
@@ -40,6 +40,6 @@ export async function bindPort({ host, port }: { readonly host: string; readonly
 }
 
 function bindError(errno: number, address: string): Error {
-  const code = getSystemErrorName(errno);
+  const code = systemErrorName(errno) ?? `error ${errno}`;
   return Object.assign(new Error(`bind ${code} ${address}`), { code });
 }

@@ -2,7 +2,7 @@
 import type { RequestListener, Server } from 'node:http';
 import type { AddressInfo, ListenOptions, Socket } from 'node:net';
 import { createServer } from '../../api/node-http.ts';
-import { ArchipelagoError, type Log } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, type Log } from '../../base/index.ts';
 import { type ReloadableServer, type TlsFiles, tlsServer } from './certificates.ts';
 import { limitConnections } from './connection-limit.ts';
 import { bindUnixSocket, type SocketAccess } from './unix-socket.ts';
@@ -67,8 +67,7 @@ export async function listenAt(
 }
 
 export function listenError(error: unknown, { host, port }: { host: string; port: number }, key: string) {
-  if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
-    return ArchipelagoError.from(error, `cannot listen on ${host} port ${port}`);
+  if (!isSystemError(error, 'EADDRINUSE')) return ArchipelagoError.from(error, `cannot listen on ${host} port ${port}`);
   const hint = `change ${key} in node.toml, or stop the other program`;
   return new ArchipelagoError('in-use', `port ${port} on ${host} is in use`, { hint, cause: error });
 }

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { dirname } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 
 /** The access to a socket. Connecting needs write permission. */
 export interface SocketAccess {
@@ -46,8 +46,7 @@ export async function bindUnixSocket<Bound>(
   try {
     return await bindRestricted(path, bind, access, gid);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
-      throw ArchipelagoError.from(error, `cannot listen on ${path}`);
+    if (!isSystemError(error, 'EADDRINUSE')) throw ArchipelagoError.from(error, `cannot listen on ${path}`);
     if (await isListening(path))
       throw new ArchipelagoError('in-use', `another process serves ${path}`, { hint: 'stop it first', cause: error });
     // Left behind by a process that was killed.
@@ -144,8 +143,6 @@ function isListening(path: string): Promise<boolean> {
       resolve(isServed);
     };
     socket.once('connect', () => settle(true));
-    socket.once('error', (error: NodeJS.ErrnoException) =>
-      settle(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
-    );
+    socket.once('error', (error: NodeJS.ErrnoException) => settle(!isSystemError(error, 'ECONNREFUSED', 'ENOENT')));
   });
 }

@@ -2,6 +2,7 @@
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { status } from '@grpc/grpc-js';
+import { isSystemError } from '../../base/index.ts';
 import { mountPointIdentity } from '../host-device/mount-table.ts';
 import { mount, mountAt, mounts, realPath, unmount } from '../host-device/mounts.ts';
 import { StatusError } from './errors.ts';
@@ -45,8 +46,8 @@ export async function unpublish(path: string): Promise<void> {
   await unmount(path);
   // Remove only an empty directory: the driver never created files in it.
   await rmdir(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOTDIR') return rm(path);
-    if (error.code !== 'ENOENT') throw error;
+    if (isSystemError(error, 'ENOTDIR')) return rm(path);
+    if (!isSystemError(error, 'ENOENT')) throw error;
     return undefined;
   });
 }

@@ -9,7 +9,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, SECTOR_BYTES } from '../../base/index.ts';
 import { NbdClient } from '../../gateway/nbd/client.ts';
 import type { FileSystem } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';
@@ -44,7 +44,7 @@ export async function format(
   const { volume, device } = target;
   // Exclusive, so that only one process of the host formats the volume.
   const file = await open(device, constants.O_WRONLY | constants.O_EXCL).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EBUSY') throw error;
+    if (!isSystemError(error, 'EBUSY')) throw error;
     throw new ArchipelagoError('in-use', `another program is using or formatting ${device}`, {
       cause: error,
       hint: 'try again when it has finished',

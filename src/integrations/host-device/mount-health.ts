@@ -4,6 +4,7 @@
  */
 import { constants } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
+import { isSystemError, systemErrorName } from '../../base/index.ts';
 import type { Mount } from './mounts.ts';
 
 /** Linux 6.15 and later show these for ext4. */
@@ -37,6 +38,8 @@ export async function probeMount(mount: Mount): Promise<string | null> {
 }
 
 /** Other errors, such as ENOSPC, do not call for a remount. */
-function problemIn({ code }: NodeJS.ErrnoException, path: string): string | null {
-  return code === 'EIO' || code === 'EROFS' ? `the file system at ${path} has stopped after an error (${code})` : null;
+function problemIn(error: unknown, path: string): string | null {
+  return isSystemError(error, 'EIO', 'EROFS')
+    ? `the file system at ${path} has stopped after an error (${systemErrorName(error)})`
+    : null;
 }

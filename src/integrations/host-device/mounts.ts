@@ -1,6 +1,7 @@
 /** The mount table of this process's mount namespace. */
 import { readFile, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { isSystemError } from '../../base/index.ts';
 import { run } from './programs.ts';
 
 /** The kernel's limit. */
@@ -53,7 +54,7 @@ export async function mountAt(path: string): Promise<Mount | null> {
 export async function realPath(path: string, symlinksLeft = MAX_SYMLINKS): Promise<string> {
   const directory = await realpath(dirname(path)).catch((error: NodeJS.ErrnoException) => {
     // A path that does not exist cannot be a mount point.
-    if (error.code === 'ENOENT') return dirname(path);
+    if (isSystemError(error, 'ENOENT')) return dirname(path);
     throw error;
   });
   const real = join(directory, basename(path));

@@ -1,6 +1,6 @@
 /** Runs the system's tools for devices and file systems. */
 import { execFile } from 'node:child_process';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 
 const MAX_OUTPUT_LENGTH = 1_000;
 
@@ -14,7 +14,7 @@ export function tryRun(program: string, ...args: readonly string[]): Promise<Pro
   return new Promise((resolve, reject) => {
     execFile(program, args, { env: { ...process.env, LC_ALL: 'C' } }, (error, stdout, stderr) => {
       if (error !== null && typeof error.code !== 'number') {
-        const hint = error.code === 'ENOENT' ? 'install it on the host' : "see the host's system log";
+        const hint = isSystemError(error, 'ENOENT') ? 'install it on the host' : "see the host's system log";
         reject(new ArchipelagoError('io-error', `${program} cannot be run: ${error.message}`, { hint, cause: error }));
       } else resolve({ status: Number(error?.code ?? 0), output: shortened((stdout + stderr).trim()) });
     });

@@ -4,7 +4,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 
 export type HostDeviceDriver = 'nbd' | 'fuse';
 
@@ -27,7 +27,7 @@ export interface DeviceRecord {
 
 export async function readRecords(directory: string): Promise<DeviceRecord[]> {
   const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
+    if (isSystemError(error, 'ENOENT')) return [];
     throw ArchipelagoError.from(error, `reading ${directory}`);
   });
   const ids = names.filter((name) => /^\d+$/.test(name)).sort((one, other) => Number(one) - Number(other));
@@ -41,7 +41,7 @@ export async function readRecord(directory: string, id: string): Promise<DeviceR
   try {
     return parseRecord(await readFile(path, 'utf8'), path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
 }
@@ -71,7 +71,7 @@ function parseRecord(text: string, path: string): DeviceRecord {
 /** Returns whether the record's helper is running. The start time guards against pid reuse. */
 export async function isHelperRunning({ helperPid, started }: DeviceRecord): Promise<boolean> {
   const stat = await readFile(`/proc/${helperPid}/stat`, 'latin1').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT' || error.code === 'ESRCH') return '';
+    if (isSystemError(error, 'ENOENT', 'ESRCH')) return '';
     throw error;
   });
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -81,7 +81,7 @@ export async function isHelperRunning({ helperPid, started }: DeviceRecord): Pro
 /** Reads a state file or a kernel file. Returns null if it does not exist. */
 export function readIfPresent(path: string): Promise<string | null> {
   return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   });
 }

@@ -1,6 +1,7 @@
 /** Finds the users of a block device on this host. */
 import { constants, type Stats } from 'node:fs';
 import { open, readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { isSystemError } from '../../base/index.ts';
 import { mountContaining } from './mount-table.ts';
 import { type Mount, mounts } from './mounts.ts';
 
@@ -31,7 +32,7 @@ export async function userOf(device: string): Promise<string | null> {
 export function isBusy(device: string): Promise<boolean> {
   return open(device, constants.O_RDONLY | constants.O_EXCL).then(
     (file) => file.close().then(() => false),
-    (error: NodeJS.ErrnoException) => error.code === 'EBUSY',
+    (error: NodeJS.ErrnoException) => isSystemError(error, 'EBUSY'),
   );
 }
 
@@ -65,6 +66,6 @@ async function nameOf(pid: string): Promise<string> {
 
 /** Ignores errors from processes and descriptors that disappear, or are inaccessible, during the scan. */
 function nullIfGone(error: NodeJS.ErrnoException): null {
-  if (['ENOENT', 'ESRCH', 'ENXIO', 'ENODEV', 'EACCES', 'EPERM', 'ENOTCONN'].includes(error.code ?? '')) return null;
+  if (isSystemError(error, 'ENOENT', 'ESRCH', 'ENXIO', 'ENODEV', 'EACCES', 'EPERM', 'ENOTCONN')) return null;
   throw error;
 }

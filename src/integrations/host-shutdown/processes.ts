@@ -3,7 +3,7 @@
  * node has stopped.
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { type Clock, retryUntil } from '../../base/index.ts';
+import { type Clock, isSystemError, retryUntil } from '../../base/index.ts';
 import type { Mount } from '../host-device/mounts.ts';
 
 const POLL_MS = 100;
@@ -82,6 +82,6 @@ function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    if (!isSystemError(error, 'ESRCH')) throw error;
   }
 }

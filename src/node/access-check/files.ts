@@ -1,22 +1,20 @@
 /** Checks files and a store's directory with the permissions of this process. */
 import { closeSync, existsSync, mkdtempSync, openSync, rmdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, installation } from '../../base/index.ts';
+import { ArchipelagoError, installation, isSystemError } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
 import { quoted } from '../../terminal/text.ts';
 import { canEnter, refuseClosedParent } from '../host/closed-parent.ts';
 import { findUser, SERVICE_USER, type SystemUser } from '../host/users.ts';
-
-const codeOf = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
 export function checkReadable(file: string, user: SystemUser): void {
   refuseClosedParent(file, user);
   try {
     closeSync(openSync(file, 'r'));
   } catch (error) {
-    if (codeOf(error) === 'ENOENT')
+    if (isSystemError(error, 'ENOENT'))
       throw new ArchipelagoError('not-found', `there is no file ${file}`, { hint: 'copy it to this host' });
-    if (codeOf(error) !== 'EACCES') throw ArchipelagoError.from(error, `reading ${file}`);
+    if (!isSystemError(error, 'EACCES')) throw ArchipelagoError.from(error, `reading ${file}`);
     const grant =
       statSync(file).gid === 0 ? `chgrp ${groupOf(user)} ${quoted(file)} && chmod 640` : `setfacl -m u:${user.name}:r`;
     throw new ArchipelagoError('forbidden', `the user ${user.name} cannot read ${file}`, {
@@ -42,7 +40,7 @@ export async function checkStoreDirectory(
   }
   if (canEnter(directory) || !existsSync(directory)) {
     await checkFileStore(directory, clusterId).catch((error: unknown) => {
-      if (codeOf((error as Error).cause ?? error) !== 'EACCES') throw withStoreHint(error);
+      if (!isSystemError((error as Error).cause ?? error, 'EACCES')) throw withStoreHint(error);
     });
   }
   checkStoreOwner(directory, user);
@@ -108,7 +106,7 @@ function creatorUid(directory: string, ifFull: number | null = null): number | n
     rmdirSync(trial);
     return uid;
   } catch (error) {
-    if (['EACCES', 'EPERM', 'EROFS'].includes(codeOf(error) ?? '')) return null;
+    if (isSystemError(error, 'EACCES', 'EPERM', 'EROFS')) return null;
     const failure = ArchipelagoError.from(error, `writing to ${directory}`);
     if (failure.code === 'no-space' && ifFull !== null) return ifFull;
     throw failure;

@@ -3,7 +3,7 @@ import { hasCode } from '../../backup/errors.ts';
 import { readTargetId } from '../../backup/format.ts';
 import { parseLocation } from '../../backup/location.ts';
 import type { Target } from '../../backup/target.ts';
-import { ArchipelagoError, hasSystemd } from '../../base/index.ts';
+import { ArchipelagoError, hasSystemd, isSystemError } from '../../base/index.ts';
 import { mounts } from '../../integrations/host-device/mounts.ts';
 import { refuseUnmounted } from '../host/systemd.ts';
 import { resolvedPath } from '../local/layout.ts';
@@ -48,7 +48,7 @@ async function checkDirectory(path: string): Promise<void> {
 /** Names the node in an error. The usual hints about access assume the shell of a user, so it replaces them. */
 export function explainFailure(cause: unknown, { node, target }: TargetCall): ArchipelagoError {
   const error = ArchipelagoError.from(cause, 'accessing the target');
-  const isRefused = error.code === 'forbidden' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS';
+  const isRefused = error.code === 'forbidden' || isSystemError(error.cause, 'EROFS');
   const message = `node ${node.name}: ${error.message}`;
   if (!isRefused) return ArchipelagoError.fromBody({ ...error.toBody(), message });
   const hint =

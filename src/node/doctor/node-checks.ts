@@ -3,7 +3,7 @@
 import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient, type AdminRequest } from '../../api/client.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, isSystemError } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
@@ -104,7 +104,7 @@ function checkConfigured({ config, socket, contact }: ContactedNode, remedies: R
       ),
     ];
   if (config instanceof ArchipelagoError) {
-    if ((config.cause as NodeJS.ErrnoException | undefined)?.code === 'EACCES')
+    if (isSystemError(config.cause, 'EACCES'))
       return [unchecked('node', subject, sentence(config.message), AS_NODE_USER)];
     const reason = 'The node cannot start, and its sockets and store cannot be checked.';
     return [

@@ -3,7 +3,7 @@
  * access to the store as the node.
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { checkFileStore, countsWarnings, findKeyring, RadosInspector } from '../../blocker/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
@@ -60,7 +60,7 @@ function hasAccess(path: string, mode: number, uid: number): boolean {
     accessSync(path, mode);
     return true;
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return true;
+    if (isSystemError(cause, 'ENOENT')) return true;
     if (process.getuid?.() !== uid) throw cause;
     return false;
   }

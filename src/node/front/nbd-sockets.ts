@@ -3,7 +3,7 @@
  * client that connects between two data processes waits in the listen backlog instead of being refused.
  */
 import { existsSync } from 'node:fs';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { type BoundSocket, bindPath, bindPort } from '../../gateway/sockets/bound-socket.ts';
 import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
 import type { NbdEndpoints } from './messages.ts';
@@ -53,7 +53,7 @@ async function bindTcp({ host, port }: { readonly host: string; readonly port: n
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const message = `cannot serve NBD on ${host} port ${port}: ${code}`;
-    throw new ArchipelagoError(code === 'EADDRINUSE' ? 'in-use' : 'io-error', message, {
+    throw new ArchipelagoError(isSystemError(error, 'EADDRINUSE') ? 'in-use' : 'io-error', message, {
       hint: 'change nbd.listen in node.toml',
       cause: error,
     });

@@ -5,6 +5,7 @@
 import { close, constants, fstatSync, open } from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
+import { isSystemError } from '../../base/index.ts';
 
 export class StoreDescriptor {
   fd: number | null = null;
@@ -29,7 +30,7 @@ async function openNearest(directory: string): Promise<number | null> {
   try {
     return await promisify(open)(directory, constants.O_RDONLY | constants.O_DIRECTORY);
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT' && dirname(directory) !== directory;
+    const isMissing = isSystemError(error, 'ENOENT') && dirname(directory) !== directory;
     // The data process reports why it cannot open the store.
     return isMissing ? openNearest(dirname(directory)) : null;
   }

@@ -1,7 +1,7 @@
 /** Prepares the directory of a new cluster's store. */
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import type { SystemUser } from './users.ts';
 
 /**
@@ -27,8 +27,7 @@ export function prepareStoreDirectory(directory: string, user: SystemUser): () =
     }
   } catch (error) {
     // A file server may deny root an operation that it allows the user. The access check decides.
-    if (['EPERM', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '') && existsSync(directory))
-      return rollBack;
+    if (isSystemError(error, 'EPERM', 'EACCES') && existsSync(directory)) return rollBack;
     rollBack();
     throw ArchipelagoError.from(error, `preparing ${directory}`);
   }

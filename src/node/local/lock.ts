@@ -1,7 +1,7 @@
 /** Prevents two commands from using one data directory at the same time. */
 import { createHash } from 'node:crypto';
 import { createServer } from 'node:net';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { resolvedPath } from './layout.ts';
 
 /**
@@ -18,7 +18,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
         cause: error,
         hint,
       });
-      reject(error.code === 'EADDRINUSE' ? busy : error);
+      reject(isSystemError(error, 'EADDRINUSE') ? busy : error);
     });
     server.listen({ path: `\0archipelago-${digest}`, exclusive: true }, resolve);
   });

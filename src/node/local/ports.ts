@@ -1,6 +1,7 @@
 /** Picks addresses for the nodes of one host. They are chosen once and stored in node.toml. */
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
+import { isSystemError } from '../../base/index.ts';
 import type { HostPort, NodeConfig } from '../config.ts';
 
 /** Below the ephemeral port range, so that no outgoing connection occupies a node's port when the node restarts. */
@@ -51,7 +52,7 @@ export function isFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'EADDRINUSE') resolve(false);
+      if (isSystemError(error, 'EADDRINUSE')) resolve(false);
       else reject(error);
     });
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));

@@ -1,5 +1,6 @@
 /** Tracks daemon processes. Pids are reused, so `node.pid` also stores the process's start time and the boot id. */
 import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { isSystemError } from '../../base/index.ts';
 import { bootId } from '../boot-id.ts';
 import { writeAtomically } from './layout.ts';
 
@@ -88,7 +89,7 @@ export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
     process.kill(pid, signal);
     return true;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
+    if (isSystemError(error, 'ESRCH')) return false;
     throw error;
   }
 }

@@ -5,7 +5,7 @@
  */
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, silentLog } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import type { Restoration } from '../../gateway/cli/restore.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -158,7 +158,7 @@ function readBackupFile(file: string, clusterId: string): SavedState {
   try {
     bytes = readFileSync(file);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `reading ${file}`);
+    if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `reading ${file}`);
     throw new ArchipelagoError('not-found', `there is no file ${file}`, { cause: error });
   }
   const { origin, entries } = decodeBackup(bytes, file);

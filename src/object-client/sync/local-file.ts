@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { type BigIntStats, constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/index.ts';
 import type { RemoteObject } from '../container.ts';
 import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock, merkleHash } from '../hashmap.ts';
 import type { Advance, SyncRun } from './run.ts';
@@ -93,7 +93,7 @@ export function hasContent(object: RemoteObject, content: Buffer): boolean {
 /** Resolves to null if the path does not exist. */
 export function unlessMissing<Result>(operation: Promise<Result>): Promise<Result | null> {
   return operation.catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
+    if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   });
 }

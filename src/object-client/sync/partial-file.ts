@@ -8,7 +8,7 @@ import { type BigIntStats, constants } from 'node:fs';
 import { type FileHandle, lstat, open, rename, stat, unlink } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
-import { ArchipelagoError, isZero } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, isZero } from '../../base/index.ts';
 import { BLOCK_BYTES, PAGE_BYTES } from '../hashmap.ts';
 import { LocalFile, SAFE_OPEN, unlessMissing } from './local-file.ts';
 
@@ -34,7 +34,7 @@ export async function lockPartial(path: string): Promise<Lock | null> {
   try {
     await once(server.listen({ path: `\0${basename(path)}-${dev}-${ino}`, exclusive: true }), 'listening');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return null;
+    if (isSystemError(error, 'EADDRINUSE')) return null;
     throw error;
   }
   return { release: () => void server.close() };
@@ -127,5 +127,5 @@ async function keepIfResumable(path: string): Promise<boolean> {
 
 /** Only root may give a file away, and some file systems have no owners, permissions or settable times. */
 function ignoreUnsupported(error: NodeJS.ErrnoException): void {
-  if (!['EPERM', 'ENOTSUP', 'EINVAL'].includes(error.code ?? '')) throw error;
+  if (!isSystemError(error, 'EPERM', 'ENOTSUP', 'EINVAL')) throw error;
 }

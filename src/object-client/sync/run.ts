@@ -1,5 +1,5 @@
 /** The state that the transfers of one `sync` share: options, buffers, progress, totals and failures. */
-import { ArchipelagoError, type ErrorCode, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, type ErrorCode, forEachBounded, isOutOfSpace } from '../../base/index.ts';
 import { BLOCK_BYTES } from '../hashmap.ts';
 
 /** Up to this size a file is transferred in one request, because a hashmap would cost more than it can save. */
@@ -142,8 +142,7 @@ export class SyncRun {
 }
 
 export function localError(path: string, error: unknown): ArchipelagoError {
-  const { code } = error as NodeJS.ErrnoException;
-  if (code !== 'ENOSPC' && code !== 'EDQUOT') return ArchipelagoError.from(error, path);
+  if (!isOutOfSpace(error)) return ArchipelagoError.from(error, path);
   return new ArchipelagoError('no-space', `${path}: no space left`, {
     cause: error,
     hint: 'free space in the local file system; the next run resumes',

@@ -2,7 +2,7 @@
  * Stores log and state in one LevelDB database. Every batch is atomic, synced and includes the meta record, so the
  * database at startup is the result of one complete batch. `recovery.ts` verifies that.
  */
-import { ArchipelagoError, assert, type Log } from '../../base/index.ts';
+import { ArchipelagoError, assert, isOutOfSpace, type Log } from '../../base/index.ts';
 import { configurationOf } from '../core/configuration.ts';
 import type { HardState, InitialState, LogIndex, SnapshotMeta, Term } from '../core/types.ts';
 import { type LevelFiles, openLevelFiles } from './level-files.ts';
@@ -21,6 +21,7 @@ import {
   checkAgainstMark,
   type Database,
   entryKey,
+  fullDisk,
   META_KEY,
   type Run,
   readEntries,
@@ -67,6 +68,7 @@ export class LevelStorage implements RaftStorage {
       return await LevelStorage.recover(options, files);
     } catch (error) {
       await files.database.close();
+      if (isOutOfSpace(error)) throw fullDisk(directory, error);
       throw ArchipelagoError.from(error, `Raft log in ${directory}`);
     }
   }
@@ -317,6 +319,7 @@ export class LevelStorage implements RaftStorage {
     this.meta = { ...meta, batch: meta.batch + 1 };
     operations.put(META_KEY, encodeMeta(this.meta));
     await operations.write({ sync: true }).catch((error: unknown) => {
+      if (isOutOfSpace(error)) throw fullDisk(this.directory, error);
       throw ArchipelagoError.from(error, `Raft log in ${this.directory} cannot be written`);
     });
     await this.watermark.note(markOf(this.meta));

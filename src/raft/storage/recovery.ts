@@ -1,5 +1,5 @@
 /** Verification of the stored log at startup. */
-import { ArchipelagoError, hex16 } from '../../base/index.ts';
+import { ArchipelagoError, hex16, isOutOfSpace, isSystemError, systemErrorIn } from '../../base/index.ts';
 import type { Entry } from '../core/types.ts';
 import { checkChain, corrupt, decodeRun, type Meta } from './records.ts';
 import { type Mark, markOf } from './watermark.ts';
@@ -120,6 +120,13 @@ export async function readEntries(
   return { entries, runs };
 }
 
+export function fullDisk(directory: string, cause: unknown): ArchipelagoError {
+  return new ArchipelagoError('no-space', `Raft log in ${directory} cannot be written: no space left`, {
+    cause,
+    hint: 'free space on its file system or raise the disk quota, then start the node again',
+  });
+}
+
 /** Converts a LevelDB open error into an error with a remedy. */
 export function openFailure(error: unknown, directory: string): ArchipelagoError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
@@ -131,7 +138,9 @@ export function openFailure(error: unknown, directory: string): ArchipelagoError
       hint: 'stop the other process first',
     });
   }
-  if (code === 'LEVEL_CORRUPTION' || /no such file/i.test(text)) return corrupt(text, directory, error);
+  const systemError = systemErrorIn(text);
+  if (code === 'LEVEL_CORRUPTION' || isSystemError(systemError, 'ENOENT')) return corrupt(text, directory, error);
+  if (isOutOfSpace(systemError ?? cause)) return fullDisk(directory, error);
   return new ArchipelagoError('io-error', `Raft log in ${directory} cannot be opened: ${text}`, {
     cause: error,
     hint: 'check the disk and the directory’s permissions',
