@@ -32,6 +32,13 @@ interface Waiter {
   end(error: ArchipelagoError | null): void;
 }
 
+/** A caller of `call` that waits for credit. */
+interface QueuedCall {
+  readonly bytes: number;
+  send(session: Session): void;
+  failed(error: ArchipelagoError): void;
+}
+
 export class PeerLink implements Link, SessionOwner {
   readonly peerId: string;
   readonly traffic: Traffic;
@@ -51,6 +58,8 @@ export class PeerLink implements Link, SessionOwner {
   /** True from a dropped message until the end of the dial that it caused. */
   private hasDropped = false;
   private readonly waiters = new Set<Waiter>();
+  /** Oldest first. Each volume has only a few calls at a time, and each call has a timeout. */
+  private readonly queuedCalls = new Set<QueuedCall>();
   /** True if a caller has hit backpressure and is waiting for `onWritable`. */
   private blocked = false;
   private readonly upListeners = new Set<(incarnation: number) => void>();
@@ -91,7 +100,7 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   canRequest(payloadBytes: number, replyBytes = DEFAULT_REPLY_BYTES): boolean {
-    const can = this.usable?.canRequest(payloadBytes + replyBytes) ?? false;
+    const can = this.queuedCalls.size === 0 && (this.usable?.canRequest(payloadBytes + replyBytes) ?? false);
     if (!can) this.blocked = true;
     return can;
   }
@@ -123,18 +132,20 @@ export class PeerLink implements Link, SessionOwner {
       this.session.sendRequest(type, metadata, bytes, completion, replyBytes);
       return;
     }
-    const error =
-      this.usable === null
-        ? this.notConnected()
-        : new ArchipelagoError('unavailable', `too many requests are outstanding at ${this.name}`);
+    const error = this.usable === null ? this.notConnected() : this.noCredit();
     this.blocked = true;
     queueMicrotask(() => completion.failed(error));
   }
 
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, options: CallOptions): Promise<Reply> {
+    const { timeoutMs, replyBytes = DEFAULT_REPLY_BYTES } = options;
     return new Promise((resolve, reject) => {
-      const timer = this.context.clock.setTimer(options.timeoutMs, () => {
-        reject(new ArchipelagoError('timeout', `no response from ${this.name} within ${options.timeoutMs} ms`));
+      if (!this.connected) throw this.notConnected();
+      const timer = this.context.clock.setTimer(timeoutMs, () => {
+        if (this.queuedCalls.delete(call)) {
+          reject(this.noCredit());
+          this.progressed();
+        } else reject(new ArchipelagoError('timeout', `no response from ${this.name} within ${timeoutMs} ms`));
       });
       const completion: Completion = {
         replied(status, replyMetadata, replyPayload) {
@@ -146,13 +157,29 @@ export class PeerLink implements Link, SessionOwner {
           reject(error);
         },
       };
-      try {
-        this.request(type, metadata, payload, completion, options.replyBytes);
-      } catch (error) {
-        timer.cancel();
-        throw error;
-      }
+      const call: QueuedCall = {
+        bytes: (payload?.byteLength ?? 0) + replyBytes,
+        send: (session) => session.sendRequest(type, metadata, payload ?? EMPTY, completion, replyBytes),
+        failed: completion.failed,
+      };
+      this.queuedCalls.add(call);
+      this.sendQueuedCalls();
     });
+  }
+
+  private sendQueuedCalls(): void {
+    for (const call of this.queuedCalls) {
+      const session = this.usable;
+      if (!session?.canRequest(call.bytes)) return;
+      this.queuedCalls.delete(call);
+      try {
+        call.send(session);
+      } catch (error) {
+        // The session refuses a frame that is too large.
+        if (!(error instanceof ArchipelagoError)) throw error;
+        call.failed(error);
+      }
+    }
   }
 
   waitUp(timeoutMs: number): Promise<void> {
@@ -290,6 +317,7 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   progressed(): void {
+    if (this.queuedCalls.size > 0) this.sendQueuedCalls();
     if (!this.blocked || !this.usable?.writable) return;
     this.blocked = false;
     for (const listener of [...this.writableListeners]) listener();
@@ -303,6 +331,8 @@ export class PeerLink implements Link, SessionOwner {
     this.state = { status: 'idle', error: wasIdle ? null : error };
     const reason = wasIdle ? 'idle' : error.message;
     this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation, reason }, 'link down');
+    for (const call of this.queuedCalls) call.failed(this.notConnected());
+    this.queuedCalls.clear();
     // Not `unavailable`: the peer may have executed the request.
     session.failOutstanding(
       new ArchipelagoError('timeout', `connection to ${this.name} lost before its response: ${error.message}`, {
@@ -312,6 +342,10 @@ export class PeerLink implements Link, SessionOwner {
     for (const listener of [...this.downListeners]) listener(incarnation, error);
     if (wasIdle) this.dialer?.dialNext();
     else this.dialer?.lost(this);
+  }
+
+  private noCredit(): ArchipelagoError {
+    return new ArchipelagoError('unavailable', `too many requests are outstanding at ${this.name}`);
   }
 
   private notConnected(): ArchipelagoError {

@@ -258,7 +258,8 @@ export interface Link {
   ): void;
   /**
    * The promise form of `request`, for slow paths. After a `timeout` the outcome is unknown. While the link stays up,
-   * the request then keeps its credit and borrows `payload` until the peer responds.
+   * the request then keeps its credit and borrows `payload` until the peer responds. Without credit, the call waits
+   * ahead of all later requests. If it times out or the link goes down meanwhile, it fails with `unavailable`.
    */
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, options: CallOptions): Promise<Reply>;
   /**

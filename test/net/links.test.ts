@@ -142,6 +142,29 @@ it('times out a call with an unknown outcome, and ignores the late reply', async
   await until('the place is free', () => link.outstandingRequests === 0);
 });
 
+it('queues a call without credit ahead of later requests, until its timeout or the end of the link', async () => {
+  const received: { type: number; responder: Responder }[] = [];
+  const [a, b] = await pair({
+    message() {},
+    request: (_link, type, _metadata, _payload, responder) => received.push({ type, responder }),
+  });
+  const link = linkBetween(a, b);
+  const call = (type: number, timeoutMs = 60_000) =>
+    link.call(type, NONE, null, { timeoutMs, replyBytes: 30 << 20 }).then(
+      () => 'done',
+      ({ code }) => code,
+    );
+  const outcomes = [call(1), call(2), call(3, 1), call(4), call(5)];
+  expect(link.canRequest(0, 0)).toBe(false);
+  await outcomes[2];
+  await until('the first calls', () => received.length === 2);
+  received[0]!.responder.reply(0, NONE);
+  await until('the next call', () => received.length === 3);
+  await b.host.stop();
+  expect(await Promise.all(outcomes)).toEqual(['done', 'timeout', 'unavailable', 'timeout', 'unavailable']);
+  expect(received.map(({ type }) => type)).toEqual([1, 2, 4]);
+});
+
 it('lets the receiver keep and modify its buffers, which no later frame overwrites', async () => {
   const kept: Uint8Array[] = [];
   const [a, b] = await pair({
