@@ -122,7 +122,7 @@ async function gatherStatuses(cluster: ClusterAccess, voters: readonly string[])
 function drainBatch(cluster: ClusterAccess, node: string, job: JobControl, before: number) {
   return runTask(job, {
     clock: cluster.clock,
-    start: (task) => cluster.atNode(node, 'drain', task),
+    start: (task) => cluster.atNode(node, 'drain', task, undefined, job.signal),
     status: (query) => cluster.atNode(node, 'drainTask', query),
     toJobProgress: ({ done, total, unit }) => ({ done: before + done, total: before + total!, unit }),
   });

@@ -49,7 +49,7 @@ export function indexHandlers(cluster: ClusterAccess) {
           if (owner !== cluster.node && cluster.registry.level < REPAIR_LEVEL) throw onlyAtOwner(owner);
           return runTask(job, {
             clock: cluster.clock,
-            start: (task) => cluster.atNode(owner, 'repairIndex', { record, ...task }),
+            start: (task) => cluster.atNode(owner, 'repairIndex', { record, ...task }, undefined, job.signal),
             status: (query) => cluster.atNode(owner, 'task', query),
           });
         },
