@@ -9,6 +9,7 @@ import { hasSessionHeader, type Sessions } from '../dashboard/sessions.ts';
 import type { AuditLog } from './audit-log.ts';
 import { auditRecordOf, isChange, type Passage, targetOf } from './audit-record.ts';
 import { type Authenticator, TOKEN_FILE_CALLER } from './authenticator.ts';
+import { CommandQueue, isVolumeCommand } from './command-queue.ts';
 import { RequestSlots } from './request-slots.ts';
 
 declare module 'fastify' {
@@ -43,11 +44,13 @@ interface GateOptions extends GateServices {
 export class Gate {
   private readonly options: GateOptions;
   private readonly slots: RequestSlots;
+  private readonly commands: CommandQueue;
   private readonly passages = new WeakMap<FastifyRequest, Passage>();
 
   constructor(options: GateOptions) {
     this.options = options;
     this.slots = new RequestSlots(options.clock);
+    this.commands = new CommandQueue(options.clock);
   }
 
   /** Guards all routes of the server, including those that are added later. */
@@ -56,10 +59,12 @@ export class Gate {
       this.admit(request, reply, request.is404 ? 'reader' : request.routeOptions.config.role),
     );
     app.addHook('preHandler', async (request, reply) => {
+      const { url = '' } = request.routeOptions;
+      if (isVolumeCommand(url)) await this.commands.acquire(`${request.method} ${url}`, endOf(reply));
       // The request has been audited as one without effect.
       if (reply.raw.destroyed) throw new ArchipelagoError('unavailable', 'the client has disconnected');
       const passage = this.passages.get(request)!;
-      // The client may have delayed the body.
+      // The client may have delayed the body, or waited in the queue.
       checkValid(passage.principal, reply);
       passage.target = this.nameOfTarget(request);
       passage.stage = 'handled';
@@ -77,14 +82,12 @@ export class Gate {
     const passage: Passage = { peer, principal: null, stage: 'arrived', target: null };
     this.passages.set(request, passage);
     reply.raw.setHeader('x-request-id', request.id);
-    const ended = new AbortController();
-    if (reply.raw.destroyed) ended.abort();
-    else reply.raw.once('close', () => ended.abort());
-    onAbort(ended.signal, () => this.audit(request, reply, passage));
+    const ended = endOf(reply);
+    onAbort(ended, () => this.audit(request, reply, passage));
     try {
       if (role !== 'public') {
         passage.principal = peer === null ? SOCKET_CLIENT : await this.identify(request, reply);
-        if (peer !== null) await this.admitRemote(request, reply, passage.principal, role, ended.signal);
+        if (peer !== null) await this.admitRemote(request, reply, passage.principal, role, ended);
       }
       passage.stage = 'admitted';
     } catch (error) {
@@ -150,6 +153,14 @@ export class Gate {
     const target = targetOf(request);
     return target && this.options.nameOf(target);
   }
+}
+
+/** Returns a signal that aborts when the response is complete, or the client has disconnected. */
+function endOf({ raw: response }: FastifyReply): AbortSignal {
+  const ended = new AbortController();
+  if (response.destroyed) ended.abort();
+  else response.once('close', () => ended.abort());
+  return ended.signal;
 }
 
 function checkValid(principal: Principal | null, reply: FastifyReply): void {

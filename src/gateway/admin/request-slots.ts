@@ -8,6 +8,7 @@ import { ArchipelagoError, type Clock } from '../../base/index.ts';
 
 const SLOTS_PER_CALLER = 64;
 const SLOTS_BELOW_ADMIN = 192;
+/** How long a request waits while its queue does not advance. */
 const MAX_WAIT_MS = 10_000;
 
 type Caller = Pick<Principal, 'name' | 'role'>;
@@ -17,7 +18,7 @@ export class RequestSlots {
   private readonly usedByCaller = new Map<string, number>();
   private usedBelowAdmin = 0;
   /** Oldest first. Each has its own connection, so the connection limit bounds this set. */
-  private readonly waiting = new Set<{ readonly caller: Caller; start(): void }>();
+  private readonly waiting = new Set<{ readonly caller: Caller; start(): void; extend(): void }>();
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -38,8 +39,12 @@ export class RequestSlots {
         ended.addEventListener('abort', () => this.release(caller));
         resolve();
       };
-      const waiter = { caller, start };
-      const timer = this.clock.setTimer(MAX_WAIT_MS, giveUp);
+      const extend = () => {
+        timer.cancel();
+        timer = this.clock.setTimer(MAX_WAIT_MS, giveUp);
+      };
+      const waiter = { caller, start, extend };
+      let timer = this.clock.setTimer(MAX_WAIT_MS, giveUp);
       this.waiting.add(waiter);
       onAbort(ended, giveUp);
       if (!ended.aborted && this.hasSlot(caller)) start();
@@ -48,7 +53,11 @@ export class RequestSlots {
 
   private release(caller: Caller): void {
     this.count(caller, -1);
-    for (const waiter of this.waiting) if (this.hasSlot(waiter.caller)) waiter.start();
+    for (const waiter of [...this.waiting].filter((each) => this.hasSlot(each.caller))) {
+      // An older request may have taken the slot.
+      if (this.hasSlot(waiter.caller)) waiter.start();
+      else waiter.extend();
+    }
   }
 
   private hasSlot({ name, role }: Caller): boolean {

@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { Role } from '../../../src/api/roles.ts';
 import { AuditLog } from '../../../src/gateway/admin/audit-log.ts';
+import { COMMAND_LIMITS } from '../../../src/gateway/admin/command-queue.ts';
 import { RequestSlots } from '../../../src/gateway/admin/request-slots.ts';
 import { generateToken } from '../../../src/gateway/admin/token-format.ts';
 import { adminGate } from '../../../src/node/control/admin-gate.ts';
@@ -262,13 +263,13 @@ describe('concurrent requests', () => {
   it('of one token wait beyond 64, and leave a connection for the admin', async () => {
     const { url, admin, caller } = await startNode();
     const { headers } = caller('greedy', 'reader');
-    const blocked = Promise.withResolvers<[]>();
-    admin.listVolumes = () => blocked.promise;
+    const blocked = Promise.withResolvers<{ total: number }>();
+    admin.countVolumes = () => blocked.promise;
     const agent = new Agent({ keepAlive: true });
     onTestFinished(() => agent.destroy());
     const outcomes = { served: 0, evicted: 0 };
     const served = (response: IncomingMessage) => (outcomes.served += Number(response.resume().statusCode === 200));
-    const send = () => get(`${url}/v1/volumes`, { agent, headers }, served).on('error', () => outcomes.evicted++);
+    const send = () => get(`${url}/v1/volume-count`, { agent, headers }, served).on('error', () => outcomes.evicted++);
     for (let count = 0; count < 200; count++) send();
     await waitFor(() => expect(admin.calls).toHaveLength(64));
     for (let count = 0; count < 60; count++) send();
@@ -276,7 +277,7 @@ describe('concurrent requests', () => {
     expect(admin.calls).toHaveLength(64);
     const root = caller('root', 'admin');
     expect((await root.ask('GET', '/v1/node')).status).toBe(200);
-    blocked.resolve([]);
+    blocked.resolve({ total: 0 });
     await waitFor(() => expect(outcomes).toEqual({ served: 255, evicted: 5 }));
     // Idle connections are not exempt from eviction either.
     for (let count = 0; count < 256; count++) send();
@@ -287,12 +288,12 @@ describe('concurrent requests', () => {
   it('of the token file are not limited', async () => {
     const { admin, server, stop } = await serve({ tcp: { host: '127.0.0.1', port: 0, token: 'secret' } });
     onTestFinished(stop);
-    const blocked = Promise.withResolvers<[]>();
-    admin.listVolumes = () => blocked.promise;
-    const list = () => ask(server.url!, 'GET', '/v1/volumes', undefined, { authorization: 'Bearer secret' });
+    const blocked = Promise.withResolvers<{ total: number }>();
+    admin.countVolumes = () => blocked.promise;
+    const list = () => ask(server.url!, 'GET', '/v1/volume-count', undefined, { authorization: 'Bearer secret' });
     const lists = Promise.all(Array.from({ length: 70 }, list));
     await waitFor(() => expect(admin.calls).toHaveLength(70));
-    blocked.resolve([]);
+    blocked.resolve({ total: 0 });
     await lists;
   });
 
@@ -311,5 +312,32 @@ describe('concurrent requests', () => {
     clock.advance(10_000);
     const refused = { reason: { code: 'unavailable' } };
     expect(await Promise.allSettled(waiting)).toMatchObject([refused, { status: 'fulfilled' }, refused]);
+  });
+
+  it('of one token wait as long as their queue advances', async () => {
+    const clock = new ManualClock();
+    const slots = new RequestSlots(clock);
+    const ends = Array.from({ length: 67 }, () => new AbortController());
+    const requests = ends.map(({ signal }) => slots.acquire({ name: 'script', role: 'operator' }, signal));
+    for (const end of ends.slice(0, 3)) {
+      clock.advance(9000);
+      end.abort();
+    }
+    expect(await Promise.all(requests)).toHaveLength(67);
+  });
+
+  it('for volumes are queued, and do not start if their token was revoked meanwhile', async () => {
+    const { admin, caller, clock } = await startNode();
+    const anna = caller('anna', 'reader');
+    const blocked = Promise.withResolvers<[]>();
+    admin.listVolumes = () => blocked.promise;
+    const lists = Array.from({ length: COMMAND_LIMITS.slots + 1 }, () => anna.ask('GET', '/v1/volumes'));
+    await waitFor(() => expect(admin.calls).toHaveLength(COMMAND_LIMITS.slots));
+    expect((await anna.ask('GET', '/v1/node')).status).toBe(200);
+    anna.revoke();
+    clock.advance(COMMAND_LIMITS.slotMs);
+    expect((await Promise.race(lists)).status).toBe(403);
+    blocked.resolve([]);
+    await Promise.all(lists);
   });
 });
