@@ -1,6 +1,7 @@
 /** Encoding of commands and their results; see `packing.ts`. */
 import { z } from 'zod';
 import { ArchipelagoError } from '../base/index.ts';
+import { acceptsBasis, basis } from './basis.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { corrupt, firstIssue, pack, packChecked, unpack } from './packing.ts';
 import { errorBody } from './records.ts';
@@ -15,7 +16,9 @@ type Type = Command['type'];
 
 const entries = Object.entries(COMMANDS);
 /** The type is the first key of every command. */
-const [first, ...others] = entries.map(([type, { fields }]) => z.strictObject({ type: z.literal(type), ...fields }));
+const [first, ...others] = entries.map(([type, { fields }]) =>
+  z.strictObject({ type: z.literal(type), ...fields, ...(acceptsBasis(type) && { basis: basis.exactOptional() }) }),
+);
 const command = z.discriminatedUnion('type', [first!, ...others]) as unknown as z.ZodType<Command>;
 
 const failure = z.strictObject({ error: errorBody });

@@ -6,6 +6,8 @@ import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
 import { accessCommands } from './access.ts';
 import { adoptionCommands } from './adoption.ts';
+import { BASIS_LEVEL, type Basis, type BoundType, hasBasis } from './basis.ts';
+import { clientNodeCommands } from './client-nodes.ts';
 import { gcCommands } from './gc.ts';
 import { groupSnapshotCommands } from './group-snapshots.ts';
 import { holdCommands } from './holds.ts';
@@ -32,6 +34,7 @@ export const COMMANDS = {
   ...trashCommands,
   ...ownershipCommands,
   ...holdCommands,
+  ...clientNodeCommands,
   ...groupSnapshotCommands,
   ...ioLimitCommands,
   ...accessCommands,
@@ -55,7 +58,7 @@ type Commands = typeof COMMANDS;
 export type Command = {
   readonly [Type in keyof Commands]: { readonly type: Type } & {
     readonly [Key in keyof Commands[Type]['fields']]: Frozen<z.output<Commands[Type]['fields'][Key]>>;
-  };
+  } & (Type extends BoundType ? { readonly basis?: Basis } : unknown);
 }[keyof Commands];
 
 /** The result type of each command. */
@@ -65,5 +68,6 @@ export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
+  if (hasBasis(command)) return BASIS_LEVEL;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

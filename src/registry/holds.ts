@@ -1,6 +1,7 @@
 /** Commands for open modes and locks. A hold records which nodes have a volume open, and in which mode. */
 import { z } from 'zod';
 import type { LivenessEpoch, VolumeId } from '../base/index.ts';
+import { clearClientNodes } from './client-nodes.ts';
 import { command } from './command.ts';
 import { liveNode, mutableVolume, refusal, update, volumeOf } from './lookup.ts';
 import { quote } from './names.ts';
@@ -97,6 +98,7 @@ export const holdCommands = {
     (state, { id, client }) => {
       const volume = volumeOf(state, id);
       const disconnected = { count: (volume.record.disconnected?.count ?? 0) + 1, client };
+      if (client === null) clearClientNodes(state, id);
       return update(state, volume, { disconnected, ...sealingAllOwners(state, volume.record) });
     },
     3,

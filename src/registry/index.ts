@@ -7,7 +7,9 @@ export {
   backupSnapshotName,
   isBackupSnapshot,
 } from './backup-snapshots.ts';
+export { acceptsBasis, BASIS_LEVEL, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
+export { CLIENT_NODES_LEVEL } from './client-nodes.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
 export { withMember } from './entries.ts';

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';
+import { setClientNode } from './client-nodes.ts';
 import { command } from './command.ts';
 import { withOpen } from './generations.ts';
 import { checkLock } from './holds.ts';
@@ -103,8 +104,10 @@ export const ownershipCommands = {
     for (const id of state.volumesOf(node.name)) {
       const record = state.volume(id)?.record;
       // Imports stay with the node: only its processes can continue them, and its next start removes them.
-      if (record?.owner?.node === node.name)
-        state.putVolume(withoutOwner({ ...record, ...expiringOwner(state, record, node.name) }));
+      if (record?.owner?.node !== node.name) continue;
+      state.putVolume(withoutOwner({ ...record, ...expiringOwner(state, record, node.name) }));
+      // An isolated owner accepts new clients, and cannot record them.
+      if (record.kind === 'volume') setClientNode(state, id, node.name, true);
     }
     return state.putNode({ ...node, alive: false });
   }),

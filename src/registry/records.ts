@@ -183,11 +183,19 @@ export const volumeRecord = z.strictObject({
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;
 
+/** Counts the requests that have changed a volume; see `basis.ts`. */
+export const revisions = z.strictObject({ content: counter, settings: counter });
+
+export type Revisions = Frozen<z.output<typeof revisions>>;
+
 /** A volume as the registry stores it. */
 export const storedVolume = z.strictObject({
   record: volumeRecord,
   /** The result of the current owner's `acquire`, kept for retries. Null without an owner and after a handover. */
   acquired: z.strictObject({ generation, clean: z.boolean() }).nullable(),
+  revisions: revisions.optional(),
+  /** See `client-nodes.ts`. */
+  clientNodes: z.array(node).optional(),
 });
 
 export type StoredVolume = Frozen<z.output<typeof storedVolume>>;

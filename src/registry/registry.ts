@@ -5,12 +5,22 @@
 import { ArchipelagoError, assert, type Generation, type VolumeId, volumeIdIn } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
 import { type AppliedCommand, previousRecords } from './applied.ts';
+import { advanceRevision, checkBasis, hasBasis } from './basis.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
-import type { GcRecord, Invitation, NodeRecord, Removal, RemovedNode, User, VolumeRecord } from './records.ts';
+import type {
+  GcRecord,
+  Invitation,
+  NodeRecord,
+  Removal,
+  RemovedNode,
+  Revisions,
+  User,
+  VolumeRecord,
+} from './records.ts';
 import { incarnationOf } from './recovery.ts';
 import type { Schedule } from './schedule-records.ts';
 import type { ScrubRecord } from './scrub.ts';
@@ -54,7 +64,8 @@ export class Registry implements StateMachine {
     const { changes, events } = this.state.takeChanges();
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
-    if (changes.length > 0 && 'ok' in outcome)
+    // A command with a basis may have changed only a revision.
+    if ((hasBasis(decoded) ? events : changes).length > 0 && 'ok' in outcome)
       this.commandListener?.({ command: decoded, value: outcome.ok, index, changes: events, before });
     return { result, changes };
   }
@@ -144,6 +155,20 @@ export class Registry implements StateMachine {
   /** Also finds a record in the trash. */
   recordById(id: VolumeId): VolumeRecord | null {
     return this.state.volume(id)?.record ?? null;
+  }
+
+  revisionsOf(id: VolumeId): Revisions {
+    return this.state.revisionsOf(id);
+  }
+
+  /** Returns the nodes that may have clients of a volume or snapshot; see `client-nodes.ts`. */
+  clientNodesOf(id: VolumeId): readonly string[] {
+    return this.state.clientNodesOf(id);
+  }
+
+  /** The inverse of `clientNodesOf`. */
+  volumesWithClientsAt(node: string): VolumeId[] {
+    return this.state.volumesWithClientsAt(node);
   }
 
   /** The records in the trash. */
@@ -326,7 +351,11 @@ export class Registry implements StateMachine {
     try {
       this.checkLevel(command);
       const { execute } = COMMANDS[command.type] as unknown as Executable<Type>;
-      return { ok: execute(this.state, command, term) };
+      if (!hasBasis(command)) return { ok: execute(this.state, command, term) };
+      const record = checkBasis(this.state, command);
+      const ok = execute(this.state, command, term);
+      advanceRevision(this.state, command.type, record);
+      return { ok };
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
       const { changes } = this.state.takeChanges();

@@ -6,6 +6,7 @@ import { ArchipelagoError, assert, type Generation, type VolumeId } from '../bas
 import type { StateChange } from '../raft/index.ts';
 import { decodeEntry, type Entries, type Entry, encodeEntry, keyOf } from './entries.ts';
 import { generationProblem } from './generations.ts';
+import { IdGroups } from './id-groups.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import type {
   Counters,
@@ -14,6 +15,7 @@ import type {
   NodeRecord,
   Removal,
   RemovedNode,
+  Revisions,
   StoredVolume,
   User,
   VolumeRecord,
@@ -35,6 +37,8 @@ const INITIAL_GC: GcRecord = {
   last: null,
   totals: { cycles: 0, freedObjects: 0, freedBytes: 0 },
 };
+
+const NO_REVISIONS: Revisions = { content: 0, settings: 0 };
 
 /** A record as stored by Raft. */
 export interface StoredEntry {
@@ -60,6 +64,7 @@ export class State {
   readonly trashed = new TrashIndex();
   private readonly volumes = new Map<VolumeId, StoredVolume>();
   private readonly idsByName = new Map<string, VolumeId>();
+  private readonly idsByClientNode = new IdGroups<string>();
   private readonly nodes = new Map<string, NodeRecord>();
   private readonly removed = new Map<string, RemovedNode>();
   private readonly invitations = new Map<string, Invitation>();
@@ -139,6 +144,18 @@ export class State {
 
   volume(id: VolumeId): StoredVolume | undefined {
     return this.volumes.get(id);
+  }
+
+  revisionsOf(id: VolumeId): Revisions {
+    return this.volumes.get(id)?.revisions ?? NO_REVISIONS;
+  }
+
+  clientNodesOf(id: VolumeId): readonly string[] {
+    return this.volumes.get(id)?.clientNodes ?? [];
+  }
+
+  volumesWithClientsAt(node: string): VolumeId[] {
+    return this.idsByClientNode.ids(node);
   }
 
   idOfName(name: string): VolumeId | undefined {
@@ -287,7 +304,9 @@ export class State {
     return scrub;
   }
 
-  putVolume(volume: StoredVolume): VolumeRecord {
+  /** Keeps the fields of `annotateVolume`. */
+  putVolume(changed: Pick<StoredVolume, 'record' | 'acquired'>): VolumeRecord {
+    const volume = { ...this.volumes.get(changed.record.id), record: changed.record, acquired: changed.acquired };
     const problem = this.violation(volume);
     assert(problem === null, `volume ${volume.record.id}: ${problem}`);
     const previous = this.volumes.get(volume.record.id)?.record ?? null;
@@ -297,12 +316,19 @@ export class State {
     return record;
   }
 
+  /** Sets fields that are no part of the record, so that listeners get no event. Ignores a volume that was removed. */
+  annotateVolume(id: VolumeId, fields: Pick<StoredVolume, 'revisions' | 'clientNodes'>): void {
+    const volume = this.volumes.get(id);
+    if (volume !== undefined) this.write('volume', this.index({ ...volume, ...fields }));
+  }
+
   removeVolume(id: VolumeId): VolumeRecord {
     const volume = this.volumes.get(id);
     assert(volume !== undefined, `volume ${id} to remove is there`);
     this.idsByName.delete(volume.record.name);
     this.indexes.replace(volume.record, null);
     this.trashed.replace(volume.record, null);
+    for (const node of volume.clientNodes ?? []) this.idsByClientNode.set(node, id, false);
     this.volumes.delete(id);
     this.pendingWrites.set(keyOf('volume', volume), null);
     this.pendingEvents.push({ kind: 'removed', volume: volume.record });
@@ -477,6 +503,8 @@ export class State {
     const frozen = freeze(volume);
     this.volumes.set(id, frozen);
     this.idsByName.set(name, id);
+    for (const node of previous?.clientNodes ?? []) this.idsByClientNode.set(node, id, false);
+    for (const node of frozen.clientNodes ?? []) this.idsByClientNode.set(node, id, true);
     this.indexes.replace(previous?.record ?? null, frozen.record);
     this.trashed.replace(previous?.record ?? null, frozen.record);
     return frozen;

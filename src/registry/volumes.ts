@@ -35,6 +35,7 @@ import {
   volumeRecord,
 } from './records.ts';
 import { retireMap } from './removals.ts';
+import { sealingExpiredOwners } from './seal-requests.ts';
 import type { State } from './state.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
@@ -43,6 +44,7 @@ export const ACCOUNT_LABEL = 'archipelago/account';
 const ACCOUNT_LEVEL = 3;
 /** From this level on, a record has its `image` and `ancestorIds`. */
 export const LINEAGE_LEVEL = 4;
+const RENAME_SEAL_LEVEL = 5;
 const MAX_ANCESTOR_IDS = 7;
 const name = z.string();
 /** Any number passes the schema. Valid sizes are a registry rule, so an invalid one gives an error result. */
@@ -280,7 +282,11 @@ export const volumeCommands = {
     refuseObjectIndex(volume.record);
     if (name === volume.record.name) return volume.record;
     checkNew(state, name);
-    return update(state, volume, { name });
+    // An isolated owner would serve new clients under the old name.
+    return update(state, volume, {
+      name,
+      ...(state.level >= RENAME_SEAL_LEVEL && sealingExpiredOwners(state, volume.record)),
+    });
   }),
 
   /** A value of null removes the label. Recovery and the purge of an account also change records in the trash. */

@@ -66,6 +66,7 @@ const NODE_EVENTS = {
     nodes: [name],
     details: { zone, voter },
   }),
+  noteClients: null,
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>
     nodeEvent(
       'node.failed',
