@@ -7,7 +7,7 @@ import type { Principal } from './roles.ts';
 
 export interface RequestContext {
   readonly principal: Principal;
-  /** Aborts when the connection closes. A change must run to completion regardless. */
+  /** Aborts when the connection closes. A change that was sent or proposed must run to completion regardless. */
   readonly signal: AbortSignal;
   /** Identifies the request in the log. */
   readonly requestId: string;

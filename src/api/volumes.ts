@@ -42,6 +42,10 @@ export const volumeView = (z: Zod) =>
     createdAt: timestamp(z),
     labels: z.record(z.string(), z.string()),
     protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),
+    unresponsiveNodes: z
+      .array(z.string())
+      .exactOptional()
+      .describe('only if nodes that may have clients did not respond; `clients` is then a lower bound; since 0.5.0'),
   });
 
 /** A row of a list that has all fields. A list without `fields` has those of `VolumeView`. */
@@ -352,6 +356,7 @@ export const volumeOperations = {
         name: z.string(),
         disconnected: z.number().describe('the number of closed connections'),
         clients: z.array(clientView(z)),
+        unresponsiveNodes: volumeView(z).shape.unresponsiveNodes,
       }),
   },
 } as const satisfies Operations;

@@ -23,6 +23,7 @@ import type {
 } from '../registry/index.ts';
 import { method, type None } from '../rpc/index.ts';
 import type {
+  Binding,
   CheckResult,
   DiffPage,
   DiffRequest,
@@ -32,6 +33,7 @@ import type {
   LoadPending,
   LoadQuery,
   LoadReport,
+  OwnedVolume,
   RemovalOptions,
   RemovedVolume,
   Resize,
@@ -153,12 +155,12 @@ export interface IndexCall {
 
 /** A query that must not delay its caller for long. */
 const QUERY = { timeoutMs: 5000, idempotent: true };
-/** A query that must work while four slow calls have reserved 16 MiB each, which is all that a link grants them. */
+/** A query whose response is always small. */
 const SMALL_QUERY = { ...QUERY, replyBytes: 16 << 10 };
 /** An operation that may wait for I/O in flight, or for a quorum. */
 const OPERATION = { timeoutMs: 120_000 };
 /** An operation that reads a whole volume or index. */
-const SCAN = { timeoutMs: 24 * 3_600_000, idempotent: true };
+const SCAN = { timeoutMs: 24 * 3_600_000, idempotent: true, stoppable: true, replyBytes: 256 << 10 };
 /**
  * A call within a node whose caller must learn the outcome, or whose effect must not be overtaken by a retry. It ends
  * only with its response or with the other process.
@@ -168,27 +170,28 @@ export const ESSENTIAL = { timeoutMs: Number.POSITIVE_INFINITY, essential: true 
 export const WITH_VOLUMES = { ...ESSENTIAL, longList: 'volumes' };
 
 type ById = { id: VolumeId };
+type Bound = ById & Binding;
 
 /** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
 const VOLUME_METHODS = {
   /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. `run` needs level 4. */
-  snapshot: method<ById & { name: string; volumeName: string; run?: ScheduleRun }, VolumeRecord>(OPERATION),
-  handOver: method<ById & { to: string }, HandOverResult>(OPERATION),
+  snapshot: method<Bound & { name: string; volumeName: string; run?: ScheduleRun }, VolumeRecord>(OPERATION),
+  handOver: method<Bound & { to: string }, HandOverResult>(OPERATION),
   /** The credit is small, because all volumes of a group may have one owner. */
   groupStep: method<GroupRequest, GroupPoint | null>({ ...OPERATION, replyBytes: 1 << 10, level: 4 }),
   /** Acquires the volume if it has no owner. */
-  own: method<ById, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
-  resize: method<ById & Resize, VolumeRecord>(OPERATION),
-  remove: method<ById & RemovalOptions, RemovedVolume>(OPERATION),
+  own: method<Bound, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
+  resize: method<Bound & Resize, VolumeRecord>(OPERATION),
+  remove: method<Bound & RemovalOptions, RemovedVolume>(OPERATION),
   /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
-  release: method<ById>({ ...OPERATION, idempotent: true, level: 3 }),
+  release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true, level: 3 }),
   check: method<ById & TaskName, CheckResult>(SCAN),
   /** Returns the root of the volume's current map. */
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
-  diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true }),
+  diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true, replyBytes: 1 << 20 }),
   /** `record` is that of the object index. */
-  checkIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, level: 4 }),
-  repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, level: 4 }),
+  checkIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, replyBytes: 16 << 20, level: 4 }),
+  repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, replyBytes: 16 << 20, level: 4 }),
 };
 
 /** Methods for the store, which any data process can serve. */
@@ -239,7 +242,7 @@ const PROCESS_METHODS = {
   collected: method<None>(ESSENTIAL),
   /** The node is draining. From now on it acquires the object index only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
-  owned: method<None, { id: VolumeId; clients: number }[]>(ESSENTIAL),
+  owned: method<None, OwnedVolume[]>(ESSENTIAL),
   attachments: method<None, Attachments | null>(QUERY),
   figures: method<None, DataStatistics>(QUERY),
   volumeSeries: method<{ limit: number }, SeriesReport>(QUERY),
@@ -258,11 +261,11 @@ export const FORWARDED_METHODS = {
   changeShared: method<{ id: string }>({ timeoutMs: 5000, level: 3 }),
   // For every data process:
   /** Covers open volumes only. Older nodes ignore `ids`. */
-  stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>({ ...QUERY, replyBytes: 4 << 20 }),
+  stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
   /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
-  clients: method<ById & { name: string }, string[]>({ ...QUERY, replyBytes: 1 << 20, level: 3 }),
+  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
-  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, ...SCAN, level: 4 }),
+  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: 4 }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
   /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
   checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }>({
@@ -279,8 +282,7 @@ export const FORWARDED_METHODS = {
  * second, and each call that a stalled data process left pending would hold link credit.
  */
 const LOAD_METHODS = {
-  /** The credit covers 1000 volumes with all their latency buckets. */
-  load: method<LoadQuery, LoadReport | LoadPending>({ ...QUERY, timeoutMs: 1000, replyBytes: 2 << 20, level: 4 }),
+  load: method<LoadQuery, LoadReport | LoadPending>({ ...QUERY, timeoutMs: 1000, replyBytes: 256 << 10, level: 4 }),
   /** The same for one volume, with less credit. */
   volumeLoad: method<LoadQuery, LoadReport | LoadPending>({ ...SMALL_QUERY, timeoutMs: 1000, level: 4 }),
 };
@@ -293,7 +295,11 @@ export const NODE_METHODS = {
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
-  drain: method<TaskName, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
+  drain: method<TaskName, { node: string; moved: number; left?: number }>({
+    ...OPERATION,
+    idempotent: true,
+    stoppable: true,
+  }),
   drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: 4 }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
   measure: method<None, NodeMeasurements & { wallMs: number }>({ ...SMALL_QUERY, timeoutMs: 3000, level: 4 }),
@@ -304,7 +310,7 @@ export const NODE_METHODS = {
   /** Called by `node` while it has no leader. Also called at level 3, where an older node only cannot help. */
   findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: 4 }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
-  removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000 }),
+  removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000, replyBytes: 4 << 20 }),
   /** Returns why the node cannot write to the backup target with this id, or null. */
   checkBackupTarget: method<{ location: string; id: string }, ErrorBody | null>({
     ...SMALL_QUERY,
@@ -342,7 +348,6 @@ export const CONTROL_PROCESS = {
   },
 };
 
-export type VolumeMethods = typeof VOLUME_METHODS;
 export type NodeMethods = typeof NODE_METHODS;
 export type DataMethods = typeof DATA_PROCESS.methods;
 export type ControlMethods = typeof CONTROL_PROCESS.methods;

@@ -76,4 +76,6 @@ export interface VolumeContext {
   readonly ioTimeoutMs: number;
   /** Without a meter, no I/O statistics are collected. */
   readonly meter?: IoMeter;
+  /** Set in the context of one request, by `bindContext`. */
+  readonly refuseLate?: () => void;
 }

@@ -20,11 +20,10 @@ import {
   prepareCodec,
   SYNC_FIRST,
 } from './forwarding/wire.ts';
+import { ownFor } from './operations.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
 
-/** How long an operation waits for the volume to be opened here. */
-const OPEN_TIMEOUT_MS = 10_000;
 /**
  * How long the link to the next owner may be down. Both nodes may have just started, on a machine that is still busy.
  */
@@ -73,7 +72,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
     };
     // Do not reacquire a volume that was released while this operation was queued, only to hand it over.
     expected(volume.record.owner?.epoch);
-    const served = await volume.own(OPEN_TIMEOUT_MS);
+    const served = await ownFor(context, volume);
     expected(served.epoch);
     if (to.name === context.node) {
       volume.followWriter.stay();

@@ -1,3 +1,4 @@
+export { type Binding, lateRequestError, ownershipEpoch } from './binding.ts';
 export { type AccessMode, type CatalogEntry, VolumeCatalog } from './catalog.ts';
 export type { CheckResult } from './check.ts';
 export type { HandOverState, RegistryPort, VolumeContext } from './context.ts';
@@ -35,4 +36,4 @@ export { BlockBudget } from './serving/block-budget.ts';
 export { FencePacer } from './serving/fence-pacer.ts';
 export { ClockedMergeRateLimiter } from './serving/merge-rate-limiter.ts';
 export { readSnapshot } from './snapshot-reader.ts';
-export { type VolumeStats, Volumes } from './volumes.ts';
+export { type OwnedVolume, type VolumeStats, Volumes } from './volumes.ts';

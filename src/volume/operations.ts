@@ -15,6 +15,14 @@ export const OPEN_TIMEOUT_MS = 10_000;
 const LEAVING_MS = 1_000;
 const POLL_MS = 20;
 
+/** Acquires the volume if it has no owner, unless the request of `context` is late. */
+export async function ownFor(context: VolumeContext, volume: Volume): Promise<ServedVolume> {
+  context.refuseLate?.();
+  const served = await volume.own(OPEN_TIMEOUT_MS);
+  context.refuseLate?.();
+  return served;
+}
+
 export function mapOf(served: ServedVolume) {
   const { owned } = served;
   if (!owned) throw new ArchipelagoError('read-only', 'a snapshot does not change');

@@ -3,7 +3,7 @@ import { ArchipelagoError, type Epoch } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
-import { mapOf, OPEN_TIMEOUT_MS, refuseClients, waitForDetach } from './operations.ts';
+import { mapOf, ownFor, refuseClients, waitForDetach } from './operations.ts';
 import { SEAL_LEVEL, sealLogs, sealOfPreviousOwners } from './seals.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
@@ -37,7 +37,7 @@ export function removeVolume(
     await waitForDetach(context, () => volume.clients + otherClients());
     const { trashed } = volume.record;
     if (trashed) throw new ArchipelagoError('not-found', `volume '${trashed.name}' was removed`);
-    const served = await volume.own(OPEN_TIMEOUT_MS).catch((error: unknown) => {
+    const served = await ownFor(context, volume).catch((error: unknown) => {
       // A volume that is damaged, or on a full store without a reserve, cannot be opened, but must still be removable.
       if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
       throw error;
@@ -46,6 +46,7 @@ export function removeVolume(
     if (served === null) {
       await volume.whileUnserved(async () => {
         const { record } = volume;
+        context.refuseLate?.();
         // The failed takeover may not have sealed the log.
         if (context.level() >= SEAL_LEVEL) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
         await propose(record.epoch);

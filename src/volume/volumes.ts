@@ -4,6 +4,7 @@ import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
 import { isHidden, type NodeRecord, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../registry/index.ts';
+import { type Binding, bindContext } from './binding.ts';
 import { VolumeCatalog } from './catalog.ts';
 import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './check.ts';
 import { ClientFlushes } from './client-flushes.ts';
@@ -48,6 +49,15 @@ export interface VolumeStats {
   readonly blocks: number | null;
   /** An upper bound of the blocks that the owner has yet to fence. Absent if there are none. */
   readonly unfencedBlocks?: number;
+  /** The clients at other nodes whose I/O this owner serves. Absent if there are none, and from version 0.4.0. */
+  readonly forwardedClients?: number;
+}
+
+export interface OwnedVolume {
+  readonly id: VolumeId;
+  /** Absent for the object index. */
+  readonly epoch?: Epoch;
+  readonly clients: number;
 }
 
 /** A snapshot that clients of this process are attached to. */
@@ -281,39 +291,63 @@ export class Volumes implements DeviceDirectory {
 
   // ---- requests from the control process ----
 
-  /** With `volumeName`, fails with `stale-epoch` unless the volume has that name at some moment after the call. */
-  async snapshot(id: VolumeId, name: string, volumeName?: string, run?: ScheduleRun): Promise<VolumeRecord> {
-    refuseDoubtful(this.volumeToChange(id).record);
-    return this.withOpenVolume(id, (volume) => snapshotVolume(this.context, volume, name, volumeName, run));
+  /** Returns true if this process serves the volume under `epoch`, and its lease proves that no other one does. */
+  serves(id: VolumeId, epoch: Epoch): boolean {
+    const served = this.open.get(id)?.served;
+    return served?.epoch === epoch && served.owned?.lease.valid === true;
   }
 
-  handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>): Promise<HandOverResult> {
-    return handOverVolume(this.context, this.volumeToChange(id), to);
+  /** With `volumeName`, fails with `stale-epoch` unless the volume has that name at some moment after the call. */
+  async snapshot(
+    id: VolumeId,
+    name: string,
+    volumeName?: string,
+    run?: ScheduleRun,
+    binding?: Binding,
+  ): Promise<VolumeRecord> {
+    refuseDoubtful(this.volumeToChange(id).record);
+    const context = this.contextFor(id, binding);
+    return this.withOpenVolume(id, (volume) => snapshotVolume(context, volume, name, volumeName, run));
+  }
+
+  handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>, binding?: Binding): Promise<HandOverResult> {
+    return handOverVolume(this.contextFor(id, binding), this.volumeToChange(id), to);
   }
 
   /** Acquires the volume if it has no owner. A volume in the trash is released again after the takeover. */
-  async own(id: VolumeId): Promise<{ epoch: Epoch }> {
+  async own(id: VolumeId, binding?: Binding): Promise<{ epoch: Epoch }> {
     const volume = this.volumeToChange(id);
+    bindContext(this.context, volume, binding).refuseLate?.();
     const { epoch } = await volume.own(ATTACH_TIMEOUT_MS);
     if (volume.record.trashed) await this.closeUnused(volume);
     return { epoch };
   }
 
-  release(id: VolumeId): Promise<void> {
-    return releaseVolume(this.context, this.volumeToChange(id));
+  /** With `epoch`, ends only that ownership. */
+  release(id: VolumeId, epoch?: Epoch): Promise<void> {
+    const volume = this.volumeToChange(id);
+    return releaseVolume(this.context, volume, () => epoch !== undefined && volume.served?.epoch !== epoch);
   }
 
-  async resize(id: VolumeId, resize: Resize): Promise<VolumeRecord> {
+  async resize(id: VolumeId, request: Resize & Binding): Promise<VolumeRecord> {
+    const context = this.contextFor(id, request);
     const record = await this.withOpenVolume(id, (volume) =>
-      resizeVolume(this.context, volume, resize, () => this.sessions.clientsOf(volume)),
+      resizeVolume(context, volume, request, () => this.sessions.clientsOf(volume)),
     );
     // Return the current record, so that a retry gets the same response and it shows no former owner.
     return this.records.get(id) ?? record;
   }
 
-  removeVolume(id: VolumeId, options?: RemovalOptions): Promise<RemovedVolume> {
+  removeVolume(id: VolumeId, request?: RemovalOptions & Binding): Promise<RemovedVolume> {
     const volume = this.volumeToChange(id);
-    return removeVolume(this.context, volume, () => this.sessions.clientsOf(volume), options);
+    return removeVolume(this.contextFor(id, request), volume, () => this.sessions.clientsOf(volume), request);
+  }
+
+  /** Throws `stale-epoch` for a request that is late already. */
+  private contextFor(id: VolumeId, binding?: Binding): VolumeContext {
+    const context = bindContext(this.context, this.volumeToChange(id), binding);
+    context.refuseLate?.();
+    return context;
   }
 
   async check(id: VolumeId, monitor?: CheckMonitor): Promise<CheckResult> {
@@ -412,16 +446,19 @@ export class Volumes implements DeviceDirectory {
   /** Returns statistics of the volumes and snapshots that are open or have clients here, optionally only of `ids`. */
   stats(ids: Iterable<VolumeId> = [...this.open.keys(), ...this.snapshots.keys()]): VolumeStats[] {
     const stats: VolumeStats[] = [];
+    const forwarded = this.sessions.clientCounts();
     for (const id of ids) {
       const volume = this.open.get(id);
       if (volume) {
         const { clients, served } = volume;
         const unfencedBlocks = served?.fencer?.remainingBlocks ?? 0;
+        const forwardedClients = forwarded.get(volume);
         stats.push({
           id,
           clients,
           blocks: served?.pages.blocks ?? null,
           ...(unfencedBlocks > 0 && { unfencedBlocks }),
+          ...(served && forwardedClients && { forwardedClients }),
         });
       }
       const snapshot = this.snapshots.get(id);
@@ -444,10 +481,12 @@ export class Volumes implements DeviceDirectory {
   }
 
   /** Returns the volumes that this process serves as their owner, with their client counts across all nodes. */
-  owned(): { id: VolumeId; clients: number }[] {
-    const owned: { id: VolumeId; clients: number }[] = [];
+  owned(): OwnedVolume[] {
+    const owned: OwnedVolume[] = [];
+    const forwarded = this.sessions.clientCounts();
     for (const [id, volume] of this.open) {
-      if (volume.served) owned.push({ id, clients: this.sessions.clientsOf(volume) + volume.clients });
+      if (volume.served)
+        owned.push({ id, epoch: volume.served.epoch, clients: (forwarded.get(volume) ?? 0) + volume.clients });
     }
     return owned;
   }

@@ -35,6 +35,8 @@ export interface NbdClient {
    */
   readonly opening: number | null;
   readonly isHostDevice: boolean;
+  /** Null during the handshake. */
+  readonly device: Device | null;
   /** Closes the connection. When this returns, the client's requests that have not started count as abandoned. */
   disconnect(): void;
 }
@@ -136,6 +138,10 @@ export class Connection implements LateReader, NbdClient {
 
   get isHostDevice(): boolean {
     return isHostDevice(this.handshake?.attaching ?? this.exportName);
+  }
+
+  get device(): Device | null {
+    return this.transmission?.device ?? null;
   }
 
   uses(volume: { readonly id: VolumeId; readonly name: string }): boolean {

@@ -46,6 +46,7 @@ import { ExportSnapshots } from './admin/export-snapshots.ts';
 import { adminHandlers } from './admin/handlers.ts';
 import { jobMethods } from './admin/jobs.ts';
 import { adminGate } from './admin-gate.ts';
+import { ClientNotes } from './client-notes.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
@@ -174,6 +175,7 @@ class ControlProcess {
     const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
     this.jobs = new JobTable({ ...shared, runId: randomBytes(4).toString('hex') });
     this.counts = new ControlCounts(config.name);
+    const clientNotes = new ClientNotes({ ...shared, propose });
     this.fanout = new Fanout({
       ...shared,
       renewMs: config.lease.renewMs,
@@ -181,6 +183,7 @@ class ControlProcess {
       links,
       status: () => this.processStatus(),
       attachments: () => this.child.request('attachments', {}),
+      onAttachments: (attachments) => clientNotes.update(attachments),
     });
     const { relay, reports } = this.fanout;
     this.diagnostics = new Diagnostics({ ...shared, links, relay, dataPid: () => this.child.pid });

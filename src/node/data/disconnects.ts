@@ -6,14 +6,17 @@ import { isAddressOf, type VolumeId } from '../../base/index.ts';
 import type { NbdClient } from '../../gateway/nbd/connection.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
+import type { UnconfirmedNames } from './unconfirmed-names.ts';
 
 export class Disconnects {
   /** The latest disconnect order of each volume that ever had one. */
   private readonly orders = new Map<VolumeId, NonNullable<VolumeRecord['disconnected']>>();
   private readonly node: string;
   private readonly clientsOf: (record: VolumeRecord) => NbdClient[];
+  private readonly unconfirmed: UnconfirmedNames | undefined;
 
-  constructor(node: string, clientsOf: (record: VolumeRecord) => NbdClient[]) {
+  constructor(node: string, clientsOf: (record: VolumeRecord) => NbdClient[], unconfirmed?: UnconfirmedNames) {
+    this.unconfirmed = unconfirmed;
     this.node = node;
     this.clientsOf = clientsOf;
   }
@@ -21,6 +24,7 @@ export class Disconnects {
   /** Must be called before the volume gets the record, so that a disconnected client cannot reach the next owner. */
   update(record: VolumeRecord): void {
     this.endOpenings(record);
+    this.endRefutedLookups(record);
     if (refusesHostDevices(record, this.node))
       for (const client of this.clientsOf(record)) if (client.isHostDevice) client.disconnect();
     const { id, disconnected } = record;
@@ -29,6 +33,13 @@ export class Disconnects {
     this.orders.set(id, disconnected);
     for (const client of this.clientsOf(record))
       if (this.mustDisconnect(id, client.address, before)) client.disconnect();
+  }
+
+  private endRefutedLookups(record: VolumeRecord): void {
+    const lookup = this.unconfirmed?.takeRefuted(record.id, record.name);
+    if (!lookup) return;
+    for (const client of this.clientsOf({ ...record, name: lookup.name }))
+      if (client.device === null || lookup.devices.has(client.device)) client.disconnect();
   }
 
   private endOpenings(record: VolumeRecord): void {

@@ -39,6 +39,7 @@ import { Peers } from './peers.ts';
 import { RegisteredClients } from './registered-clients.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
 import { SharedMount } from './shared-mount.ts';
+import { UnconfirmedNames } from './unconfirmed-names.ts';
 
 /** How long passing clients to the front may take after the control process has exited. */
 const LEAVE_WITHIN_MS = 3000;
@@ -139,9 +140,14 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     links: () => peers.reachable(),
     meter,
   });
-  const { volumes, routes, lease } = services;
+  const { volumes, routes, lease, barrier } = services;
   net.handle('bulk', routes.withFallback(volumes.sessions));
-  const names = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
+  const unconfirmed = new UnconfirmedNames({
+    idOf: (name) => volumes.catalog.find(name)?.id,
+    barrier,
+    clock: systemClock,
+  });
+  const names = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }), unconfirmed);
   const registered = new RegisteredClients({
     directory: names,
     stats: () => volumes.stats(),
@@ -156,7 +162,11 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     level: () => data().notices.level,
   };
   const servers = await serveNbd(config, registered, registry, log);
-  const disconnects = new Disconnects(config.name, (volume) => servers.flatMap((server) => server.clientsOf(volume)));
+  const disconnects = new Disconnects(
+    config.name,
+    (volume) => servers.flatMap((server) => server.clientsOf(volume)),
+    unconfirmed,
+  );
   const notices = new ControlNotices(volumes, services, peers, lease, disconnects, servers);
   const kept = new KeptClients({ config, front, servers, volumes, disconnects, clock: systemClock, log });
   const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];

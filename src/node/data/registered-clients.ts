@@ -4,7 +4,7 @@
  */
 import { type Clock, CoalescedRuns, type LivenessEpoch, withTimeout } from '../../base/index.ts';
 import type { Attachment, Device, DeviceDescription, DeviceDirectory, VolumeStats } from '../../volume/index.ts';
-import { type Attachments, MAX_REPORTED_VOLUMES, REGISTER_TIMEOUT_MS } from '../control/fanout/methods.ts';
+import { type Attachments, REGISTER_TIMEOUT_MS } from '../control/fanout/methods.ts';
 
 export interface RegisteredClientsOptions {
   readonly directory: DeviceDirectory;
@@ -62,7 +62,7 @@ export class RegisteredClients implements DeviceDirectory {
     return {
       livenessEpoch: livenessEpoch(),
       sequence: ++this.sequence,
-      ids: used.length > MAX_REPORTED_VOLUMES ? null : used.map(({ id }) => id),
+      ids: used.map(({ id }) => id),
       clients: { attached: used.reduce((sum, { clients }) => sum + clients, 0), limit: clientLimit },
     };
   }

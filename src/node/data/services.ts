@@ -3,12 +3,14 @@
  * they serve.
  */
 
+import type { VolumeId } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
+  type Binding,
   BlockBudget,
   ClockedMergeRateLimiter,
   FencePacer,
@@ -48,6 +50,8 @@ export interface DataServices {
   readonly volumes: Volumes;
   readonly index: IndexChild;
   readonly routes: IndexRoutes;
+  /** Resolves when this process has received everything that was committed before the call. */
+  readonly barrier: () => Promise<void>;
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
@@ -88,7 +92,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     log,
   });
   const routes = new IndexRoutes({ config, index, registry, linkTo, links, level, clock });
-  return { store, lease, volumes, index, routes };
+  return { store, lease, volumes, index, routes, barrier: () => request('barrier', {}) };
 }
 
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
@@ -96,6 +100,14 @@ export function serviceMethods(
   data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
 ) {
   const tasks = new Tasks();
+  // A process that resumes from a stall reads a request before the notices that make it late. A process may also be
+  // behind the sender.
+  const whenCurrent =
+    <Request extends Binding & { id: VolumeId }, Result>(serve: (request: Request) => Promise<Result>) =>
+    async (request: Request) => {
+      if (request.epoch !== undefined && !data().volumes.serves(request.id, request.epoch)) await data().barrier();
+      return serve(request);
+    };
   return {
     writeCopy: ({ set, part, bytes }) => data().store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64')),
     hasCopy: async (name) => (await data().store.backups.readPart(name)) !== null,
@@ -111,11 +123,15 @@ export function serviceMethods(
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),
     ping: () => undefined,
-    snapshot: ({ id, name, volumeName, run }) => data().volumes.snapshot(id, name, volumeName, run),
-    handOver: ({ id, to }) => data().volumes.handOver(id, data().peers.record(to)),
-    own: ({ id }) => (data().routes.isIndex(id) ? data().index.call('own', {}) : data().volumes.own(id)),
-    resize: ({ id, ...resize }) => data().volumes.resize(id, resize),
-    remove: ({ id, ...options }) => data().volumes.removeVolume(id, options),
+    snapshot: whenCurrent(({ id, name, volumeName, run, ...binding }) =>
+      data().volumes.snapshot(id, name, volumeName, run, binding),
+    ),
+    handOver: whenCurrent(({ id, to, ...binding }) => data().volumes.handOver(id, data().peers.record(to), binding)),
+    own: whenCurrent(({ id, ...binding }) =>
+      data().routes.isIndex(id) ? data().index.call('own', {}) : data().volumes.own(id, binding),
+    ),
+    resize: whenCurrent(({ id, ...request }) => data().volumes.resize(id, request)),
+    remove: whenCurrent(({ id, ...request }) => data().volumes.removeVolume(id, request)),
     check: (request) =>
       tasks.run(request, (task) =>
         data().volumes.check(request.id, {
@@ -153,7 +169,8 @@ export function serviceMethods(
       const index = await data().index.owned();
       return [...data().volumes.owned(), ...index];
     },
-    release: ({ id }) => (data().routes.isIndex(id) ? data().index.release() : data().volumes.release(id)),
+    release: ({ id, epoch }) =>
+      data().routes.isIndex(id) ? data().index.release() : data().volumes.release(id, epoch),
     storeStatus: () => data().store.status(),
   } satisfies Partial<Handlers<DataMethods>>;
 }

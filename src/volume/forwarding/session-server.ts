@@ -146,16 +146,20 @@ export class SessionServer implements Handler {
   }
 
   /**
-   * Returns the number of clients that other nodes have attached to a volume through sessions with this node. Sessions
+   * Returns, by volume, the number of clients that other nodes have attached through sessions with this node. Sessions
    * of an earlier ownership are never updated, and do not count.
    */
-  clientsOf(volume: Volume): number {
-    let clients = 0;
+  clientCounts(): Map<Volume, number> {
+    const counts = new Map<Volume, number>();
     for (const sessions of this.sessions.values()) {
-      for (const session of sessions.values())
-        if (session.volume === volume && session.epoch === volume.record.epoch) clients += session.clients;
+      for (const { volume, epoch, clients } of sessions.values())
+        if (epoch === volume.record.epoch) counts.set(volume, (counts.get(volume) ?? 0) + clients);
     }
-    return clients;
+    return counts;
+  }
+
+  clientsOf(volume: Volume): number {
+    return this.clientCounts().get(volume) ?? 0;
   }
 
   /** Ends the sessions of a peer whose link went down. */

@@ -17,7 +17,7 @@ const shrinkAtA = () =>
 
 async function expectUnusedAtA(): Promise<void> {
   await cluster.turns(40, 2000);
-  expect(cluster.node('a').volumes.owned()).toEqual([{ id: volumeId(), clients: 0 }]);
+  expect(cluster.node('a').volumes.owned()).toMatchObject([{ id: volumeId(), clients: 0 }]);
   await shrinkAtA();
   await cluster.until(cluster.node('a').volumes.removeVolume(volumeId()));
 }
@@ -42,7 +42,7 @@ test('a client that stays while the volume leaves and returns counts once', asyn
   await cluster.until(handOver('a', 'c'));
   await cluster.until(handOver('c', 'a'));
   await cluster.until(read(client, 0));
-  expect(cluster.node('a').volumes.owned()).toEqual([{ id: volumeId(), clients: 1 }]);
+  expect(cluster.node('a').volumes.owned()).toMatchObject([{ id: volumeId(), clients: 1 }]);
   await expect(shrinkAtA()).rejects.toMatchObject({ code: 'in-use' });
 });
 

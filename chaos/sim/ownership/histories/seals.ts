@@ -3,9 +3,9 @@ import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { disconnectClients } from '../../../../src/node/control/admin/clients.ts';
 import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
+import { removeRecord } from '../../../../src/node/control/admin/removing.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import { removeSealed } from '../../../../src/node/control/admin/sealing.ts';
-import { removeUnowned } from '../../../../src/node/control/admin/volumes.ts';
 import { stopAllOwners } from '../../../../src/node/recovery/new-incarnation.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { localAdmin } from '../../local-admin.ts';
@@ -205,14 +205,18 @@ export const SEAL_HISTORIES: readonly History[] = [
   stoppedBy(
     'a revert seals the log',
     doesNotSeal('revert', 'a revert'),
-    (access) => revertVolume(access, 'v', 's'),
+    (access) => {
+      // The seal is for an expired owner that passes the in-use check, and accepts a client right after it.
+      wrap(access.stranded, 'mayBeAt', () => () => false);
+      return revertVolume(access, 'v', 's');
+    },
     (script) => script.settle(script.snapshot('a', 's')),
   ),
   stoppedBy('a shrink seals the log', SEAL_BUGS.shrinkDoesNotSeal, (_, script) =>
     script.node('c').volumes.resize(script.volume.id, { sizeBytes: BLOCK_BYTES, shrink: true }),
   ),
   stoppedBy('a removal seals the log', doesNotSeal('remove', 'a removal'), (access, { volume }) =>
-    removeUnowned(access, volume),
+    removeRecord(access, volume),
   ),
   stoppedBy('the removal of a node seals its logs', doesNotSeal('node-removal', 'the removal of a node'), (access) =>
     // The script revives every node at its end, so the registry keeps A.

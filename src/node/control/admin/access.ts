@@ -3,6 +3,7 @@ import type { GrantView } from '../../../api/access.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { ACCESS_LEVEL, type VolumeRecord } from '../../../registry/index.ts';
+import { proposeChange } from './changing.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { saveBackup, type TokenOptions } from './tokens.ts';
 
@@ -18,18 +19,19 @@ export function accessHandlers(cluster: ClusterAccess, options: TokenOptions) {
       const volume = record.kind === 'snapshot' && record.originId !== null ? registry.byId(record.originId) : null;
       return [...grantsOf(record), ...(volume ? grantsOf(volume).filter(({ snapshots }) => snapshots) : [])];
     },
-    async grantAccess({ name, body: grant }) {
+    async grantAccess({ name, body: grant }, { signal }) {
       const before = await cluster.find(name);
       if (registry.level < ACCESS_LEVEL) {
         const message = `access grants need feature level ${ACCESS_LEVEL}, and the cluster is at ${registry.level}`;
         const hint = 'when all nodes run the new version: archipelago cluster upgrade --finish';
         throw new ArchipelagoError('conflict', message, { hint });
       }
-      const record = await cluster.propose({ type: 'grantAccess', id: before.id, grant });
+      const request = { volume: `id:${before.id}`, first: before, signal };
+      const record = await proposeChange(cluster, request, ({ id }) => ({ type: 'grantAccess', id, grant }));
       const warnings = grantOf(before, grant.client) ? await confirmChange(cluster, options, record) : [];
       return { ...grantOf(record, grant.client)!, warnings };
     },
-    async revokeAccess({ name, client }) {
+    async revokeAccess({ name, client }, { signal }) {
       const record = await cluster.find(name);
       const grant = grantOf(record, client);
       if (grant === undefined) {
@@ -37,7 +39,8 @@ export function accessHandlers(cluster: ClusterAccess, options: TokenOptions) {
         const hint = '`archipelago access ls` shows the grants, and the volume that has each';
         throw new ArchipelagoError('not-found', message, { hint });
       }
-      await cluster.propose({ type: 'revokeAccess', id: record.id, client });
+      const request = { volume: `id:${record.id}`, first: record, signal };
+      await proposeChange(cluster, request, ({ id }) => ({ type: 'revokeAccess', id, client }));
       return { ...grant, warnings: await confirmChange(cluster, options, record) };
     },
   } satisfies Partial<AdminHandlers>;

@@ -2,17 +2,27 @@
 import type { ClientView, Output } from '../../../api/admin.ts';
 import { isAddressOf } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { changeVolume, isStale } from './changing.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { endOwnership, stopIsolatedOwners } from './ending-ownership.ts';
+import { unresponsiveNodesOf } from './volume-stats.ts';
 
-/** Returns the clients on the nodes that respond. */
-export async function listClients(cluster: ClusterAccess, { id, name }: VolumeRecord): Promise<ClientView[]> {
+/** Returns the clients on the nodes that respond, and the other nodes that may have some. */
+export async function listClients(
+  cluster: ClusterAccess,
+  record: VolumeRecord,
+): Promise<{ attached: ClientView[]; unresponsiveNodes: string[] }> {
+  const { id, name } = record;
   // Older nodes lack the method.
-  if (cluster.registry.level < 3) return [];
+  if (cluster.registry.level < 3) return { attached: [], unresponsiveNodes: [] };
   const reported = await cluster.reportedClients([id]);
   const nodes = cluster.members().filter((node) => reported.get(node)?.length !== 0);
   const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name }));
-  return nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => ({ node, address })));
+  const failed = nodes.flatMap((node, place) => (lists[place] === null ? { node, reported: reported.get(node) } : []));
+  return {
+    attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => ({ node, address }))),
+    unresponsiveNodes: unresponsiveNodesOf(cluster, record, failed),
+  };
 }
 
 /**
@@ -23,11 +33,21 @@ export async function disconnectClients(
   cluster: ClusterAccess,
   volume: VolumeRecord,
   client: string | null,
+  signal?: AbortSignal,
 ): Promise<Output<'disconnectClients'>> {
-  const attached = await listClients(cluster, volume);
-  await stopIsolatedOwners(cluster, volume);
-  await endOwnership(cluster, await cluster.propose({ type: 'disconnect', id: volume.id, client }));
+  const request = { volume: `id:${volume.id}`, first: volume, signal, retryOn: isStale };
+  const { record, attached, unresponsiveNodes } = await changeVolume(cluster, request, async (change) => {
+    const listed = await listClients(cluster, change.record);
+    await stopIsolatedOwners(cluster, change.record);
+    return { ...listed, record: await change.propose({ type: 'disconnect', id: volume.id, client }) };
+  });
+  await endOwnership(cluster, record);
   await cluster.settle();
   const clients = attached.filter(({ address }) => client === null || isAddressOf(address, client));
-  return { name: volume.name, disconnected: clients.length, clients };
+  return {
+    name: volume.name,
+    disconnected: clients.length,
+    clients,
+    ...(unresponsiveNodes.length > 0 && { unresponsiveNodes }),
+  };
 }

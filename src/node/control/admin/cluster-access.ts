@@ -12,16 +12,20 @@ import {
   type VolumeRecord,
 } from '../../../registry/index.ts';
 import type { ParametersOf, ResultOf } from '../../../rpc/index.ts';
-import type { NodeMethods, VolumeMethods } from '../../protocol.ts';
+import type { NodeMethods } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { Fanout } from '../fanout/fanout.ts';
 import type { MemberStatus, Outcome, RelayedMethod } from '../fanout/methods.ts';
 import { callDirectly } from '../fanout/relay.ts';
+import { RetryQueues } from './retry-queues.ts';
+import { StrandedClients } from './stranded-clients.ts';
 
 const BARRIER_TIMEOUT_MS = 5000;
 const PROPOSE_TIMEOUT_MS = 10_000;
 /** How long a request follows an ownership that is moving. */
-const OWNER_TIMEOUT_MS = 10_000;
+export const OWNER_TIMEOUT_MS = 10_000;
+/** How long a command competes with other commands for one volume. */
+export const CONTENTION_TIMEOUT_MS = 120_000;
 /** How long a response waits for a node whose part is optional. */
 const GATHER_TIMEOUT_MS = 1000;
 export const RETRY_MS = 50;
@@ -44,6 +48,8 @@ export class ClusterAccess {
   readonly clock: Clock;
   readonly raft: ClusterAccessOptions['raft'];
   readonly registry: Registry;
+  readonly retries: RetryQueues;
+  readonly stranded: StrandedClients;
   private readonly options: ClusterAccessOptions;
 
   constructor(options: ClusterAccessOptions) {
@@ -52,6 +58,8 @@ export class ClusterAccess {
     this.clock = options.clock;
     this.raft = options.raft;
     this.registry = options.registry;
+    this.retries = new RetryQueues(options.clock);
+    this.stranded = new StrandedClients(options.registry);
   }
 
   propose<Type extends Command['type']>(command: Command & { type: Type }): Promise<CommandValues[Type]> {
@@ -80,33 +88,24 @@ export class ClusterAccess {
     return owner?.node ?? this.node;
   }
 
-  /** Calls the owner, and follows the ownership while it moves. `first` saves the lookup for the first attempt. */
-  atOwner<Name extends keyof VolumeMethods>(
-    name: string,
-    method: Name,
-    parameters: (record: VolumeRecord) => ParametersOf<NodeMethods, Name>,
-    first: VolumeRecord | null = null,
-  ): Promise<ResultOf<NodeMethods, Name>> {
-    let cached = first;
-    return this.followOwner(
-      async () => {
-        const record = cached ?? (await this.find(name));
-        cached = null;
-        return record;
-      },
-      (record) => this.atNode(this.ownerOf(record), method, parameters(record)),
-    );
-  }
-
   /** Repeats `lookUp` and `call` while `call` fails with an error that `retryOn` selects. A failed lookup is final. */
   followOwner<Target, Result>(
     lookUp: () => Promise<Target>,
     call: (target: Target) => Promise<Result>,
     { timeoutMs = OWNER_TIMEOUT_MS, intervalMs = RETRY_MS, retryOn = hadNoEffect } = {},
   ): Promise<Result> {
+    const { clock } = this;
     let wasCalled = false;
-    const retry = { clock: this.clock, timeoutMs, intervalMs };
-    return retryUntil({ ...retry, retryOn: (error) => wasCalled && retryOn(error) }, async () => {
+    let startedMs = clock.nowMs();
+    let deadlineMs = startedMs + timeoutMs;
+    const mayRetry = (error: ArchipelagoError) => {
+      // The attempt may have waited behind the command that moved the volume.
+      if (error.code === 'stale-epoch') deadlineMs += clock.nowMs() - startedMs;
+      return wasCalled && retryOn(error) && clock.nowMs() < deadlineMs;
+    };
+    const retry = { clock, timeoutMs: timeoutMs + CONTENTION_TIMEOUT_MS, intervalMs, retryOn: mayRetry };
+    return retryUntil(retry, async () => {
+      startedMs = clock.nowMs();
       wasCalled = false;
       const target = await lookUp();
       wasCalled = true;
@@ -164,9 +163,11 @@ export class ClusterAccess {
     return this.options.links.memberNames();
   }
 
-  /** Waits until every responsive node has applied all commands that are committed now. */
-  async settle(): Promise<void> {
-    await this.atNodes(this.members(), 'settle', () => ({}));
+  /** Waits until every responsive node has applied all commands that are committed now. Returns the other nodes. */
+  async settle(): Promise<string[]> {
+    const nodes = this.members();
+    const outcomes = await this.atNodes(nodes, 'settle', () => ({}));
+    return nodes.filter((_, place) => 'error' in outcomes[place]!);
   }
 
   /** Returns this node's liveness epoch. Throws `unavailable` while its data process is starting. */

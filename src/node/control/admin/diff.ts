@@ -49,7 +49,9 @@ export async function diffVolume(
 }
 
 async function firstCursor(cluster: ClusterAccess, from: VolumeRecord, to: VolumeRecord): Promise<DiffCursor> {
-  const root = to.kind === 'snapshot' ? to.root : await cluster.atOwner(to.name, 'root', ({ id }) => ({ id }));
+  const rootAtOwner = (volume: VolumeRecord) => cluster.atNode(cluster.ownerOf(volume), 'root', { id: volume.id });
+  const root =
+    to.kind === 'snapshot' ? to.root : await cluster.followOwner(() => cluster.find(`id:${to.id}`), rootAtOwner);
   return { from: from.id, to: to.id, root, sizeBytes: to.sizeBytes, start: 0 };
 }
 

@@ -44,9 +44,12 @@ export async function endOwnership(cluster: ClusterAccess, ended: VolumeRecord):
     const record = currentOwnership();
     // An owner whose lock was broken releases the volume without a request.
     if (record !== null && !record.revoked && remainingMs > 0) {
-      await cluster.atNode(cluster.ownerOf(record), 'release', { id }, remainingMs).catch((error: unknown) => {
-        reason = ArchipelagoError.from(error, 'release').message;
-      });
+      // The call is short, because an owner that has stalled would keep it pending after it has lost the volume.
+      await cluster
+        .atNode(cluster.ownerOf(record), 'release', { id, epoch }, RESPONSE_TIMEOUT_MS)
+        .catch((error: unknown) => {
+          reason = ArchipelagoError.from(error, 'release').message;
+        });
     }
     return record === null;
   });

@@ -10,8 +10,9 @@ import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
 import { disconnectClients } from './clients.ts';
 import type { ClusterAccess } from './cluster-access.ts';
+import { removeRecord } from './removing.ts';
 import { viewVolume } from './volume-lists.ts';
-import { labelVolume, removeUnowned, takeSnapshot } from './volumes.ts';
+import { labelVolume, takeSnapshot } from './volumes.ts';
 
 const LABEL = 'archipelago/export';
 /** A removal fails while the reader is attached or there is no quorum. After the timeout, the next start retries it. */
@@ -70,7 +71,7 @@ export class ExportSnapshots {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
       if (record?.name !== name || record.protected) return;
-      await removeUnowned(cluster, record).catch(async (error: unknown) => {
+      await removeRecord(cluster, record).catch(async (error: unknown) => {
         // The client may be suspended, or blocked on its destination.
         if (isCancelled) await disconnectClients(cluster, record, null);
         throw error;

@@ -6,6 +6,7 @@ import type { LockView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type LivenessEpoch, retryUntil } from '../../../base/index.ts';
 import type { Command, VolumeRecord } from '../../../registry/index.ts';
+import { changeVolume, isStale } from './changing.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from './cluster-access.ts';
 import {
   committedButPending,
@@ -14,6 +15,7 @@ import {
   stopIsolatedOwners,
   stopPreviousOwners,
 } from './ending-ownership.ts';
+import type { VolumeChange } from './volume-change.ts';
 import { holdView } from './volume-views.ts';
 
 /** A dead or paused owner is replaced well within this time. */
@@ -24,51 +26,62 @@ type LockCommand = Extract<Command, { type: 'open' | 'openFirmly' | 'close' | 'l
 
 export function lockHandlers(cluster: ClusterAccess) {
   const self = cluster.node;
+  // The steps that follow a commit never fail with `stale-epoch`.
+  const changeHold = (volume: string, signal: AbortSignal, attempt: (change: VolumeChange) => Promise<LockView>) =>
+    changeVolume(cluster, { volume, signal, retryOn: isStale }, attempt);
   return {
-    async openVolume({ name, body: { shared, sticky, force, node = self } }) {
-      const { id } = await cluster.find(name);
-      const open = { id, node, livenessEpoch: livenessEpochOf(cluster, node), shared };
-      return sticky || force
-        ? apply(cluster, { ...open, type: 'openFirmly', sticky, force }, node)
-        : apply(cluster, { ...open, type: 'open' }, node);
-    },
-    async closeVolume({ name, query }) {
-      const record = await cluster.find(name);
-      const { id, hold } = record;
-      const node = query.node ?? self;
-      const holder = hold?.holders.find((each) => each.node === node);
-      // An earlier request may have ended the hold and then failed. The caller takes "not open" for its success.
-      if (holder === undefined) await completeSealRequest(cluster, record);
-      if (query.ifOpen && holder === undefined) {
-        // An expired node may serve a client that has never opened the volume.
-        if (cluster.registry.node(node)?.alive === false) await stopPreviousOwners(cluster, record);
-        return lockView(record);
-      }
-      // A node that the request names may be down or still have clients. If it blocks other nodes, it must be fenced.
-      const blocksOthers = holder !== undefined && (hold?.mode !== 'shared' || holder.sticky === true);
-      const mustFence =
-        query.node !== undefined &&
-        blocksOthers &&
-        (await cluster.tryNode(node, 'clients', { id, name: record.name }))?.length !== 0;
-      return mustFence
-        ? apply(cluster, { type: 'revoke', id, holder: node })
-        : apply(cluster, { type: 'close', id, node }, node);
-    },
-    async lockVolume({ name }) {
-      const { id } = await cluster.find(name);
-      return apply(cluster, { type: 'lock', id, node: self, livenessEpoch: cluster.livenessEpoch() });
-    },
-    async unlockVolume({ name, body }) {
-      const record = await cluster.find(name);
-      const { id, hold } = record;
-      const others = hold?.holders.filter(({ node, sticky }) => node !== self && (hold.mode !== 'shared' || sticky));
-      // An earlier request may have broken the lock and then failed.
-      if (body.force && !others?.length) await completeSealRequest(cluster, record);
-      if (!body.force || !others?.length) return apply(cluster, { type: 'unlock', id, node: self });
-      const views: LockView[] = [];
-      for (const { node } of others) views.push(await apply(cluster, { type: 'revoke', id, holder: node }));
-      return views.at(-1) as LockView;
-    },
+    openVolume: ({ name, body: { shared, sticky, force, node = self } }, { signal }) =>
+      changeHold(name, signal, (change) => {
+        const open = { id: change.record.id, node, livenessEpoch: livenessEpochOf(cluster, node), shared };
+        return sticky || force
+          ? apply(cluster, change, { ...open, type: 'openFirmly', sticky, force }, node)
+          : apply(cluster, change, { ...open, type: 'open' }, node);
+      }),
+    closeVolume: ({ name, query }, { signal }) =>
+      changeHold(name, signal, async (change) => {
+        const { record } = change;
+        const { id, hold } = record;
+        const node = query.node ?? self;
+        const holder = hold?.holders.find((each) => each.node === node);
+        // An earlier request may have ended the hold and then failed. The caller takes "not open" for its success.
+        if (holder === undefined) await completeSealRequest(cluster, record);
+        if (query.ifOpen && holder === undefined) {
+          // An expired node may serve a client that has never opened the volume.
+          if (cluster.registry.node(node)?.alive === false) await stopPreviousOwners(cluster, record);
+          return lockView(record);
+        }
+        // A node that the request names may be down or still have clients. If it blocks other nodes, it must be fenced.
+        const blocksOthers = holder !== undefined && (hold?.mode !== 'shared' || holder.sticky === true);
+        const mustFence =
+          query.node !== undefined &&
+          blocksOthers &&
+          (await cluster.tryNode(node, 'clients', { id, name: record.name }))?.length !== 0;
+        return mustFence
+          ? apply(cluster, change, { type: 'revoke', id, holder: node })
+          : apply(cluster, change, { type: 'close', id, node }, node);
+      }),
+    lockVolume: ({ name }, { signal }) =>
+      changeHold(name, signal, (change) =>
+        apply(cluster, change, {
+          type: 'lock',
+          id: change.record.id,
+          node: self,
+          livenessEpoch: cluster.livenessEpoch(),
+        }),
+      ),
+    unlockVolume: ({ name, body }, { signal }) =>
+      changeHold(name, signal, async (change) => {
+        const { id, hold } = change.record;
+        const [first, ...others] =
+          hold?.holders.filter(({ node, sticky }) => node !== self && (hold.mode !== 'shared' || sticky)) ?? [];
+        // An earlier request may have broken the lock and then failed.
+        if (body.force && first === undefined) await completeSealRequest(cluster, change.record);
+        if (!body.force || first === undefined) return apply(cluster, change, { type: 'unlock', id, node: self });
+        let view = await apply(cluster, change, { type: 'revoke', id, holder: first.node });
+        for (const { node: holder } of others)
+          view = await changeHold(`id:${id}`, signal, (next) => apply(cluster, next, { type: 'revoke', id, holder }));
+        return view;
+      }),
   } satisfies Partial<AdminHandlers>;
 }
 
@@ -84,10 +97,15 @@ function livenessEpochOf(cluster: ClusterAccess, name: string): LivenessEpoch {
 }
 
 /** Commits a command, and waits until the volume's owner and `node` have applied it. */
-async function apply(cluster: ClusterAccess, command: LockCommand, node = cluster.node): Promise<LockView> {
+async function apply(
+  cluster: ClusterAccess,
+  change: VolumeChange,
+  command: LockCommand,
+  node = cluster.node,
+): Promise<LockView> {
   const before = cluster.registry.byId(command.id);
   if (before !== null && breaksHold(command, before)) await stopIsolatedOwners(cluster, before);
-  const record = await cluster.propose(command);
+  const record = await change.propose(command);
   const fences =
     command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);
   // The owner may still have writes of the fenced nodes in flight. Below level 3, no request can make it end them.

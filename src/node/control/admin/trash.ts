@@ -4,8 +4,10 @@ import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { ArchipelagoError, volumeIdIn } from '../../../base/index.ts';
 import { isTrashed, type Registry, type TrashedRecord } from '../../../registry/index.ts';
 import { expiryOf, PURGED_AT_ONCE, purgeCommand } from '../jobs/trash-expiry.ts';
+import { proposeChange } from './changing.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { visitInSlices } from './slices.ts';
+import { refuseAbandoned } from './volume-change.ts';
 import { viewVolume } from './volume-lists.ts';
 
 /** The number of entries that the error for an ambiguous name lists. */
@@ -13,48 +15,52 @@ const MAX_CHOICES = 5;
 
 export function trashHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
-  const protect = async (name: string, isProtected: boolean) => {
-    const { id } = await cluster.find(name);
-    return viewVolume(cluster, await cluster.propose({ type: 'protect', id, isProtected }));
+  const protect = async (volume: string, isProtected: boolean, signal: AbortSignal) => {
+    const record = await proposeChange(cluster, { volume, signal }, ({ id }) => ({ type: 'protect', id, isProtected }));
+    return viewVolume(cluster, record);
   };
   return {
     async trashStatus() {
       await cluster.barrier();
       return trashView(registry);
     },
-    async setTrashRetention({ body: { retentionMs } }) {
+    async setTrashRetention({ body: { retentionMs } }, { signal }) {
       await cluster.barrier();
+      refuseAbandoned(signal);
       // Below the feature level of the command, the trash is off already.
       if (retentionMs !== registry.trash().retentionMs)
         await cluster.propose({ type: 'setTrashRetention', retentionMs });
       return { ...trashView(registry), retentionMs };
     },
     listTrash: ({ query }) => listTrash(cluster, query),
-    async restoreFromTrash({ name: reference, body }) {
-      const { id, trashed } = await findInTrash(cluster, reference);
-      const { name = trashed.name } = body;
-      if (registry.isTaken(name)) {
+    async restoreFromTrash({ name: reference, body }, { signal }) {
+      const request = { volume: () => findInTrash(cluster, reference), signal };
+      const restored = await proposeChange(cluster, request, ({ id, trashed }) => {
+        const { name = trashed!.name } = body;
+        if (!registry.isTaken(name)) return { type: 'restoreFromTrash', id, name };
         const hint = `restore it under another name: archipelago trash restore id:${id} --as NAME`;
         throw new ArchipelagoError('exists', `another volume or snapshot has the name '${name}'`, { hint });
-      }
-      return viewVolume(cluster, await cluster.propose({ type: 'restoreFromTrash', id, name }));
+      });
+      return viewVolume(cluster, restored);
     },
-    async purgeFromTrash({ name }) {
+    async purgeFromTrash({ name }, { signal }) {
       const record = await findInTrash(cluster, name);
+      refuseAbandoned(signal);
       const purged = await cluster.propose(purgeCommand([record], false));
       if (purged.length === 0) throw notInTrash(registry, name);
       return entryView(cluster, record);
     },
-    async emptyTrash() {
+    async emptyTrash(_, { signal }) {
       await cluster.barrier();
+      refuseAbandoned(signal);
       const records = registry.trashed.records();
       let purged = 0;
       for (let at = 0; at < records.length; at += PURGED_AT_ONCE)
         purged += (await cluster.propose(purgeCommand(records.slice(at, at + PURGED_AT_ONCE), false))).length;
       return { purged };
     },
-    protectVolume: ({ name }) => protect(name, true),
-    unprotectVolume: ({ name }) => protect(name, false),
+    protectVolume: ({ name }, { signal }) => protect(name, true, signal),
+    unprotectVolume: ({ name }, { signal }) => protect(name, false, signal),
   } satisfies Partial<AdminHandlers>;
 }
 

@@ -5,7 +5,7 @@ import type { VolumeRecord } from '../../../registry/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { visitInSlices } from './slices.ts';
 import { candidatesOf, statesOf, volumeFilter } from './volume-filters.ts';
-import { requestStats } from './volume-stats.ts';
+import { requestStats, type StatsResponses, unresponsiveNodesOf } from './volume-stats.ts';
 import { type GatheredStats, gatherStats, UNKNOWN, volumeView } from './volume-views.ts';
 
 /** The store may have to read ten thousand volumes. */
@@ -24,11 +24,16 @@ export async function listVolumes(cluster: ClusterAccess, query: Input<'listVolu
   });
   const fields = query.fields?.split(',') as (keyof VolumeRow)[] | undefined;
   const needsStore = fields?.includes('allocatedBytes') ?? true;
-  const stats = needsStore || fields?.includes('clients') ? await gather(cluster, page, needsStore) : undefined;
+  const stats =
+    needsStore || fields?.includes('clients') || fields?.includes('unresponsiveNodes')
+      ? await gather(cluster, page, needsStore)
+      : undefined;
   const views: VolumeView[] = [];
   await visitInSlices(page, (record) => {
     const view = volumeView(registry, record, stats);
     const values = fields?.map((field) => [field, field === 'states' ? statesOf(record) : view[field]]);
+    // The mark qualifies the other fields, so it needs no request.
+    if (view.unresponsiveNodes) values?.push(['unresponsiveNodes', view.unresponsiveNodes]);
     views.push(values === undefined ? view : Object.fromEntries(values));
   });
   return views;
@@ -47,13 +52,13 @@ export async function countVolumes(
   return { total };
 }
 
-/** With `isInUseCheck`, throws `unavailable` rather than omit the clients that a node has reported. */
+/** `received` saves the request for the statistics. */
 export async function viewVolume(
   cluster: ClusterAccess,
   record: VolumeRecord,
-  { isInUseCheck = false } = {},
+  received?: StatsResponses,
 ): Promise<VolumeView> {
-  return volumeView(cluster.registry, record, await gather(cluster, [record], true, isInUseCheck));
+  return volumeView(cluster.registry, record, await gather(cluster, [record], true, received));
 }
 
 /** Like `viewVolume`, with the progress of fencing. */
@@ -72,14 +77,25 @@ async function gather(
   cluster: ClusterAccess,
   records: readonly VolumeRecord[],
   needsStore = true,
-  isInUseCheck = false,
+  received?: StatsResponses,
 ): Promise<GatheredStats> {
-  const reported = await requestStats(cluster, records, { needsBlocks: needsStore, isInUseCheck });
-  const open = gatherStats(reported);
-  const closed = records
-    .filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null)
-    .map(({ id }) => id);
-  if (closed.length === 0 || !needsStore) return open;
-  const stored = await cluster.tryNode(cluster.node, 'storedBlocks', { ids: closed }, STORE_TIMEOUT_MS);
-  return gatherStats([...reported, stored ?? closed.map((id) => ({ id, clients: 0, blocks: UNKNOWN }))]);
+  const { responses, failed } = received ?? (await requestStats(cluster, records, { needsOwners: needsStore }));
+  const stored = needsStore ? await readClosed(cluster, records, gatherStats(responses)) : [];
+  const gathered = gatherStats([...responses, stored]);
+  for (const record of failed.length === 0 ? [] : records) {
+    const unresponsiveNodes = unresponsiveNodesOf(cluster, record, failed);
+    if (unresponsiveNodes.length === 0) continue;
+    const { clients = 0, blocks = null, ...rest } = gathered.get(record.id) ?? {};
+    // The header in the store lacks what the owner has written since its last checkpoint.
+    const isUnknown = record.owner !== null && unresponsiveNodes.includes(record.owner.node);
+    gathered.set(record.id, { ...rest, clients, blocks: isUnknown ? UNKNOWN : blocks, unresponsiveNodes });
+  }
+  return gathered;
+}
+
+async function readClosed(cluster: ClusterAccess, records: readonly VolumeRecord[], open: GatheredStats) {
+  const ids = records.filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null).map(({ id }) => id);
+  if (ids.length === 0) return [];
+  const stored = await cluster.tryNode(cluster.node, 'storedBlocks', { ids }, STORE_TIMEOUT_MS);
+  return stored ?? ids.map((id) => ({ id, clients: 0, blocks: UNKNOWN }));
 }

@@ -5,7 +5,7 @@ import { assert, type VolumeId } from '../../../base/index.ts';
 import type { Registry, VolumeRecord } from '../../../registry/index.ts';
 import type { VolumeStats } from '../../../volume/index.ts';
 
-/** The block count of a volume for which the store did not respond in time. */
+/** The block count of a volume for which the store or the owner did not respond in time. */
 export const UNKNOWN = -1;
 
 /** The statistics of all responsive nodes, summed per volume. */
@@ -15,9 +15,10 @@ interface StatsSum {
   clients: number;
   blocks: number | null;
   unfencedBlocks?: number;
+  unresponsiveNodes?: string[];
 }
 
-export function gatherStats(responses: readonly (readonly VolumeStats[])[]): GatheredStats {
+export function gatherStats(responses: readonly (readonly VolumeStats[])[]): Map<VolumeId, StatsSum> {
   const gathered = new Map<VolumeId, StatsSum>();
   for (const { id, clients, blocks, unfencedBlocks } of responses.flat()) {
     const sum = gathered.get(id) ?? { clients: 0, blocks: null };
@@ -57,6 +58,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
     createdAt: record.createdAt,
     labels: { ...record.labels },
     ...(record.protected && { protected: true }),
+    ...(reported?.unresponsiveNodes && { unresponsiveNodes: reported.unresponsiveNodes }),
   };
 }
 

@@ -6,7 +6,7 @@ import { ArchipelagoError, type Clock, CoalescedRuns, type VolumeId } from '../.
 import type { Registry } from '../../../registry/index.ts';
 import type { Heartbeat } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
-import { type Attachments, FANOUT_LEVEL, type MemberStatus, type NodeReport } from './methods.ts';
+import { type Attachments, FANOUT_LEVEL, MAX_REPORTED_VOLUMES, type MemberStatus, type NodeReport } from './methods.ts';
 
 /** A report expires after this many heartbeat intervals. */
 const REPORT_INTERVALS = 2.5;
@@ -21,6 +21,8 @@ export interface NodeReportsOptions {
   readonly status: () => MemberStatus;
   /** Requests them from the data process, which returns null until it has resumed its predecessor's clients. */
   readonly attachments: () => Promise<Attachments | null>;
+  /** Receives this node's attachments in order, with all ids. */
+  readonly onAttachments?: (attachments: Attachments) => void;
 }
 
 export class NodeReports {
@@ -62,11 +64,14 @@ export class NodeReports {
   }
 
   private readonly update = (attachments: Attachments | null): void => {
-    if (attachments !== null && !precedes(attachments, this.attachments)) this.attachments = attachments;
+    if (attachments === null || precedes(attachments, this.attachments)) return;
+    this.attachments = attachments;
+    this.options.onAttachments?.(attachments);
   };
 
   private reportOf(attachments: Attachments, term: number): NodeReport {
-    return { node: this.options.node, term, status: this.options.status(), attachments };
+    const ids = attachments.ids !== null && attachments.ids.length <= MAX_REPORTED_VOLUMES ? attachments.ids : null;
+    return { node: this.options.node, term, status: this.options.status(), attachments: { ...attachments, ids } };
   }
 
   // ---- as the leader ----

@@ -8,8 +8,8 @@ import {
   type VolumeRecord,
 } from '../../../registry/index.ts';
 import type { ClusterAccess } from '../admin/cluster-access.ts';
+import { removeRecord } from '../admin/removing.ts';
 import { visitInSlices } from '../admin/slices.ts';
-import { removeUnowned } from '../admin/volumes.ts';
 
 /** Longer than the timeout of the proposal that labels a new snapshot. */
 const SWEEP_MS = 15_000;
@@ -72,7 +72,7 @@ export class BackupSweeper {
 export async function removeIfUnused(cluster: ClusterAccess, id: VolumeId): Promise<void> {
   await cluster.barrier();
   const record = cluster.registry.byId(id);
-  if (record !== null && isUnused(cluster.registry, record)) await removeUnowned(cluster, record);
+  if (record !== null && isUnused(cluster.registry, record)) await removeRecord(cluster, record);
 }
 
 function isUnused(registry: Registry, record: VolumeRecord): boolean {

@@ -43,13 +43,14 @@ export async function drain({ child, targets, last, task, clock, log }: DrainOpt
     for (let volume = queue.shift(); volume; volume = queue.shift()) {
       if (task?.signal.aborted || clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
       if (task) task.progress = { done: moved, total: owned.length, unit: 'volumes' };
-      const { id, clients } = volume;
+      const { id, epoch, clients } = volume;
+      const ownership = { id, ...(epoch !== undefined && { epoch }) };
       const target = targets[(volume.index + volume.refusals) % Math.max(1, targets.length)];
       if (clients > 0 && target === undefined && !last) continue;
       const moving =
         clients > 0 && target !== undefined
-          ? child.request('handOver', { id, to: target })
-          : child.request('release', { id });
+          ? child.request('handOver', { ...ownership, to: target })
+          : child.request('release', ownership);
       try {
         await withTimeout(moving, deadlineMs - clock.nowMs(), clock);
         moved++;

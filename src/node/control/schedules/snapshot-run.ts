@@ -1,7 +1,8 @@
 /** The steps of a snapshot schedule. */
-import { MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../../base/index.ts';
+import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../../base/index.ts';
 import { expiredSnapshots, snapshotOfRun, type VolumeRecord } from '../../../registry/index.ts';
-import { viewVolume } from '../admin/volume-lists.ts';
+import { changeVolume } from '../admin/changing.ts';
+import { refuseInUse } from '../admin/in-use.ts';
 import type { Run } from './run.ts';
 
 export async function runSnapshots(run: Run): Promise<void> {
@@ -20,13 +21,9 @@ async function takeOnce(run: Run, id: VolumeId): Promise<void> {
   const isTaken = () => snapshotOfRun(snapshotsOf(run, id), run.id) !== undefined;
   if (isTaken()) return;
   try {
-    await cluster.atOwner(`id:${id}`, 'snapshot', (volume) => {
-      return {
-        id,
-        name: snapshotName(volume, run.schedule.name, run.id.startedAt),
-        volumeName: volume.name,
-        run: run.id,
-      };
+    await changeVolume(cluster, { volume: `id:${id}` }, (change) => {
+      const name = snapshotName(change.record, run.schedule.name, run.id.startedAt);
+      return change.send('snapshot', { name, volumeName: change.record.name, run: run.id });
     });
   } catch (error) {
     // The response may have been lost, or the request of a previous leader came first.
@@ -38,10 +35,14 @@ async function takeOnce(run: Run, id: VolumeId): Promise<void> {
 async function prune(run: Run, id: VolumeId): Promise<void> {
   const { cluster } = run;
   for (const snapshot of await run.expired((keep) => expiredSnapshots(snapshotsOf(run, id), run.id, keep))) {
-    const { clients } = await viewVolume(cluster, snapshot, { isInUseCheck: true });
+    try {
+      await refuseInUse(cluster, snapshot, 'remove');
+    } catch (error) {
+      if (ArchipelagoError.from(error, 'pruning').code === 'in-use') continue;
+      throw error;
+    }
     run.signal.throwIfAborted();
-    if (clients === 0 && (await cluster.propose({ type: 'pruneSnapshot', id: snapshot.id, run: run.id })) !== null)
-      run.outcome.pruned++;
+    if ((await cluster.propose({ type: 'pruneSnapshot', id: snapshot.id, run: run.id })) !== null) run.outcome.pruned++;
   }
 }
 

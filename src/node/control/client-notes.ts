@@ -1,0 +1,48 @@
+/** Keeps the registry's record of the volumes that have clients at this node up to date. */
+import { batchesOf, CoalescedRuns, type Log, type VolumeId } from '../../base/index.ts';
+import { CLIENT_NODES_LEVEL, type Command, type Registry } from '../../registry/index.ts';
+import type { Attachments } from './fanout/methods.ts';
+
+const IDS_PER_COMMAND = 2000;
+
+export interface ClientNotesOptions {
+  readonly node: string;
+  readonly registry: Registry;
+  readonly log: Log;
+  /** Behaves like `proposeUntilKnown`, so that an older note never overtakes a newer one. */
+  readonly propose: (command: Extract<Command, { type: 'noteClients' }>) => Promise<unknown>;
+}
+
+export class ClientNotes {
+  private readonly options: ClientNotesOptions;
+  private readonly runs = new CoalescedRuns(() => this.publish());
+  private latest: Attachments | null = null;
+
+  constructor(options: ClientNotesOptions) {
+    this.options = options;
+  }
+
+  /** Called for each new client, and with each heartbeat. No client waits for the note. */
+  update(attachments: Attachments): void {
+    this.latest = attachments;
+    this.runs.run().catch((error: unknown) => {
+      this.options.log.info({ error: String(error) }, 'the clients of this node are not recorded yet; retrying');
+    });
+  }
+
+  private async publish(): Promise<void> {
+    const { node, registry, propose } = this.options;
+    const { ids, livenessEpoch } = this.latest!;
+    const own = registry.node(node);
+    if (registry.level < CLIENT_NODES_LEVEL || ids === null || !own?.alive || own.livenessEpoch !== livenessEpoch)
+      return;
+    const actual = new Set<VolumeId>(ids.filter((id) => registry.recordById(id) !== null));
+    const recorded = new Set(registry.volumesWithClientsAt(node));
+    const differing = [...actual, ...recorded].filter((id) => actual.has(id) !== recorded.has(id));
+    for (const changed of batchesOf(differing, IDS_PER_COMMAND)) {
+      const attached = changed.filter((id) => actual.has(id));
+      const detached = changed.filter((id) => recorded.has(id));
+      await propose({ type: 'noteClients', node, livenessEpoch, attached, detached });
+    }
+  }
+}
