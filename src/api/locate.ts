@@ -15,8 +15,8 @@ import {
 import { AdminClient } from './client.ts';
 import { remoteEndpoint } from './remote.ts';
 
-/** A node that does not respond within this time is skipped. */
-const PROBE_TIMEOUT_MS = 1_500;
+/** A node that does not respond in time is skipped. On a busy host, all nodes may miss the first timeout. */
+const PROBE_TIMEOUTS_MS = [1_500, 5_000];
 const SYSTEM_DIRECTORY = '/run/archipelago';
 const DEFAULT_DIRECTORY = 'archipelago-data';
 
@@ -82,7 +82,8 @@ export async function connect(options: LocateOptions, clock: Clock, context: Loc
   const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
   // With a single candidate, the error of the real request is more informative than a probe.
   if (clients.length === 1) return clients[0]!;
-  for (const client of clients) if (await client.isAlive(PROBE_TIMEOUT_MS)) return client;
+  for (const timeoutMs of PROBE_TIMEOUTS_MS)
+    for (const client of clients) if (await client.isAlive(timeoutMs)) return client;
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
   throw new ArchipelagoError('unavailable', `no node responds; tried ${tried}`, {
     hint: startHint(context.host ?? null),

@@ -17,10 +17,12 @@ export interface TcpListen {
 /** Unauthenticated clients can connect, so the number of connections and the time for request headers are limited. */
 const TCP_LIMITS = { headersTimeout: 10_000, connectionsCheckingInterval: 2_000 };
 const MAX_TCP_CONNECTIONS = 256;
+/** With a full backlog, a Unix socket refuses a non-blocking client at once. */
+const UNIX_BACKLOG = 4096;
 
 export async function listenOnUnix(path: string, access: SocketAccess, listener: RequestListener): Promise<Server> {
   const server = createServer(listener);
-  await bindUnixSocket(path, () => listen(server, { path }), access);
+  await bindUnixSocket(path, () => listen(server, { path, backlog: UNIX_BACKLOG }), access);
   return server;
 }
 
