@@ -80,6 +80,7 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     };
   });
   const unknownStore = { kind: config.store.kind, location: '', usedBytes: 0, availableBytes: null };
+  const store = statuses.get(cluster.node)?.store ?? unknownStore;
   const trash = trashView(registry);
   const crowded = majorityZone(nodes);
   const copyBehindMs = statuses.get(leader ?? '')?.store?.copyBehindMs;
@@ -95,7 +96,8 @@ async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: Cl
     volumes: volumes + snapshots,
     ...((trash.retentionMs > 0 || trash.entries > 0) && { trash }),
     store: {
-      ...(statuses.get(cluster.node)?.store ?? unknownStore),
+      ...store,
+      ...(store.location === '' && { unknown: true }),
       ...(copyBehindMs !== undefined && { copyBehindMs }),
     },
   };
