@@ -151,7 +151,7 @@ export class Nemesis {
   }
 }
 
-function shuffled<Value>(prng: Prng, values: readonly Value[]): Value[] {
+export function shuffled<Value>(prng: Prng, values: readonly Value[]): Value[] {
   const result = [...values];
   for (let place = result.length - 1; place > 0; place--) {
     const other = prng.below(place + 1);

@@ -1,0 +1,163 @@
+/**
+ * Pauses and kills the processes of one node at a time. It announces each fault, so that operators can move their
+ * volumes and guests to the victim, and have commands in flight when the fault begins.
+ */
+import type { Prng } from '../../../src/base/index.ts';
+import { signalProcess } from '../../../src/node/local/processes.ts';
+import type { Cluster } from '../cluster.ts';
+import { shuffled } from '../faults.ts';
+import { sleep } from '../wait.ts';
+import { History } from './history.ts';
+import { pick } from './random.ts';
+
+const ANNOUNCE_MS = 3000;
+/** Time for a resumed process to execute its old requests, before the operators access their volumes again. */
+const AFTERMATH_MS = 1000;
+
+type Part = 'node' | 'control' | 'data' | 'index';
+
+interface Scene {
+  readonly victim: string;
+  readonly others: readonly string[];
+  signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL', part: Part, ...nodes: readonly string[]): void;
+  /** Kills the victim, and starts it again. */
+  restart(part: 'node' | 'control'): Promise<void>;
+  wait(minMs: number, maxMs: number): Promise<void>;
+}
+
+type Fault = (scene: Scene) => Promise<void>;
+
+/** By default the pause outlasts the lease, the takeover and several commands at the new owner. */
+const pause =
+  (part: Part, minMs = 6000, maxMs = 10_000): Fault =>
+  async ({ victim, signal, wait }) => {
+    signal('SIGSTOP', part, victim);
+    await wait(minMs, maxMs);
+    signal('SIGCONT', part, victim);
+  };
+
+const kill =
+  (part: Part): Fault =>
+  async ({ victim, signal }) =>
+    signal('SIGKILL', part, victim);
+
+/** The node is slow, but usually keeps its lease. */
+const stutter: Fault = async (scene) => {
+  for (const part of ['data', 'control', 'node'] as const) {
+    await pause(part, 1000, 1400)(scene);
+    await scene.wait(300, 600);
+  }
+};
+
+/**
+ * The data process stalls between its proposals and their responses. It resumes before its control process, and so
+ * continues those commands as a stale owner, while its successors are slow.
+ */
+const staleOwner: Fault = async ({ victim, others, signal, wait }) => {
+  signal('SIGSTOP', 'control', ...others);
+  await wait(400, 600);
+  signal('SIGSTOP', 'data', victim);
+  signal('SIGCONT', 'control', ...others);
+  await wait(300, 500);
+  signal('SIGSTOP', 'control', victim);
+  await wait(3000, 6000);
+  signal('SIGSTOP', 'data', ...others);
+  signal('SIGCONT', 'data', victim);
+  await wait(500, 900);
+  signal('SIGCONT', 'data', ...others);
+  await wait(1500, 2500);
+  signal('SIGCONT', 'control', victim);
+};
+
+const FAULTS: Readonly<Record<string, Fault>> = {
+  'pause-node': pause('node'),
+  'pause-control': pause('control'),
+  'pause-data': pause('data'),
+  'stale-owner': staleOwner,
+  stutter,
+  'kill-node': ({ restart }) => restart('node'),
+  'kill-control': ({ restart }) => restart('control'),
+  'kill-data': kill('data'),
+  'pause-then-kill-index': (scene) => pause('index', 500, 2000)(scene).then(() => kill('index')(scene)),
+  async 'pause-then-kill-node'({ victim, signal, wait, restart }) {
+    signal('SIGSTOP', 'node', victim);
+    await wait(500, 4000);
+    await restart('node');
+  },
+};
+
+export interface Announcement {
+  readonly victim: string;
+  /** On the scale of `performance.now`. */
+  readonly beginsMs: number;
+  /** Resolves when the victim has recovered. */
+  readonly ended: Promise<void>;
+}
+
+export class Nemesis {
+  readonly history = new History();
+  /** The fault that is about to begin. */
+  announced: Announcement | null = null;
+  /** The node under a fault. */
+  victim: string | null = null;
+  private readonly cluster: Cluster;
+  private readonly prng: Prng;
+  /** Every fault occurs once before any repeats. */
+  private deck: string[] = [];
+
+  constructor(cluster: Cluster, prng: Prng) {
+    this.cluster = cluster;
+    this.prng = prng;
+  }
+
+  /** Runs one fault, and waits until all nodes are ready. */
+  async strike(): Promise<void> {
+    const { cluster, prng } = this;
+    if (this.deck.length === 0) this.deck = shuffled(prng, Object.keys(FAULTS));
+    const [name, victim] = [this.deck.pop()!, pick(prng, cluster.names)];
+    const ended = Promise.withResolvers<void>();
+    this.announced = { victim, beginsMs: performance.now() + ANNOUNCE_MS, ended: ended.promise };
+    await sleep(ANNOUNCE_MS);
+    this.announced = null;
+    this.victim = victim;
+    try {
+      await FAULTS[name]!(this.scene(name, victim));
+      await sleep(AFTERMATH_MS);
+      await cluster.ready();
+      this.history.add(`*** ${name}: all nodes are ready`);
+    } finally {
+      this.victim = null;
+      ended.resolve();
+    }
+  }
+
+  private scene(name: string, victim: string): Scene {
+    const { cluster, prng, history } = this;
+    const wait = (minMs: number, maxMs: number) => sleep(minMs + prng.below(maxMs - minMs));
+    return {
+      victim,
+      others: cluster.names.filter((node) => node !== victim),
+      wait,
+      signal: (signal, part, ...nodes) => {
+        history.add(`*** ${name}: ${signal} ${part} ${nodes.join(' ')}`);
+        for (const node of nodes) this.signal(signal, part, node);
+      },
+      async restart(part) {
+        history.add(`*** ${name}: SIGKILL ${part} ${victim}`);
+        await (part === 'node' ? cluster.kill(victim) : cluster.killControl(victim));
+        await wait(0, 3000);
+        await cluster.start(victim);
+      },
+    };
+  }
+
+  private signal(signal: NodeJS.Signals, part: Part, node: string): void {
+    const { cluster } = this;
+    if (part === 'node') cluster.signal(node, signal);
+    else if (part === 'control') cluster.signalControl(node, signal);
+    else {
+      const pid = part === 'data' ? cluster.dataPid(node) : cluster.indexPid(node);
+      if (pid !== null) signalProcess(pid, signal);
+    }
+  }
+}

@@ -1,0 +1,19 @@
+/** The soak `lifecycle`, on a Ceph cluster of its own. */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { startCeph, stopCeph } from '../../ceph/cluster.ts';
+import { runLifecycle } from '../lifecycle/run.ts';
+import type { Soak } from '../soak.ts';
+
+export const soak: Soak = {
+  name: 'lifecycle-ceph',
+  summary: 'like lifecycle, but on Ceph',
+  minutes: 20,
+  async run(options) {
+    const directory = mkdtempSync(join(tmpdir(), 'ceph-'));
+    options.atEnd(() => stopCeph(directory, true));
+    const { confFile } = await startCeph({ directory, osds: 1 });
+    return runLifecycle({ ...options, upArguments: ['--store', 'rados', '--ceph-conf', confFile] });
+  },
+};
