@@ -1,9 +1,12 @@
 /** The owner's part of a resize. */
+import { ArchipelagoError, withTimeout } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
-import { OPEN_TIMEOUT_MS, refuseClients, waitForDetach } from './operations.ts';
-import { dropShrunkSpace } from './shrink.ts';
+import { ownFor, refuseClients, waitForDetach } from './operations.ts';
 import type { Volume } from './volume.ts';
+
+/** How long the response to a shrink waits for its second phase. */
+const FINISH_WAIT_MS = 3000;
 
 export interface Resize {
   readonly sizeBytes: number;
@@ -13,14 +16,31 @@ export interface Resize {
 }
 
 /** `otherClients` counts the clients on other nodes, which report a detach with a short delay. */
-export function resizeVolume(
+export async function resizeVolume(
+  context: VolumeContext,
+  volume: Volume,
+  resize: Resize,
+  otherClients: () => number,
+): Promise<VolumeRecord> {
+  while (!(await commitSize(context, volume, resize, otherClients))) await volume.shrink.finish();
+  await withTimeout(volume.shrink.finish(), FINISH_WAIT_MS, context.clock).catch((error: unknown) => {
+    // The new size is in effect, and the second phase is retried in the background.
+    if (!(error instanceof ArchipelagoError)) throw error;
+  });
+  return volume.record;
+}
+
+/** Resolves to false if an earlier shrink must be finished first. */
+function commitSize(
   context: VolumeContext,
   volume: Volume,
   { sizeBytes, shrink, force }: Resize,
   otherClients: () => number,
-): Promise<VolumeRecord> {
+): Promise<boolean> {
   return volume.exclusively(async () => {
-    const served = await volume.own(OPEN_TIMEOUT_MS);
+    const served = await ownFor(context, volume);
+    // Growing over space that a shrink has not dropped yet would expose old data.
+    if (volume.shrink.isPending && sizeBytes > volume.record.sizeBytes) return false;
     const { id } = volume.record;
     const { epoch } = served;
     // An import shrinks the volume that it has created while its own client is attached.
@@ -33,11 +53,8 @@ export function resizeVolume(
           volume.clients + otherClients(),
           'with --force they get errors beyond the new end',
         );
-      // Growing over space that a shrink has not dropped yet would expose old data.
-      await dropShrunkSpace(context, volume.record, served);
       await context.registry.propose<'resize'>({ type: 'resize', id, epoch, sizeBytes, shrink });
-      await dropShrunkSpace(context, volume.record, served);
-      return volume.record;
+      return true;
     });
   });
 }

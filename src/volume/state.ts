@@ -10,7 +10,7 @@ import type { ServedVolume } from './serving/served-volume.ts';
  * | state | `served` | `remote` | `target` | `stopped` |
  * |---|---|---|---|---|
  * | `idle`: unused on this node, or waiting for an owner | | | | |
- * | `opened`: its map is open, and shrunk space is dropped before anything is served | set | | | |
+ * | `opened`: its map is open, and it admits no I/O yet | set | | | |
  * | `serving`, as the owner | set | | `served` | |
  * | `stopped`, for maintenance | set, unless it could not be opened | | | true |
  * | `connecting` to its owner | | set | | |

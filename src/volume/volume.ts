@@ -24,7 +24,7 @@ import { type AttemptMessage, type Preparation, Preparations } from './preparati
 import { SEAL_LEVEL } from './seals.ts';
 import { SealedOwnerships } from './serving/sealed-ownerships.ts';
 import { ServedVolume } from './serving/served-volume.ts';
-import { dropShrunkSpace } from './shrink.ts';
+import { ShrinkFinisher } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
 import { MAX_RETRY_MS, Steps } from './steps.ts';
 
@@ -47,6 +47,7 @@ export class Volume {
   readonly writers = new WritingClients();
   readonly followWriter: FollowWriter;
   readonly admission: Admission;
+  readonly shrink: ShrinkFinisher;
   private readonly context: VolumeContext;
   private readonly records: VolumeRecords;
   private readonly log: Log;
@@ -82,6 +83,7 @@ export class Volume {
     this.admission = new Admission(this, context);
     this.admission.setLimits(record.limits);
     this.log = context.log.child({ volume: record.id, name: record.name });
+    this.shrink = new ShrinkFinisher(context, this);
     this.closing = new Closing(this.log);
     this.followWriter = new FollowWriter(this, context.clock, this.log);
   }
@@ -336,16 +338,17 @@ export class Volume {
     // Each attempt copies and syncs the log, so a damaged log is retried only when a client or command needs the
     // volume.
     if (this.refusedEpoch === epoch && this.servedVolume === null && this.clients === 0 && this.wanted === 0) return;
-    // A volume that is open but could not drop its shrunk space yet resumes from there: a log is never opened twice
-    // under one epoch.
+    // A log is never opened twice under one epoch.
     this.servedVolume ??= await this.open(epoch);
     const served = this.servedVolume;
-    if (this.admission.target === served) return;
-    await dropShrunkSpace(this.context, this.record, served);
     // The ownership was lost meanwhile, or maintenance has stopped the volume. The next step closes it or admits I/O.
     if (!this.owns(epoch) || this.suspended) return;
-    served.resumeAdmitting();
-    this.admit(served);
+    if (this.admission.target !== served) {
+      served.sizeBytes = this.record.sizeBytes;
+      served.resumeAdmitting();
+      this.admit(served);
+    }
+    this.shrink.start();
   }
 
   /** Opens the map under `epoch`. The result admits nothing yet. */
@@ -505,7 +508,7 @@ export class Volume {
     assert(!this.suspended, 'only one operation at a time stops a volume');
     this.expectOwned(served);
     this.suspended = true;
-    // A volume that is open but not served yet may have shrunk space to drop first.
+    // Only a step admits the first I/O.
     const wasServed = this.admission.target === served;
     this.admission.target = null;
     try {

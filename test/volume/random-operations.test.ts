@@ -18,6 +18,7 @@ import { OpenMap, PageCache, PagedTree } from '../../src/mapper/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { ServedVolume } from '../../src/volume/serving/served-volume.ts';
+import { trimLiveBlocks, zeroTail } from '../../src/volume/serving/truncation.ts';
 
 const SECTOR = 512;
 const BLOCK_BYTES = 64 * 1024;
@@ -196,16 +197,20 @@ class Machine {
 
   /** Data beyond a shrink is lost permanently. */
   private async resize(volume: OpenVolume, sectors: number): Promise<void> {
-    const { served, map, model } = volume;
+    const { served, model } = volume;
     await served.stopAdmitting();
+    served.sizeBytes = sectors * SECTOR;
+    served.resumeAdmitting();
     if (sectors < volume.sectors) {
-      await served.truncate(sectors * SECTOR);
-      await map.flush();
+      const firstDropped = Math.ceil(served.sizeBytes / served.blockSizeBytes);
+      await trimLiveBlocks(served, firstDropped);
+      await served.stopAdmitting();
+      await served.dropBlocksFrom(firstDropped);
+      served.resumeAdmitting();
+      await zeroTail(served);
       model.fill(0, sectors);
     }
-    served.sizeBytes = sectors * SECTOR;
     volume.sectors = sectors;
-    served.resumeAdmitting();
   }
 
   private async close({ served, map }: OpenVolume): Promise<void> {

@@ -8,7 +8,6 @@
 import { ArchipelagoError, type Clock, pause, type Timer } from '../../base/index.ts';
 import { eachRange, type OpenMap } from '../../mapper/index.ts';
 import { VolumeIo } from '../device.ts';
-import type { ServingLease } from '../lease.ts';
 import type { Responses } from './responses.ts';
 import type { SealedOwnerships } from './sealed-ownerships.ts';
 
@@ -31,7 +30,6 @@ interface Region {
 
 export interface HotSetOptions {
   readonly map: OpenMap;
-  readonly lease: ServingLease;
   readonly responses: Responses;
   readonly sealedOwnerships: SealedOwnerships;
   /** Without a clock no region cools. */
@@ -100,14 +98,13 @@ export class HotSet {
   /**
    * Resolves when the block's objects may be changed. The caller must have locked the block. Marks that start together
    * share an append.
-   * @param mayWait false if the end of the ownership could not interrupt a wait.
    */
-  mark(index: number, mayWait = true): Promise<void> {
+  mark(index: number): Promise<void> {
     const number = Math.floor(index / REGION_BLOCKS);
     let region = this.regions.get(number);
     if (region === undefined) {
       region = this.add(number);
-      if (!this.options.map.isWhollyHot) region.marking = this.markRegion(number, region, mayWait);
+      if (!this.options.map.isWhollyHot) region.marking = this.markRegion(number, region);
     }
     region.usedIn = this.interval;
     return region.marking ?? Promise.resolve();
@@ -120,12 +117,12 @@ export class HotSet {
     return region;
   }
 
-  private async markRegion(number: number, region: Region, mayWait: boolean): Promise<void> {
+  private async markRegion(number: number, region: Region): Promise<void> {
     const { responses } = this.options;
     responses.inFlight++;
     try {
       await this.append(number);
-      await this.confirmOwnership(mayWait);
+      await this.confirmOwnership();
       region.marking = null;
     } catch (error) {
       this.regions.delete(number);
@@ -152,10 +149,8 @@ export class HotSet {
    * Resolves if every successor will read the records that were appended before the call. The seal proves that even if
    * this host's clock has stopped. The check of a response comes first, because it waits while the outcome is open.
    */
-  private async confirmOwnership(mayWait: boolean): Promise<void> {
-    const { lease, responses, map, clock, sealedOwnerships } = this.options;
-    if (!mayWait && !lease.valid)
-      throw new ArchipelagoError('unavailable', 'this node has no lease', { hint: 'see `archipelago cluster status`' });
+  private async confirmOwnership(): Promise<void> {
+    const { responses, map, clock, sealedOwnerships } = this.options;
     const confirmation = new Confirmation();
     responses.inFlight++;
     responses.respond(confirmation, null);
@@ -171,7 +166,7 @@ export class HotSet {
     responses.isSealed ||= sealedOwnerships.foundSealed((clock?.nowMs() ?? 0) - this.sinceMs);
     if (!responses.isSealed) throw sealed;
     responses.onFailed?.();
-    if (mayWait && clock !== null) await pause(clock, SEALED_WAIT_MS, this.ownership.signal);
+    if (clock !== null) await pause(clock, SEALED_WAIT_MS, this.ownership.signal);
     throw map.failed ?? sealed;
   }
 

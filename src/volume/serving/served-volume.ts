@@ -6,7 +6,7 @@
  * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
 import { ArchipelagoError, assert, type Epoch, isZero, type PageRef } from '../../base/index.ts';
-import { type BlockObject, type BlockStore, storeCall } from '../../blocker/index.ts';
+import type { BlockObject, BlockStore } from '../../blocker/index.ts';
 import { type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
 import { FreeSpaceQueue } from '../free-space.ts';
@@ -90,7 +90,6 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       options.owned &&
       new HotSet({
         map: options.owned.map,
-        lease: options.owned.lease,
         responses: this.responses,
         sealedOwnerships: options.sealedOwnerships ?? new SealedOwnerships(),
         clock: options.fencing?.clock ?? null,
@@ -282,9 +281,10 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     return block.zeroed !== null && isComplete(withZeroed(block.zeroed, start, length, this.subBlockBytes, end));
   }
 
-  /** Returns the length of the block, which is shorter at the end of the volume. */
+  /** Returns the length of the block, which is shorter if the volume ends within it. */
   private endOfBlock(index: number): number {
-    return Math.min(this.blockSizeBytes, this.sizeBytes - index * this.blockSizeBytes);
+    const restBytes = this.sizeBytes - index * this.blockSizeBytes;
+    return restBytes > 0 && restBytes < this.blockSizeBytes ? restBytes : this.blockSizeBytes;
   }
 
   private readPartial(block: Block, io: VolumeIo, start: number, task: StoreTask): void {
@@ -462,34 +462,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.blocks.clear();
   }
 
-  /**
-   * Drops all data from `sizeBytes` on, after a shrink: whole blocks with one record, and the tail of the last block by
-   * zeroing it. The volume must be drained.
-   */
-  async truncate(sizeBytes: number): Promise<void> {
-    const { owned } = this;
-    assert(
-      owned !== null && !this.responses.admitting && this.responses.inFlight === 0,
-      'a volume is truncated by its owner, drained',
-    );
+  /** Drops all map entries from `index` on, with one record. The volume must be drained. */
+  dropBlocksFrom(index: number): Promise<void> {
+    assert(!this.responses.admitting && this.responses.inFlight === 0, 'a volume is truncated while it is drained');
     this.forgetBlocks();
-    const firstGone = Math.ceil(sizeBytes / this.blockSizeBytes);
-    await owned.map.recordChange({ kind: 'truncate', index: firstGone });
-    const start = sizeBytes % this.blockSizeBytes;
-    if (start === 0) return;
-    const index = firstGone - 1;
-    await this.pages.load(index);
-    const block = this.blocks.remember(index, this.pages.generationOf(index));
-    // The block may have to be fenced first, which counts as in flight.
-    await this.stopAdmitting();
-    if (block.fenceError !== null) throw block.fenceError;
-    if (block.object === null) return;
-    // No region cools while the volume is drained.
-    await this.hotSet?.mark(index, false);
-    const length = this.blockSizeBytes - start;
-    const { writable } = block;
-    if (writable !== null && block.partial === null) return storeCall((waiter) => writable.zero(start, length, waiter));
-    await changeEntry(this, block, { start, length, data: null });
+    return this.map.recordChange({ kind: 'truncate', index });
   }
 }
 

@@ -8,6 +8,7 @@ import { IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { FencePacer } from '../../../src/volume/serving/fence-pacer.ts';
 import { REGION_BLOCKS } from '../../../src/volume/serving/hot-set.ts';
 import type { MergePolicy } from '../../../src/volume/serving/merge.ts';
+import { zeroTail } from '../../../src/volume/serving/truncation.ts';
 import { BLOCK, Io, nextTurn, SECTOR, share } from './copy-on-write-support.ts';
 import { HotVolume, range } from './hot-set-support.ts';
 
@@ -95,8 +96,8 @@ test('a region with a change in flight does not cool', async () => {
 test('a shrink and a merge mark their regions', async () => {
   const volume = await coldVolume();
   const isHot = (index: number) => hasBlock(volume.served.map.regions.hot, index);
-  await volume.served.stopAdmitting();
-  await volume.served.truncate(D * BLOCK + SECTOR);
+  volume.served.sizeBytes = D * BLOCK + SECTOR;
+  await zeroTail(volume.served);
   expect(isHot(D)).toBe(true);
   await share(volume.served);
   await volume.write([B]);
