@@ -2,19 +2,28 @@
 import { ArchipelagoError } from '../base/index.ts';
 import { command } from './command.ts';
 import { GC_SCOPE_LEVEL } from './gc-scopes.ts';
+import { pendingReservation } from './generations.ts';
+import { ownedVolume, update } from './lookup.ts';
 import { checkTime, quote } from './names.ts';
 import {
   counter,
+  epoch,
   errorBody,
   freed,
   gcCycleStart,
   gcRecord,
+  generation,
   livenessEpoch,
   node,
   sweepPosition,
   time,
+  volumeId,
+  volumeRecord,
 } from './records.ts';
 import { dropRemovalsBefore } from './removals.ts';
+
+/** The feature level of the commands with which an owner prepares a volume for a cycle. */
+export const GC_PREPARATION_LEVEL = 5;
 
 export function gcSuspendedError(): ArchipelagoError {
   return new ArchipelagoError(
@@ -27,6 +36,23 @@ export function gcSuspendedError(): ArchipelagoError {
 }
 
 export const gcCommands = {
+  /**
+   * Closes the generations before the owner's naming generation, which takeovers and aborted snapshots leave open. The
+   * owner must have stored a checkpoint under `naming`. Does nothing if a snapshot has closed them, or is in progress.
+   */
+  closeEarlierGenerations: command(
+    { id: volumeId, epoch, naming: generation },
+    volumeRecord,
+    (state, { id, epoch, naming }) => {
+      const volume = ownedVolume(state, id, epoch);
+      const { record } = volume;
+      const place = record.openGenerations.indexOf(naming);
+      if (place <= 0 || pendingReservation(record) !== null) return record;
+      return update(state, volume, { openGenerations: record.openGenerations.slice(place) });
+    },
+    GC_PREPARATION_LEVEL,
+  ),
+
   /** Returns the number of the next cycle. A running cycle may already have passed the caller's garbage. */
   requestCollection: command({}, counter, (state) => state.requestGc().wanted),
 

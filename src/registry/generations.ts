@@ -3,7 +3,7 @@
  *
  * A generation is open while a map may still gain a reference to an object or page of it. GC skips the objects of open
  * generations. Only a command that rules out new references closes a generation: the snapshot after its snapshot point,
- * a release after draining, the removal of the volume, or a revert.
+ * a release after draining, `closeEarlierGenerations` after a checkpoint, the removal of the volume, or a revert.
  *
  * The end of an ownership alone closes nothing. The previous owner may only be paused, and its appends to the log are
  * valid until the next owner has taken the log over.

@@ -1,8 +1,10 @@
 /**
  * Checkpoints the volumes of this node before a GC cycle. GC keeps everything that a volume's last checkpoint or its
  * journal refers to, so an overwritten or discarded block would otherwise stay until the journal has grown long.
+ * GC also skips open generations, so those in which the volume no longer creates objects are closed.
  */
 import { AssertionFailure, forEachBounded, pause } from '../base/index.ts';
+import { GC_PREPARATION_LEVEL } from '../registry/gc.ts';
 import type { VolumeContext } from './context.ts';
 import type { Volume } from './volume.ts';
 
@@ -10,7 +12,7 @@ import type { Volume } from './volume.ts';
 const PARALLEL = 4;
 
 export class GcCheckpoints {
-  private readonly context: Pick<VolumeContext, 'clock' | 'log'>;
+  private readonly context: Pick<VolumeContext, 'clock' | 'log' | 'level' | 'registry'>;
   /** A checkpoint may outlast its request, and the next request must not queue another behind it. */
   private readonly pending = new Set<Volume>();
 
@@ -22,7 +24,7 @@ export class GcCheckpoints {
   async run(volumes: Iterable<Volume>, timeoutMs: number): Promise<void> {
     const { clock } = this.context;
     const deadlineMs = clock.nowMs() + timeoutMs;
-    const due = [...volumes].filter(hasDroppedBlocks);
+    const due = [...volumes].filter((volume) => this.isDue(volume));
     if (due.length === 0) return;
     const work = forEachBounded(due, PARALLEL, async (volume) => {
       if (clock.nowMs() < deadlineMs && !this.pending.has(volume)) await this.checkpoint(volume);
@@ -35,7 +37,14 @@ export class GcCheckpoints {
     this.pending.add(volume);
     try {
       // A handover must account for every checkpoint, so they are serialized.
-      await volume.exclusively(async () => hasDroppedBlocks(volume) && volume.served?.owned?.map.checkpoint());
+      const stored = await volume.exclusively(async () => {
+        if (!volume.served || !this.isDue(volume)) return null;
+        const { map, epoch } = volume.served;
+        await map.checkpoint();
+        return { id: volume.record.id, epoch, naming: map.naming };
+      });
+      if (stored !== null && this.hasEarlierGenerations(volume))
+        await this.context.registry.propose<'closeEarlierGenerations'>({ type: 'closeEarlierGenerations', ...stored });
     } catch (error) {
       if (error instanceof AssertionFailure) throw error;
       this.context.log.warn(
@@ -46,8 +55,15 @@ export class GcCheckpoints {
       this.pending.delete(volume);
     }
   }
-}
 
-function hasDroppedBlocks({ served }: Volume): boolean {
-  return served?.admits === true && served.owned?.map.pages.hasDroppedBlocks === true;
+  private isDue(volume: Volume): boolean {
+    return (
+      volume.served?.admits === true && (volume.served.pages.hasDroppedBlocks || this.hasEarlierGenerations(volume))
+    );
+  }
+
+  private hasEarlierGenerations({ served, record }: Volume): boolean {
+    if (served === null || this.context.level() < GC_PREPARATION_LEVEL) return false;
+    return record.openGenerations.indexOf(served.map.naming) > 0;
+  }
 }

@@ -169,6 +169,14 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('releaseUnclean'), ...held }),
   shape({ type: fc.constant('limit'), id: volume, iops: counter, bandwidth: counter, burstSeconds: counter }),
   shape({ type: fc.constant('noteLog'), ...held, end: shape({ segment: counter, length: counter }) }),
+  shape({ type: fc.constant('closeEarlierGenerations'), ...held, naming: counter.map(generation) }),
+  shape({
+    type: fc.constant('noteClients'),
+    node: text,
+    livenessEpoch: counter.map(life),
+    attached: fc.array(volume, { maxLength: 3 }),
+    detached: fc.array(volume, { maxLength: 3 }),
+  }),
   shape({ type: fc.constant('forgetLog'), ...held }),
   shape({ type: fc.constant('open'), id: volume, node: text, livenessEpoch: counter.map(life), shared: fc.boolean() }),
   shape({
@@ -355,6 +363,8 @@ const TYPES: [Command['type'], number][] = [
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
+  ['closeEarlierGenerations', 8],
+  ['noteClients', 6],
   ['cloneFile', 8],
   ['cloneImage', 8],
   ['cloneForAccount', 4],
@@ -648,6 +658,10 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       const open = [...(target?.openGenerations ?? []), ...(target?.uploads ?? [])];
       return { type, ...held, generations: flag ? open : open.slice(0, intent.size) };
     }
+    case 'closeEarlierGenerations':
+      return { type, ...held, naming: generation(target?.openGenerations.at(-1) ?? 1) };
+    case 'noteClients':
+      return { type, node, livenessEpoch, attached: flag ? [volume] : [], detached: flag ? [] : [volume] };
     case 'noteLog':
       return { type, ...held, end: { segment: intent.size, length: intent.volume } };
     case 'forgetLog':

@@ -232,4 +232,5 @@ export const VOLUME_EVENTS = {
   dropSnapshots: null,
   dropUnnamed: null,
   closeGenerations: null,
+  closeEarlierGenerations: null,
 } satisfies Partial<Describers>;
