@@ -170,6 +170,8 @@ export const ESSENTIAL = { timeoutMs: Number.POSITIVE_INFINITY, essential: true 
 export const WITH_VOLUMES = { ...ESSENTIAL, longList: 'volumes' };
 
 type ById = { id: VolumeId };
+/** Binds a request that changes a node to the liveness epoch of its receiver. */
+export type Addressed = Pick<Binding, 'livenessEpoch'>;
 type Bound = ById & Binding;
 
 /** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
@@ -295,7 +297,7 @@ export const NODE_METHODS = {
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
-  drain: method<TaskName, { node: string; moved: number; left?: number }>({
+  drain: method<TaskName & Addressed, { node: string; moved: number; left?: number }>({
     ...OPERATION,
     idempotent: true,
     stoppable: true,
@@ -310,7 +312,10 @@ export const NODE_METHODS = {
   /** Called by `node` while it has no leader. Also called at level 3, where an older node only cannot help. */
   findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: 4 }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
-  removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000, replyBytes: 4 << 20 }),
+  removeNode: method<{ node: string; force: boolean } & Addressed, MembersView>({
+    timeoutMs: 75_000,
+    replyBytes: 4 << 20,
+  }),
   /** Returns why the node cannot write to the backup target with this id, or null. */
   checkBackupTarget: method<{ location: string; id: string }, ErrorBody | null>({
     ...SMALL_QUERY,

@@ -547,6 +547,8 @@ class ControlProcess {
 
   private createHandlers(): Handlers<NodeMethods> {
     return nodeHandlers({
+      ...this.shared,
+      hasLease: () => this.ready,
       request: this.child.request,
       barrier: () => this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
       handlers: {

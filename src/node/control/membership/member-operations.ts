@@ -15,6 +15,7 @@ import { LATEST_LEVEL, propose, type Registry } from '../../../registry/index.ts
 import { lackingKey } from '../../shared-key.ts';
 import { removeSealed } from '../admin/sealing.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
+import { addressedTo } from '../node-handlers.ts';
 import type { Membership } from './membership.ts';
 import type { StoreHosts } from './store-hosts.ts';
 
@@ -107,7 +108,7 @@ export class MemberOperations {
       });
     }
     try {
-      return await links.call(other, 'removeNode', { node: name, force });
+      return await links.call(other, 'removeNode', { node: name, force, ...addressedTo(registry, other) });
     } catch (error) {
       // The link may have closed before the response arrived.
       if (registry.removedNodes().some((removed) => removed.name === name)) return this.view(name);
@@ -126,7 +127,7 @@ export class MemberOperations {
           hint,
         });
       }
-      await links.call(name, 'drain', {}, DRAIN_TIMEOUT_MS);
+      await links.call(name, 'drain', addressedTo(this.options.registry, name), DRAIN_TIMEOUT_MS);
       try {
         return await this.proposeRemoval(name, false);
       } catch (error) {
