@@ -69,6 +69,7 @@ export class Volume {
   /** A maintenance operation controls admission, so steps must not touch the served volume. */
   private suspended = false;
   private wanted = 0;
+  private wantedDespiteLock = 0;
   private readonly operations = new SerialQueue();
   private readonly signal: ChangeSignal;
 
@@ -243,6 +244,12 @@ export class Volume {
     }
   }
 
+  /** Like `own`, even if another node has locked the volume. The caller must release it again. */
+  ownDespiteLock(timeoutMs: number): Promise<ServedVolume> {
+    this.wantedDespiteLock++;
+    return this.own(timeoutMs).finally(() => this.wantedDespiteLock--);
+  }
+
   /** The error that no retry can fix until the store is repaired, or null. */
   private get permanentError(): ArchipelagoError | null {
     const { lastError } = this;
@@ -316,8 +323,8 @@ export class Volume {
     // No handover under this epoch took place, so its state is stale. The state for a later epoch is kept, because this
     // node may be behind.
     this.forgetHandOver((epoch + 1) as Epoch);
-    const acquired = await this.context.registry.propose<'acquire'>({
-      type: 'acquire',
+    const acquired = await this.context.registry.propose<'acquire' | 'acquireForGc'>({
+      type: this.wantedDespiteLock > 0 ? 'acquireForGc' : 'acquire',
       id,
       node: this.context.node,
       livenessEpoch,

@@ -128,7 +128,7 @@ export class Marking {
       const records = await this.context.options.records();
       // Repeat for each remaining volume that has a new owner, or whose owner has yet to copy the log: that owner may
       // copy a state from before our read.
-      unread = records.filter((record) => logs.has(logOf(record)) && epochOf(record) !== logEpochOf(record));
+      unread = records.filter((record) => logs.has(logOf(record)) && !isSettled(record, epochOf(record)));
       if (unread.length === 0) return { settled: records, superseded: supersededBy(logs.values()) };
       this.context.counts.phase = 'waiting';
       this.expectBefore(deadlineMs, `volume '${unread[0]?.name}' was not opened by its owner`);
@@ -269,6 +269,12 @@ export class Marking {
       hint: 'see `archipelago cluster status`; the next cycle retries',
     });
   }
+}
+
+/** Returns true if no later owner can start from an earlier state than the log of `epoch` that the cycle has read. */
+function isSettled(record: VolumeRecord, epoch: number | undefined): boolean {
+  // Only its importer could take an import over, and that node may be dead. Without a log there is no earlier state.
+  return epoch === logEpochOf(record) || (epoch === 0 && record.importer !== null);
 }
 
 function nextPages(walk: TreeWalk): PageRef[] {
