@@ -11,7 +11,7 @@ import { RecordOrder } from './record-order.ts';
 import type { VolumeRecord } from './records.ts';
 
 /** The properties by which records are looked up. Only `hidden` and `revoked` include hidden records. */
-type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested';
+type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested' | 'shrinking';
 
 /** Totals over the records that users see: hidden records and unfinished imports are left out. */
 export interface VolumeTotals {
@@ -103,6 +103,7 @@ export class VolumeIndexes {
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
     if (record.sealBelow !== undefined) this.traits.set('sealRequested', id, isMember);
+    if (record.zeroFromBytes !== null) this.traits.set('shrinking', id, isMember);
     for (const expired of record.expiredOwners ?? []) this.expiredOwners.set(expired, id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);
