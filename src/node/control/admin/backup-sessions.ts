@@ -8,7 +8,7 @@ import type { SnapshotIdentity } from '../../../api/backup-sessions.ts';
 import { BACKUP_ID } from '../../../api/backup-views.ts';
 import type { AdminHandlers, Input, Stream } from '../../../api/handlers.ts';
 import { onAbort, startJob } from '../../../api/job.ts';
-import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
@@ -22,13 +22,14 @@ import {
 } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { removeIfUnused } from '../jobs/backup-sweeper.ts';
+import { retryCleanup } from './cleanup.ts';
 import { disconnectClients } from './clients.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { Imports } from './imports.ts';
 import { nbdUri, takeSnapshot } from './volumes.ts';
 
 const MAX_BASES = 4;
-/** Outlasts the lease. If there is still no quorum, the session label has become stale, and the sweeper takes over. */
+/** How long the job waits for the removal of its snapshot. */
 const RELEASE = { timeoutMs: 10 * 60_000, intervalMs: 200 };
 
 interface Session {
@@ -171,7 +172,7 @@ class BackupSessions {
   /** Removes the snapshot of an ended session, unless it is a base. Never rejects. */
   private async release({ id }: VolumeRecord, isCancelled: boolean): Promise<void> {
     const { cluster } = this;
-    await retryUntil({ clock: cluster.clock, ...RELEASE, retryOn: () => true }, async () => {
+    await retryCleanup(cluster.clock, RELEASE, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
       if (record === null) return;
@@ -182,7 +183,7 @@ class BackupSessions {
         if (isCancelled) await disconnectClients(cluster, record, null);
         throw error;
       });
-    }).catch(() => undefined); // The sweeper tries again.
+    }).catch(() => undefined); // The attempts continue in the background.
   }
 }
 

@@ -6,8 +6,9 @@
 import type { Output, VolumeView } from '../../../api/admin.ts';
 import type { Input, Stream } from '../../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../../api/job.ts';
-import { ArchipelagoError, retryUntil, type VolumeId } from '../../../base/index.ts';
+import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
 import type { NodeConfig } from '../../config.ts';
+import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
 import { disconnectClients } from './clients.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 import { viewVolume } from './volume-lists.ts';
@@ -18,6 +19,7 @@ import { createVolume, nbdUri } from './volumes.ts';
 const REMOVE_TIMEOUT_MS = 120_000;
 
 interface OpenImport {
+  readonly id: VolumeId;
   /** The `finish` call in flight. Its outcome decides whether the volume stays, even if the job is cancelled. */
   finishing: Promise<VolumeView> | null;
   readonly job: Job<void>;
@@ -28,6 +30,9 @@ export class Imports {
   private readonly cluster: ClusterAccess;
   private readonly config: NodeConfig;
   private readonly open = new Map<string, OpenImport>();
+  /** The names whose creation is in flight. */
+  private readonly creating = new Set<string>();
+  private isSweepDue = false;
 
   constructor(cluster: ClusterAccess, config: NodeConfig) {
     this.cluster = cluster;
@@ -37,8 +42,15 @@ export class Imports {
   async begin(body: Input<'createVolume'>['body'], kind = 'import'): Promise<Stream<Output<'beginImport'>>> {
     const { cluster } = this;
     const { name } = body;
-    if (this.open.has(name)) throw new ArchipelagoError('exists', `an import of '${name}' is already in progress`);
-    const record = await createVolume(cluster, body, { node: cluster.node, livenessEpoch: cluster.livenessEpoch() });
+    if (this.isInProgress(name)) throw new ArchipelagoError('exists', `an import of '${name}' is already in progress`);
+    const importer = { node: cluster.node, livenessEpoch: cluster.livenessEpoch() };
+    this.creating.add(name);
+    const record = await createVolume(cluster, body, importer).catch((error: unknown) => {
+      this.creating.delete(name);
+      this.removeAbandoned();
+      throw error;
+    });
+    this.creating.delete(name);
     const ended = Promise.withResolvers<void>();
     const job = startJob(kind, name, async ({ signal }) => {
       onAbort(signal, ended.resolve);
@@ -48,7 +60,7 @@ export class Imports {
       await this.removeUnfinished(record.id, signal.reason?.code === 'cancelled');
       if (cluster.registry.byId(record.id) === null) signal.throwIfAborted();
     });
-    const entry: OpenImport = { finishing: null, job, end: ended.resolve };
+    const entry: OpenImport = { id: record.id, finishing: null, job, end: ended.resolve };
     this.open.set(name, entry);
     return { value: { ...volumeView(cluster.registry, record), uri: nbdUri(name, this.config.nbd.socket) }, job };
   }
@@ -74,10 +86,33 @@ export class Imports {
     }
   }
 
+  private isInProgress(name: string): boolean {
+    return this.open.has(name) || this.creating.has(name);
+  }
+
+  /** A creation that has timed out may commit nevertheless, and its hidden volume would keep the name. */
+  private removeAbandoned(): void {
+    const { cluster } = this;
+    const { registry } = cluster;
+    if (this.isSweepDue) return;
+    this.isSweepDue = true;
+    cleanUpInBackground(cluster.clock, async () => {
+      await cluster.barrier();
+      this.isSweepDue = false;
+      const openIds = new Set(Array.from(this.open.values(), ({ id }) => id));
+      for (const { id, name, importer, epoch } of registry.byIds(registry.indexes.byNode.ids(cluster.node))) {
+        // An import that was ever opened has had a job, which removes it.
+        if (importer !== null && epoch === 0 && !openIds.has(id) && !this.creating.has(name))
+          this.removeUnfinished(id, false).catch(() => undefined); // The attempts continue in the background.
+      }
+    });
+  }
+
   private async removeUnfinished(id: VolumeId, isCancelled: boolean): Promise<void> {
     const { cluster } = this;
-    const retry = { clock: cluster.clock, timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn: () => true };
-    await retryUntil(retry, async () => {
+    await retryCleanup(cluster.clock, { timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
+      // A `finish` that has timed out may have committed.
+      if (cluster.registry.byId(id)?.importer) await cluster.barrier();
       const record = cluster.registry.byId(id);
       if (!record?.importer) return;
       await cluster.atNode(cluster.node, 'remove', { id }).catch(async (error: unknown) => {

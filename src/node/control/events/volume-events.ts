@@ -76,21 +76,29 @@ const labelled = onVolume(({ volume, previous, registry }) => {
   };
 });
 
-const acquired = onVolume<'acquire'>(({ volume: { name, epoch }, previous, command: { node }, lostOwners }) => {
-  const lost = lostOwners.take(previous);
-  const event = { nodes: [node], details: { epoch } };
-  if (previous.clean) return { ...event, type: 'volume.acquired', message: `${node} became the owner of ${name}` };
-  if (lost?.node === node)
-    return { ...event, type: 'volume.acquired', message: `${node} recovered ${name}, and is its owner again` };
-  const from =
-    lost === null ? ', which had not been released cleanly' : ` from ${lost.node}, ${LOSS_CLAUSES[lost.cause]}`;
-  return {
-    type: 'volume.takenOver',
-    message: `${node} took over ${name}${from}`,
-    nodes: lost === null ? [node] : [node, lost.node],
-    details: { epoch, from: lost?.node ?? null, to: node },
-  };
+const snapshotted = onVolume<'snapshot' | 'exportSnapshot'>(({ volume, command, registry }) => {
+  const source = registry.byId(command.id)!;
+  const message = `Snapshot ${volume.name} was taken of ${source.name}`;
+  return { type: 'volume.snapshotted', message, volumes: [source] };
 });
+
+const acquired = onVolume<'acquire' | 'acquireForGc'>(
+  ({ volume: { name, epoch }, previous, command: { node }, lostOwners }) => {
+    const lost = lostOwners.take(previous);
+    const event = { nodes: [node], details: { epoch } };
+    if (previous.clean) return { ...event, type: 'volume.acquired', message: `${node} became the owner of ${name}` };
+    if (lost?.node === node)
+      return { ...event, type: 'volume.acquired', message: `${node} recovered ${name}, and is its owner again` };
+    const from =
+      lost === null ? ', which had not been released cleanly' : ` from ${lost.node}, ${LOSS_CLAUSES[lost.cause]}`;
+    return {
+      type: 'volume.takenOver',
+      message: `${node} took over ${name}${from}`,
+      nodes: lost === null ? [node] : [node, lost.node],
+      details: { epoch, from: lost?.node ?? null, to: node },
+    };
+  },
+);
 
 const released = (loss: LostOwner['cause'] | null, sentence: (node: string, volume: string) => string) =>
   onVolume(({ volume: { id, epoch, name }, previous, lostOwners }) => {
@@ -118,11 +126,8 @@ export const VOLUME_EVENTS = {
   cloneForAccount: cloned,
   cloneFile: clonedFromObject,
   cloneImage: clonedFromObject,
-  snapshot: onVolume<'snapshot'>(({ volume, command, registry }) => {
-    const source = registry.byId(command.id)!;
-    const message = `Snapshot ${volume.name} was taken of ${source.name}`;
-    return { type: 'volume.snapshotted', message, volumes: [source] };
-  }),
+  snapshot: snapshotted,
+  exportSnapshot: snapshotted,
   remove: ({ value: record }) => {
     if (!isVisible(record)) return null;
     const message = `${record.kind === 'snapshot' ? 'Snapshot' : 'Volume'} ${record.name} was removed`;
@@ -161,6 +166,7 @@ export const VOLUME_EVENTS = {
     return { type: 'volume.reverted', message, volumes: [snapshot] };
   }),
   acquire: acquired,
+  acquireForGc: acquired,
   handOver: onVolume<'handOver'>(({ volume: { name, epoch }, previous, command: { to } }) => {
     const from = previous.owner!.node;
     const message = `Volume ${name} migrated from ${from} to ${to}`;
