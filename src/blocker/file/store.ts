@@ -10,6 +10,7 @@ import {
   CoalescedRuns,
   type Epoch,
   type Generation,
+  isSystemError,
   type Log,
   silentLog,
   Turns,
@@ -286,6 +287,10 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     return this.readers.handle(generation, index);
   }
 
+  evict(name: ObjectName): void {
+    this.readers.forget(name);
+  }
+
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
     const write = () => this.wholeBlocks.write(generation, index, bytes);
     const undo = () =>
@@ -298,7 +303,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     try {
       return await this.pageReads.read(path);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw pageMissing(generation, sequence);
+      if (isSystemError(error, 'ENOENT')) throw pageMissing(generation, sequence);
       throw ArchipelagoError.from(error, `reading ${path}`);
     }
   }
@@ -359,7 +364,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
       await this.parts.files.promises.stat(path);
       return true;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
+      if (isSystemError(error, 'ENOENT')) return false;
       throw ArchipelagoError.from(error, `looking up ${path}`);
     }
   }
