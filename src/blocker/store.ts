@@ -2,7 +2,8 @@
  * The contract between the store drivers (memory, file, RADOS) and the layers above. A store holds three kinds of data:
  *
  * - **Block objects**, named (generation, block index), hold the data of one block of one volume. The volume's owner
- *   may write one in place while its generation is in the owner's live set. After that it is immutable.
+ *   may write one in place while its generation is in the owner's live set. It is immutable once no later owner can
+ *   find that generation live.
  * - **Map pages**, named (generation, sequence), are immutable once written.
  * - The **volume log** of each volume consists of a small header, which is replaced atomically, and a journal of
  *   numbered segments.
@@ -340,9 +341,12 @@ export interface BlockStore {
    * space.
    */
   expectTakeoverSpace?(volume: VolumeId): Promise<void>;
-  /** Returns a read-only handle to a block object whose generation is closed to writes. */
+  /**
+   * Returns a read-only handle to a block object that no owner will ever write or fence again. The driver may keep its
+   * data or its descriptor for all later handles of this process.
+   */
   immutableObject(generation: Generation, index: number): BlockObject;
-  /** Drops an immutable object from this process's cache, if the driver has one, so that reads reach the store. */
+  /** Drops this process's cached data or descriptor of an immutable object, so that reads reach the store. */
   evict?(name: ObjectName): void;
   /**
    * Creates an immutable block object under a name that has never been used. The object is complete and durable when

@@ -72,6 +72,8 @@ export class OpenLog<Change extends ContentChange> {
   private readonly journal: OpenJournal<Change>;
   private readonly durableEnd: DurableEnd;
   private live: LiveState;
+  /** The lowest live generation of the stored header. Without a header, the first generation of the log. */
+  private lowestStoredLive: Generation | undefined;
   /** Serializes checkpoints and snapshot points. */
   private readonly maintenance = new SerialQueue();
   /** A checkpoint whose pages or header are not written yet. The next attempt finishes it first. */
@@ -90,6 +92,7 @@ export class OpenLog<Change extends ContentChange> {
     this.store = options.takeover.store;
     this.hasHeader = options.takeover.header !== null;
     this.live = found.header;
+    this.lowestStoredLive = found.header.liveGenerations[0];
     this.durableEnd = new DurableEnd(options.ends ?? null, options.log);
     this.journal = new OpenJournal(options, found, content, {
       applyNow: (change) => this.applyNow(change),
@@ -103,9 +106,13 @@ export class OpenLog<Change extends ContentChange> {
   protected async begin(found: RecoveredLog): Promise<void> {
     const { naming } = this.options;
     const { replay } = found;
-    for (const change of replay.changes) await this.replay(change);
+    for (const change of replay.changes) {
+      await this.replay(change);
+      this.lowestStoredLive ??= this.live.liveGenerations[0];
+    }
     if ('generation' in naming) await this.takeOver(naming.generation, found);
     else this.continueFromHandOver(naming.nextPageSequence);
+    this.lowestStoredLive ??= this.live.liveGenerations[0];
     if (!this.journal.isSmall) this.scheduleCheckpoint();
   }
 
@@ -157,6 +164,14 @@ export class OpenLog<Change extends ContentChange> {
   /** Returns true if block objects of this generation may be written in place. */
   isLive(generation: Generation): boolean {
     return isLive(this.live, generation);
+  }
+
+  /**
+   * No takeover that starts after this owner's finds a lower generation live. A snapshot point counts only once a
+   * header has it, because a failed write-back can drop its journal record, even one that this owner has replayed.
+   */
+  get closedBelow(): number {
+    return this.lowestStoredLive ?? 0;
   }
 
   /**
@@ -358,6 +373,9 @@ export class OpenLog<Change extends ContentChange> {
     this.journal.checkpointed(header.segment);
     this.droppable = header.segment;
     this.hasHeader = true;
+    // Only an exact store refuses the header of a stale owner. After a failed check, the next checkpoint repeats it.
+    if (header.liveGenerations[0] !== this.closedBelow && (this.store.isExact || (await this.store.isUnsealed())))
+      this.lowestStoredLive = header.liveGenerations[0];
   }
 
   private async writePages(pages: LogCheckpoint['pages']): Promise<void> {

@@ -7,6 +7,7 @@ import { blockStoreFencingContract } from './block-store-fencing.ts';
 import { blockStoreGcContract } from './block-store-gc.ts';
 import { blockStoreLogContract } from './block-store-log.ts';
 import { blockStoreRandomContract } from './block-store-random.ts';
+import { blockStoreSharingContract } from './block-store-sharing.ts';
 import { blockStoreStatusRecordContract } from './block-store-status-records.ts';
 import {
   done,
@@ -43,6 +44,7 @@ export function blockStoreContract(name: string, open: () => Promise<StoreUnderT
   blockStoreFencingContract(name, open, promises);
   blockStoreLogContract(name, open, promises);
   blockStoreGcContract(name, open);
+  blockStoreSharingContract(name, open);
   blockStoreStatusRecordContract(name, open);
   blockStoreBackupContract(name, open);
   blockStoreRandomContract(name, open, promises);

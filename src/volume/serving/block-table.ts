@@ -1,17 +1,19 @@
 /** The cached blocks of a served volume: loads their map entries, opens and fences their objects, evicts them. */
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
-import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
+import { type BlockObject, type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { MISSING, type OpenMap, PARTIAL, type PagedTree } from '../../mapper/index.ts';
 import type { VolumeIo } from '../device.ts';
+import type { ServingLease } from '../lease.ts';
 import { Block } from './block.ts';
 import type { BlockBudget } from './block-budget.ts';
+import { ClosedObjects } from './closed-objects.ts';
 import type { BlockFencer } from './fencing.ts';
 import type { Responses } from './responses.ts';
 
 /** The part of the volume that its blocks use. */
 export interface BlockTableOwner {
   readonly pages: PagedTree;
-  readonly owned: { readonly map: OpenMap } | null;
+  readonly owned: { readonly map: OpenMap; readonly lease: ServingLease } | null;
   readonly fencer: BlockFencer | null;
   runQueue(block: Block): void;
   complete(io: VolumeIo, error: ArchipelagoError | null): void;
@@ -23,12 +25,16 @@ export class BlockTable {
   private readonly blockStore: BlockStore;
   private readonly budget: BlockBudget;
   private readonly responses: Responses;
+  /** Null for a snapshot: the registry has recorded it, so all its objects are immutable. */
+  private readonly closed: ClosedObjects | null;
 
   constructor(volume: BlockTableOwner, blockStore: BlockStore, budget: BlockBudget, responses: Responses) {
     this.volume = volume;
     this.blockStore = blockStore;
     this.budget = budget;
     this.responses = responses;
+    const { owned } = volume;
+    this.closed = owned && new ClosedObjects(blockStore, owned.map, () => owned.lease.valid && !responses.revoked);
   }
 
   get(index: number): Block | undefined {
@@ -80,7 +86,7 @@ export class BlockTable {
     const own = partial?.generation ?? (generation as Generation);
     const objectIndex = this.volume.pages.objectIndexOf(block.index);
     block.partial = partial;
-    if (partial) block.base = this.blockStore.immutableObject(partial.base, partial.baseIndex);
+    if (partial) block.base = this.openClosed(partial.base, partial.baseIndex);
     const { owned, fencer } = this.volume;
     if (owned?.map.isLive(own)) {
       assert(objectIndex === block.index, 'a placed entry is never live');
@@ -88,8 +94,12 @@ export class BlockTable {
       block.object = block.writable;
       if (fencer !== null && owned.map.isUnclean(own) && !fencer.has(block.index)) this.fence(block, block.writable);
     } else {
-      block.object = this.blockStore.immutableObject(own, objectIndex);
+      block.object = this.openClosed(own, objectIndex);
     }
+  }
+
+  private openClosed(generation: Generation, index: number): BlockObject {
+    return this.closed?.open(generation, index) ?? this.blockStore.immutableObject(generation, index);
   }
 
   /**
