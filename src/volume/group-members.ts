@@ -14,7 +14,7 @@ import type { Volume } from './volume.ts';
 export const GROUP_TIMEOUT_MS = 5000;
 
 /**
- * - `fence`: opens the volume, and finishes the fencing of previous owners.
+ * - `fence`: opens the volume, and finishes the fencing of previous owners and any shrink.
  * - `lock`: excludes other operations on the volume, such as a handover or another snapshot.
  * - `prepare`: reserves a generation, for which GC waits, and does most of the checkpoint.
  * - `pause`: holds new I/O, and drains the I/O in flight.
@@ -71,6 +71,7 @@ export class GroupMembers {
 /** Always ends by throwing, because `leave` and the timeouts interrupt the wait for the next step. */
 async function runMember(context: VolumeContext, volume: Volume, steps: CoordinatedSteps): Promise<void> {
   await (await volume.own(OPEN_TIMEOUT_MS)).fenceAll();
+  await volume.shrink.finish();
   await steps.waitFor('lock');
   await volume.exclusively(async () => {
     await steps.waitFor('prepare');
@@ -78,6 +79,7 @@ async function runMember(context: VolumeContext, volume: Volume, steps: Coordina
     const { map, epoch } = served;
     const { id, name } = volume.record;
     if (map.hasUnclean) throw new ArchipelagoError('stale-epoch', `volume '${name}' was taken over`);
+    if (volume.shrink.isPending) throw new ArchipelagoError('stale-epoch', `volume '${name}' was just shrunk`);
     await map.store.expectFreeSpace?.(map.naming);
     await map.shortenJournal();
     const generation = await context.registry.propose<'reserveGeneration'>({ type: 'reserveGeneration', id, epoch });

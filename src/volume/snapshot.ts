@@ -1,8 +1,9 @@
 /** The owner's part of a snapshot. */
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
+import { EXPORT_SNAPSHOT_LEVEL } from '../registry/export-snapshots.ts';
 import type { ScheduleRun, VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
-import { mapOf, OPEN_TIMEOUT_MS } from './operations.ts';
+import { mapOf, ownFor } from './operations.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
 
@@ -16,28 +17,31 @@ export async function snapshotVolume(
   name: string,
   volumeName?: string,
   run?: ScheduleRun,
+  exporter?: string,
 ): Promise<VolumeRecord> {
   for (;;) {
     // Writes in flight from a previous owner would change the snapshot. Fencing runs outside the exclusive section, so
     // that a handover need not wait for it.
-    await (await volume.own(OPEN_TIMEOUT_MS)).fenceAll();
-    const record = await snapshotFenced(context, volume, name, volumeName, run);
+    await (await ownFor(context, volume)).fenceAll();
+    await volume.shrink.finish();
+    const record = await snapshotFenced(context, volume, name, volumeName, run, exporter);
     if (record !== null) return record;
   }
 }
 
-/** Resolves to null if a new ownership has blocks that must be fenced first. */
+/** Resolves to null if a new ownership has blocks that must be fenced first, or a shrink must be finished. */
 function snapshotFenced(
   context: VolumeContext,
   volume: Volume,
   name: string,
   volumeName?: string,
   run?: ScheduleRun,
+  exporter?: string,
 ): Promise<VolumeRecord | null> {
   return volume.exclusively(async () => {
-    const served = await volume.own(OPEN_TIMEOUT_MS);
+    const served = await ownFor(context, volume);
     const map = mapOf(served);
-    if (map.hasUnclean) return null;
+    if (map.hasUnclean || volume.shrink.isPending) return null;
     const { id } = volume.record;
     const { epoch } = served;
     // After the snapshot point even an overwrite needs free space, so on a full store guests are better off without the
@@ -60,8 +64,8 @@ function snapshotFenced(
       const point = await volume.whileStopped(served, () => takeSnapshotPoint(served, generation));
       await point.durable;
       const createdAt = new Date(context.clock.wallMs()).toISOString();
-      return await context.registry.propose<'snapshot' | 'scheduledSnapshot'>({
-        ...(run === undefined ? { type: 'snapshot' } : { type: 'scheduledSnapshot', run }),
+      return await context.registry.propose<'snapshot' | 'scheduledSnapshot' | 'exportSnapshot'>({
+        ...selectCommand(context, run, exporter),
         id,
         epoch,
         generation,
@@ -76,6 +80,12 @@ function snapshotFenced(
       throw error;
     }
   });
+}
+
+function selectCommand({ level }: VolumeContext, run?: ScheduleRun, exporter?: string) {
+  if (run !== undefined) return { type: 'scheduledSnapshot', run } as const;
+  if (exporter !== undefined && level() >= EXPORT_SNAPSHOT_LEVEL) return { type: 'exportSnapshot', exporter } as const;
+  return { type: 'snapshot' } as const;
 }
 
 /** The volume must be drained. */
