@@ -14,6 +14,8 @@ type CommandId = Exclude<OperationId, StreamId>;
 
 /** The errors that a fault may cause. Only `timeout` leaves the outcome unknown. */
 const TRANSIENT: readonly ErrorCode[] = ['unavailable', 'timeout', 'stale-epoch'];
+/** The `conflict` of a stalled command that another has overtaken, such as an earlier attempt. It had no effect. */
+const OVERTAKEN = 'was changed while this command was waiting';
 /** An acknowledged repetition of these commands voids their earlier attempts, or a late attempt is harmless. */
 const INTERRUPTIBLE: readonly CommandId[] = [
   'resizeVolume',
@@ -118,7 +120,7 @@ export async function attempt<Value>(
     const failure = `${error.code}: ${error.message}`;
     subject.history.add(`[${number}] ${failure}`);
     if (refusals.includes(error.code)) return error;
-    if (!TRANSIENT.includes(error.code))
+    if (!TRANSIENT.includes(error.code) && !error.message.includes(OVERTAKEN))
       throw new VolumeViolation('outcome', subject, `${description} failed with ${failure}`);
     if (site.isCalm) site.report(new VolumeViolation('load', subject, `${description} failed with ${failure}`));
     site.count('transientErrors');
