@@ -41,6 +41,6 @@ export function bindContext(context: VolumeContext, volume: Volume, binding: Bin
 }
 
 export function lateRequestError({ name, trashed }: VolumeRecord, epoch: Epoch): ArchipelagoError {
-  const message = `the request was for epoch ${epoch} of volume '${trashed?.name ?? name}', whose ownership has changed`;
+  const message = `the request for epoch ${epoch} of volume '${trashed?.name ?? name}' has arrived too late`;
   return new ArchipelagoError('stale-epoch', message, { hint: 'it had no effect; check the state, and repeat it' });
 }

@@ -10,7 +10,7 @@ import { type FailedNode, requestStats, type StatsResponses } from './volume-sta
 
 /** How long an unresponsive node may take to respond, or to lose its lease. */
 const TIMEOUT_MS = 30_000;
-/** A call waits as long as the check has taken so far, within these limits. Short calls would never reach a busy node. */
+/** A call waits as long as the check has taken so far, within these limits. A busy node needs a long call. */
 const CALL_MS = { least: 1000, most: 8000 };
 /** How long a client that has just detached from a volume may still be counted. */
 const DETACH_MS = 1000;

@@ -1,6 +1,6 @@
 /**
- * Finds the nodes that may have clients of a volume, for the case that they do not respond. From level 5 on the registry
- * records them. Below it, each node derives them in memory from the expiries and disconnects that it applies.
+ * Finds the nodes that may have clients of a volume, for the case that they do not respond. From level 5 on the
+ * registry records them. Below it, each node derives them in memory from the expiries and disconnects that it applies.
  */
 import type { VolumeId } from '../../../base/index.ts';
 import { CLIENT_NODES_LEVEL, type Registry, type RegistryChange, type VolumeRecord } from '../../../registry/index.ts';
