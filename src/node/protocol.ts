@@ -177,7 +177,10 @@ type Bound = ById & Binding;
 /** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
 const VOLUME_METHODS = {
   /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. `run` needs level 4. */
-  snapshot: method<Bound & { name: string; volumeName: string; run?: ScheduleRun }, VolumeRecord>(OPERATION),
+  snapshot: method<
+    Bound & { name: string; volumeName: string; run?: ScheduleRun; exporter?: string | undefined },
+    VolumeRecord
+  >(OPERATION),
   handOver: method<Bound & { to: string }, HandOverResult>(OPERATION),
   /** The credit is small, because all volumes of a group may have one owner. */
   groupStep: method<GroupRequest, GroupPoint | null>({ ...OPERATION, replyBytes: 1 << 10, level: 4 }),

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';
 import { setClientNode } from './client-nodes.ts';
 import { command } from './command.ts';
+import { GC_PREPARATION_LEVEL } from './gc.ts';
 import { withOpen } from './generations.ts';
 import { checkLock } from './holds.ts';
 import { liveNode, nextEpoch, ownableVolume, ownedVolume, refusal, staleEpoch } from './lookup.ts';
@@ -30,37 +31,10 @@ import type { State } from './state.ts';
 export const ownershipCommands = {
   ...lostWriteCommands,
 
-  /**
-   * Makes a node the owner. The result has the new epoch in its record, and the generation in which the owner names new
-   * objects. A retry by the owner with the previous epoch returns the same result.
-   */
-  acquire: command(
-    { id: volumeId, node, livenessEpoch, epoch },
-    z.strictObject({ record: volumeRecord, generation, clean: z.boolean() }),
-    (state, command) => {
-      const volume = ownableVolume(state, command.id);
-      const { record, acquired } = volume;
-      liveNode(state, command.node, command.livenessEpoch);
-      checkImporter(record, command.node);
-      checkLock(record, command.node);
-      // A start or an expiry voids all of a node's ownerships, so the recorded owner acquired the volume in its current
-      // liveness epoch. This is therefore a retry by the same owner.
-      const again = record.owner?.node === command.node && command.epoch === record.epoch - 1;
-      if (again && acquired !== null) return { record, ...acquired };
-      if (record.owner !== null || command.epoch !== record.epoch) throw staleEpoch(record, command.epoch);
-      const epoch = nextEpoch(record);
-      const generation = state.takeGeneration();
-      const result = { generation, clean: record.clean };
-      const owned = {
-        ...record,
-        owner: { node: command.node, epoch },
-        epoch,
-        clean: false,
-        openGenerations: withOpen(record, generation),
-      };
-      return { record: state.putVolume({ record: owned, acquired: result }), ...result };
-    },
-  ),
+  acquire: acquisition(true),
+
+  /** Like `acquire`, even if another node holds the lock. The owner still refuses the writes that the lock excludes. */
+  acquireForGc: acquisition(false, GC_PREPARATION_LEVEL),
 
   handOver: command(
     { id: volumeId, epoch, to: node, toLivenessEpoch: livenessEpoch },
@@ -130,6 +104,41 @@ export const ownershipCommands = {
     return state.putVolume(withoutOwner(record));
   }),
 };
+
+/**
+ * Makes a node the owner. The result has the new epoch in its record, and the generation in which the owner names new
+ * objects. A retry by the owner with the previous epoch returns the same result.
+ */
+function acquisition(respectsLock: boolean, level?: number) {
+  return command(
+    { id: volumeId, node, livenessEpoch, epoch },
+    z.strictObject({ record: volumeRecord, generation, clean: z.boolean() }),
+    (state, command) => {
+      const volume = ownableVolume(state, command.id);
+      const { record, acquired } = volume;
+      liveNode(state, command.node, command.livenessEpoch);
+      checkImporter(record, command.node);
+      if (respectsLock) checkLock(record, command.node);
+      // A start or an expiry voids all of a node's ownerships, so the recorded owner acquired the volume in its current
+      // liveness epoch. This is therefore a retry by the same owner.
+      const again = record.owner?.node === command.node && command.epoch === record.epoch - 1;
+      if (again && acquired !== null) return { record, ...acquired };
+      if (record.owner !== null || command.epoch !== record.epoch) throw staleEpoch(record, command.epoch);
+      const epoch = nextEpoch(record);
+      const generation = state.takeGeneration();
+      const result = { generation, clean: record.clean };
+      const owned = {
+        ...record,
+        owner: { node: command.node, epoch },
+        epoch,
+        clean: false,
+        openGenerations: withOpen(record, generation),
+      };
+      return { record: state.putVolume({ record: owned, acquired: result }), ...result };
+    },
+    level,
+  );
+}
 
 /** Returns the volume without an owner. It stays unclean. */
 export function withoutOwner(record: VolumeRecord): StoredVolume {

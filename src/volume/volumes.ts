@@ -24,6 +24,7 @@ import {
 import { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 import { SessionServer } from './forwarding/session-server.ts';
 import { GcCheckpoints } from './gc-checkpoints.ts';
+import { takeOverForGc } from './gc-takeover.ts';
 import { GroupMembers } from './group-members.ts';
 import { type HandOverResult, handOverVolume } from './handover.ts';
 import type { VolumeCounters } from './load/counters.ts';
@@ -303,11 +304,12 @@ export class Volumes implements DeviceDirectory {
     name: string,
     volumeName?: string,
     run?: ScheduleRun,
-    binding?: Binding,
+    request?: Binding & { readonly exporter?: string | undefined },
   ): Promise<VolumeRecord> {
     refuseDoubtful(this.volumeToChange(id).record);
-    const context = this.contextFor(id, binding);
-    return this.withOpenVolume(id, (volume) => snapshotVolume(context, volume, name, volumeName, run));
+    const context = this.contextFor(id, request);
+    const exporter = request?.exporter;
+    return this.withOpenVolume(id, (volume) => snapshotVolume(context, volume, name, volumeName, run, exporter));
   }
 
   handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>, binding?: Binding): Promise<HandOverResult> {
@@ -321,6 +323,10 @@ export class Volumes implements DeviceDirectory {
     const { epoch } = await volume.own(ATTACH_TIMEOUT_MS);
     if (volume.record.trashed) await this.closeUnused(volume);
     return { epoch };
+  }
+
+  takeOverForGc(id: VolumeId): Promise<void> {
+    return takeOverForGc(this.context, this.volumeToChange(id));
   }
 
   /** With `epoch`, ends only that ownership. */
@@ -355,8 +361,12 @@ export class Volumes implements DeviceDirectory {
     if (!record) throw notFound(String(id));
     const { blockStore } = this.context;
     const look = async () => {
+      const before = this.records.get(id) ?? record;
       const root = await this.root(id);
-      const { sizeBytes, blockSizeBytes } = this.records.get(id) ?? record;
+      const { blockSizeBytes, ...after } = this.records.get(id) ?? record;
+      // The map has blocks beyond the end until a shrink has finished.
+      const isShrinking = before.zeroFromBytes !== null || after.zeroFromBytes !== null;
+      const sizeBytes = isShrinking ? Number.POSITIVE_INFINITY : Math.max(before.sizeBytes, after.sizeBytes);
       const others = [...this.records.values()].filter((other) => other.kind === 'volume' && other.id !== id);
       const writtenElsewhere = await writtenGenerations(blockStore, others, monitor?.signal);
       return checkMap(blockStore, { root, sizeBytes, blockSizeBytes, writtenElsewhere }, monitor);

@@ -60,6 +60,7 @@ import { Draining } from './jobs/draining.ts';
 import { GcSchedule } from './jobs/gc-schedule.ts';
 import { ScrubSchedule } from './jobs/scrub-schedule.ts';
 import { SealSchedule } from './jobs/seal-schedule.ts';
+import { ShrinkSweeper } from './jobs/shrink-sweeper.ts';
 import { TrashExpiry } from './jobs/trash-expiry.ts';
 import { NodeLeases } from './leases/leases.ts';
 import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
@@ -139,6 +140,7 @@ class ControlProcess {
   private readonly admission: Admission;
   private http!: HttpServer;
   private backupSweeper: BackupSweeper | null = null;
+  private shrinkSweeper: ShrinkSweeper | null = null;
   private front!: FrontLink;
   private leases: NodeLeases | null = null;
   private readonly liveness: NodeLiveness;
@@ -393,6 +395,8 @@ class ControlProcess {
     const cluster = new ClusterAccess({ ...this.shared, raft, links, livenessEpoch, fanout: this.fanout });
     this.backupSweeper = new BackupSweeper(cluster, () => raft.status().role === 'leader', log);
     this.backupSweeper.start();
+    this.shrinkSweeper = new ShrinkSweeper(cluster, () => raft.status().role === 'leader', log);
+    this.shrinkSweeper.start();
     const exports = new ExportSnapshots(cluster);
     const handlers = adminHandlers(cluster, {
       config,
@@ -625,6 +629,7 @@ class ControlProcess {
     this.objectGateway.stop();
     this.events.recorder.stop();
     this.backupSweeper?.stop();
+    this.shrinkSweeper?.stop();
     this.trashExpiry.leaderChanged(false);
     this.gcSchedule.stop();
     this.scrubSchedule.stop();

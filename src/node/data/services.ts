@@ -86,7 +86,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
       deadlineMs: lease.current.deadline,
     }),
     record: () => routes.record,
-    ensureOwner: async (id) => void (await (routes.isIndex(id) ? routes.ensureOwner() : volumes.own(id))),
+    ensureOwner: async (id) => void (await (routes.isIndex(id) ? routes.ensureOwner() : volumes.takeOverForGc(id))),
     socketChanged: () => routes.announceOwner(),
     clock,
     log,

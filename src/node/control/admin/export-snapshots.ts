@@ -6,17 +6,18 @@
 import type { VolumeView } from '../../../api/admin.ts';
 import type { Input, Stream } from '../../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../../api/job.ts';
-import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { EXPORT_LABEL } from '../../../registry/export-snapshots.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
 import { disconnectClients } from './clients.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { removeRecord } from './removing.ts';
 import { viewVolume } from './volume-lists.ts';
 import { labelVolume, takeSnapshot } from './volumes.ts';
 
-const LABEL = 'archipelago/export';
-/** A removal fails while the reader is attached or there is no quorum. After the timeout, the next start retries it. */
-const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200, retryOn: () => true };
+/** How long the job waits for the removal, which fails while the reader is attached or there is no quorum. */
+const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200 };
 
 export class ExportSnapshots {
   private readonly cluster: ClusterAccess;
@@ -29,20 +30,36 @@ export class ExportSnapshots {
 
   async begin({ volume, name }: Input<'beginExport'>['body'], connection: AbortSignal): Promise<Stream<VolumeView>> {
     if (name === undefined) return this.beginOfSnapshot(volume, connection);
+    const { cluster } = this;
+    if (this.active.has(name))
+      throw new ArchipelagoError('exists', `the name '${name}' is taken`, { hint: 'choose another name' });
     this.active.add(name);
-    const snapshot = await takeSnapshot(this.cluster, volume, name).catch((error: unknown) => {
+    const snapshot = await takeSnapshot(cluster, volume, name, connection, cluster.node).catch((error: unknown) => {
       this.active.delete(name);
+      if (error instanceof ArchipelagoError && error.code === 'timeout') this.removeIfTaken(name);
       throw error;
     });
     const job = startExport(volume, connection, (isCancelled) => this.remove(snapshot, isCancelled));
     try {
-      const value = await labelVolume(this.cluster, name, { [LABEL]: this.cluster.node });
+      // Below level 5, the snapshot has no label yet.
+      const value = await labelVolume(cluster, name, { [EXPORT_LABEL]: cluster.node });
       connection.throwIfAborted();
       return { value, job };
     } catch (error) {
       job.cancel();
       throw error;
     }
+  }
+
+  /** The owner may have taken a snapshot although its response was lost. */
+  private removeIfTaken(name: string): void {
+    const { cluster } = this;
+    cleanUpInBackground(cluster.clock, async () => {
+      await cluster.barrier();
+      const record = cluster.registry.byName(name);
+      if (record?.kind === 'snapshot' && record.labels[EXPORT_LABEL] === cluster.node && !this.active.has(name))
+        await this.remove(record);
+    });
   }
 
   private async beginOfSnapshot(name: string, connection: AbortSignal): Promise<Stream<VolumeView>> {
@@ -59,24 +76,29 @@ export class ExportSnapshots {
   async removeLeftovers(): Promise<void> {
     const { registry, node } = this.cluster;
     const leftovers = registry
-      .byIds(registry.indexes.byLabel(LABEL).ids(node))
+      .byIds(registry.indexes.byLabel(EXPORT_LABEL).ids(node))
       .filter(({ kind, name }) => kind === 'snapshot' && !this.active.has(name));
-    for (const snapshot of leftovers) await this.remove(snapshot);
+    await Promise.all(leftovers.map((snapshot) => this.remove(snapshot)));
   }
 
   /** Keeps a snapshot that the operator has renamed or protected, and any other volume with its name. Never rejects. */
   private async remove({ id, name }: VolumeRecord, isCancelled = false): Promise<void> {
     const { cluster } = this;
-    await retryUntil({ clock: cluster.clock, ...REMOVAL }, async () => {
+    await retryCleanup(cluster.clock, REMOVAL, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
-      if (record?.name !== name || record.protected) return;
+      if (record === null) return;
+      if (record.name !== name || record.protected) {
+        // With the label, the next start would remove it.
+        await labelVolume(cluster, `id:${id}`, { [EXPORT_LABEL]: null });
+        return;
+      }
       await removeRecord(cluster, record).catch(async (error: unknown) => {
         // The client may be suspended, or blocked on its destination.
         if (isCancelled) await disconnectClients(cluster, record, null);
         throw error;
       });
-    }).catch(() => undefined); // The label makes the next start remove it.
+    }).catch(() => undefined); // The attempts continue in the background.
     this.active.delete(name);
   }
 }

@@ -110,6 +110,7 @@ export async function takeSnapshot(
   volume: string,
   name: string,
   signal?: AbortSignal,
+  exporter?: string,
 ): Promise<VolumeRecord> {
   const { registry } = cluster;
   const cached = registry.byName(volume);
@@ -120,7 +121,7 @@ export async function takeSnapshot(
   if (registry.isTaken(name))
     throw new ArchipelagoError('exists', `the name '${name}' is taken`, { hint: 'choose another name' });
   return changeVolume(cluster, { volume, first, signal }, (change) =>
-    change.send('snapshot', { name, volumeName: change.record.name }),
+    change.send('snapshot', { name, volumeName: change.record.name, exporter }),
   );
 }
 
