@@ -45,6 +45,10 @@ const clusterView = (z: Zod) =>
       location: z.string(),
       usedBytes: z.number(),
       availableBytes: z.number().nullable(),
+      unknown: z
+        .literal(true)
+        .exactOptional()
+        .describe('only if this node has no status of the store, so that `usedBytes` means nothing; since 0.5.0'),
       silent: z
         .boolean()
         .exactOptional()

@@ -37,6 +37,10 @@ const gcView = (z: Zod) =>
       .number()
       .exactOptional()
       .describe('the removals that await or are in a scoped cycle; absent if there are none; since 0.4.0'),
+    unresponsiveNodes: z
+      .array(z.string())
+      .exactOptional()
+      .describe('only if the node that may run a cycle did not respond; `running` is then incomplete; since 0.5.0'),
     cycles: z.number().describe('the number of finished cycles'),
     ...freed(z),
   });

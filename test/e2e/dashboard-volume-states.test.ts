@@ -212,6 +212,8 @@ requireTools(['chromium'])('the volume pages', () => {
   daemonTest('show the load on a failed node as unknown, and the takeover of its volume', async () => {
     const { id } = await create('orphan');
     await create('orphan-idle');
+    const stranded = await create('stranded');
+    await (await attach(cluster(), 'stranded', 'n3')).write(0, BLOCK);
     const client = await attach(cluster(), 'orphan', 'n1');
     await client.write(0, BLOCK);
     await cluster().migrate('orphan', 'n3');
@@ -224,5 +226,11 @@ requireTools(['chromium'])('the volume pages', () => {
     await page.goto(page.url().replace(/#.*/, '#/volumes?search=orphan-idle'));
     await expectRows(page, ['orphan-idle']);
     expect((await page.locator('tbody td').allTextContents()).slice(-3)).toEqual(['–', '–', '–']);
+
+    await page.goto(page.url().replace(/#.*/, `#/volumes/${stranded.id}`));
+    await sees(page, 'clients unknown');
+    await sees(card(page, 'Clients'), 'n3 did not respond');
+    await chooseFromMenu(page, 'Remove');
+    await sees(page.getByRole('dialog'), 'n3 did not respond');
   });
 });

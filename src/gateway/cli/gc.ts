@@ -58,7 +58,8 @@ function addAdopt(gc: Command, session: CliSession): void {
       new Option(
         '--i-accept-loss',
         'discard unreadable logs of unknown volumes and, if the store has no registry ' +
-          'backup, snapshots that are not in the registry',
+          'backup, snapshots that are not in the registry; if the recovery base (the initial state of the ' +
+          "recovery) is missing, also drop a newer backup's users, volume protection and trash retention",
       ),
     ],
     examples: ['gc adopt --dry-run', 'gc adopt'],
@@ -151,12 +152,17 @@ function removalsText(count: number): string {
   return `${count} removal${count === 1 ? '' : 's'}`;
 }
 
-function gcReport({ running, last, pendingRemovals = 0, cycles, freedBytes, freedObjects }: GcView): string {
-  const now =
-    running === null
-      ? 'nothing'
-      : `cycle ${running.cycle} at ${running.node}, ${running.phase}: ` +
-        `${running.volumesRead} of ${running.volumes} maps read, ${freedText(running)} freed`;
+function runningText({ running, unresponsiveNodes }: GcView): string {
+  if (running === null)
+    return unresponsiveNodes ? `unknown: no response from ${unresponsiveNodes.join(', ')}` : 'nothing';
+  const cycle = `cycle ${running.cycle} at ${running.node}`;
+  if (running.phase === 'unknown') return `${cycle}, which has not reported its progress`;
+  const { phase, volumesRead, volumes } = running;
+  return `${cycle}, ${phase}: ${volumesRead} of ${volumes} maps read, ${freedText(running)} freed`;
+}
+
+function gcReport(view: GcView): string {
+  const { last, pendingRemovals = 0, cycles, freedBytes, freedObjects } = view;
   const before =
     last === null
       ? 'none yet'
@@ -164,7 +170,7 @@ function gcReport({ running, last, pendingRemovals = 0, cycles, freedBytes, free
         `${last.error?.message ?? `${freedText(last)} freed`}` +
         (last.removals === undefined ? '' : ` after ${removalsText(last.removals)}`);
   return sheet([
-    ['running', now],
+    ['running', runningText(view)],
     ...(pendingRemovals === 0 ? [] : [['pending', removalsText(pendingRemovals)] as const]),
     ['last', before],
     ['total', `${freedText({ freedBytes, freedObjects })} freed by ${cycles} cycle${cycles === 1 ? '' : 's'}`],

@@ -31,16 +31,27 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
     formatSize(volume.size),
     allocatedText(volume, formatSize),
     volume.owner?.node ?? NOTHING,
-    String(volume.clients),
+    clientCount(volume),
     volume.origin ?? NOTHING,
     formatTime(volume.createdAt),
     labelsText(volume) || NOTHING,
   ]);
-  return table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'CREATED', 'LABELS'], rows, [
+  const text = table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'CREATED', 'LABELS'], rows, [
     'SIZE',
     'ALLOCATED',
     'CLIENTS',
   ]);
+  const nodes = [...new Set(volumes.flatMap(({ unresponsiveNodes = [] }) => unresponsiveNodes))].sort();
+  return nodes.length === 0 ? text : `${text}\n\n+ ${uncountedText(nodes)}`;
+}
+
+/** A plus sign marks a lower bound. */
+function clientCount({ clients, unresponsiveNodes }: VolumeView): string {
+  return `${clients}${unresponsiveNodes ? '+' : ''}`;
+}
+
+function uncountedText(nodes: readonly string[]): string {
+  return `${nodes.join(', ')} did not respond, and may have clients that are not counted`;
 }
 
 /** `attached` is present only in the response for a single volume, from feature level 3 on. */
@@ -54,7 +65,8 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['allocated', allocatedText(volume, exactSize)],
     ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING)],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
-    ['clients', [volume.clients, ...(volume.attached ?? []).map(clientText)].join(', ')],
+    ['clients', [clientCount(volume), ...(volume.attached ?? []).map(clientText)].join(', ')],
+    ...(volume.unresponsiveNodes ? [['unknown', uncountedText(volume.unresponsiveNodes)] as const] : []),
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
       ? [['open', openModeText(volume.hold)] as const]
       : []),
@@ -71,9 +83,11 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
   ]);
 }
 
-export function disconnectLine({ name, clients }: Output<'disconnectClients'>): string {
-  const who = clients.length === 0 ? 'No such client was attached to' : 'Disconnected from';
-  const list = clients.length === 0 ? '' : `: ${clients.map(clientText).join(', ')}`;
+export function disconnectLine({ name, clients, unresponsiveNodes }: Output<'disconnectClients'>): string {
+  const who = clients.length === 0 && !unresponsiveNodes ? 'No such client was attached to' : 'Disconnected from';
+  const parts = clients.map(clientText);
+  if (unresponsiveNodes) parts.push(`any such client of ${unresponsiveNodes.join(', ')}, which did not respond`);
+  const list = parts.length === 0 ? '' : `: ${parts.join(', ')}`;
   return `${who} '${visible(name)}'${list}. Writes from earlier connections can no longer reach the volume.`;
 }
 
@@ -115,7 +129,9 @@ export function cloneLine(verb: string, clone: CloneView): string {
 }
 
 export function resizeLine(volume: VolumeView): string {
-  const { clients } = volume;
+  const { clients, unresponsiveNodes } = volume;
+  if (unresponsiveNodes)
+    return `${volumeLine('Resized', volume)} Any attached client sees the new size after reconnecting.`;
   const seen =
     clients === 0
       ? ''
@@ -145,7 +161,10 @@ export function clusterReport(view: ClusterView, listed = view.nodes): string {
     ['volumes', String(volumes)],
     ...(view.trash ? [['trash', trashText(view.trash)] as const] : []),
     ['store', `${store.kind} ${store.location}`.trimEnd()],
-    ['', `${formatSize(store.usedBytes)} used${available}`],
+    [
+      '',
+      store.unknown ? 'its used and available space are unknown' : `${formatSize(store.usedBytes)} used${available}`,
+    ],
     ...((store.copyBehindMs ?? 0) > BACKUP_LAG_WARNING_MS
       ? [['', `its registry backup is ${Math.round((store.copyBehindMs ?? 0) / 1000)} s behind`] as const]
       : []),

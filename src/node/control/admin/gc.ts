@@ -16,6 +16,7 @@ import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 
 /** How long `collect` waits for its cycle to start. */
 const START_TIMEOUT_MS = 10_000;
+const PROGRESS_TIMEOUT_MS = 1000;
 
 export interface GcOptions {
   readonly config: NodeConfig;
@@ -72,9 +73,12 @@ function withoutUndefined({ removals, ...cycle }: NonNullable<GcRecord['last']>)
 async function runningCycle(cluster: ClusterAccess, leader: string | null) {
   const { running } = cluster.registry.collection();
   const node = running?.node ?? (cluster.registry.removals.size > 0 ? leader : null);
-  const reported = node === null ? null : await cluster.tryNode(node, 'collection', {});
+  if (node === null) return { running, progress: null };
+  // Null is a valid response here, so `tryNode` would hide a failure.
+  const reported = await cluster.atNode(node, 'collection', {}, PROGRESS_TIMEOUT_MS).catch(() => 'failed' as const);
+  if (reported === 'failed') return { running, progress: null, unresponsiveNodes: [node] };
   const startedAt = reported?.scopedStartedAt;
-  if (running === null && node !== null && reported && startedAt !== undefined)
+  if (running === null && reported && startedAt !== undefined)
     return { running: { cycle: reported.cycle, node, startedAt }, progress: reported };
   // A node that has not yet started the current cycle may report an earlier one.
   return { running, progress: startedAt === undefined && reported?.cycle === running?.cycle ? reported : null };
@@ -82,7 +86,7 @@ async function runningCycle(cluster: ClusterAccess, leader: string | null) {
 
 async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView> {
   await cluster.barrier();
-  const { running, progress } = await runningCycle(cluster, raft.status().leader);
+  const { running, progress, unresponsiveNodes } = await runningCycle(cluster, raft.status().leader);
   const { last, totals } = cluster.registry.collection();
   const pendingRemovals = cluster.registry.removals.size;
   return {
@@ -101,6 +105,7 @@ async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView>
     },
     last: last && withoutUndefined(last),
     ...(pendingRemovals > 0 && { pendingRemovals }),
+    ...(unresponsiveNodes && { unresponsiveNodes }),
     cycles: totals.cycles,
     freedBytes: totals.freedBytes,
     freedObjects: totals.freedObjects,

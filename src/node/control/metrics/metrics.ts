@@ -313,7 +313,7 @@ function ofStore({ store, data }: RemoteValues): MetricFamily[] {
       ? []
       : [histogram('store_seconds', 'The latency of store operations, excluding queueing.', byOperation)]),
     gauge('store_silent', '1 while the store is unresponsive to this node.', unresponsive ? 1 : 0),
-    gauge('store_used_bytes', 'Used space in the store.', usedBytes),
+    gauge('store_used_bytes', 'Used space in the store.', store.location === '' ? [] : usedBytes),
     gauge('store_available_bytes', 'Free space in the store.', availableBytes ?? []),
     gauge(
       'store_copy_behind_seconds',

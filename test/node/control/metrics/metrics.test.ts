@@ -68,6 +68,15 @@ async function values(metrics: NodeMetrics, prefix: string): Promise<Record<stri
   );
 }
 
+it('reports no used space before the store has a status', async () => {
+  const links = { memberNames: () => [], ...NO_LINKS, call: never };
+  const usedAt = (location: string) => {
+    const store = async () => ({ kind: 'file' as const, location, usedBytes: 0, availableBytes: null });
+    return values(nodeMetrics(new RegistryHarness(), { links, store }), 'archipelago_store_used_');
+  };
+  expect([await usedAt(''), await usedAt('/store')]).toEqual([{}, { bytes: 0 }]);
+});
+
 it("reports the registry's current GC statistics at each scrape", async () => {
   const story = new RegistryHarness();
   story.startNode('a');

@@ -29,6 +29,7 @@ import {
   Time,
 } from '../../ui.ts';
 import { editLabels } from './changing.ts';
+import { uncountedText } from './client-counts.ts';
 import { cloneSnapshot } from './creating.ts';
 import {
   blockingNodes,
@@ -140,11 +141,13 @@ export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
           onClick=${() => disconnectClients(volume, client)}>Disconnect<//>`,
     },
   ];
+  const uncounted = uncountedText(volume);
+  const none = uncounted ? 'No known clients' : 'No clients';
   // Below feature level 3, nodes count their clients but do not list them.
-  const empty = html`<${Empty} title=${clients === 0 ? 'No clients' : plural(clients, 'client')}>
-    ${clients === 0 && 'Attach one with a snippet under Connect.'}
+  const empty = html`<${Empty} title=${clients === 0 ? none : plural(clients, 'client')}>
+    ${clients === 0 && !uncounted && 'Attach one with a snippet under Connect.'}
   <//>`;
-  return html`<${Card} title="Clients" flush>
+  return html`<${Card} title="Clients" description=${uncounted} flush>
     <${Table} label="Clients" columns=${columns} rows=${attached} empty=${empty}
       rowKey=${({ node, address }: ClientView) => `${node} ${address}`} />
   <//>`;

@@ -16,6 +16,7 @@ import {
   showDialog,
   toast,
 } from '../../ui.ts';
+import { clientsText, uncountedWarning } from './client-counts.ts';
 import { NodeField, SizeField, sizeFrom } from './fields.ts';
 import { ACCOUNT_LABEL, addressOf, DOUBT_LABEL, fetchInfo, type Target } from './target.ts';
 import { exactSize, labelChanges, labelLines } from './texts.ts';
@@ -27,11 +28,12 @@ export const strongName = ({ name }: { name: string }) => html`<strong><${Name} 
 
 export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
   const resize = async (size: number, shrink: boolean, force: boolean) => {
-    const { name, clients } = await api('resizeVolume', {
+    const { name, clients, unresponsiveNodes } = await api('resizeVolume', {
       name: await addressOf(volume),
       body: { size, shrink, force },
     });
-    toast(`Resized ${name} to ${formatBytes(size)}.${clients > 0 ? ' Clients see that when they reconnect.' : ''}`);
+    const mayHaveClients = clients > 0 || unresponsiveNodes !== undefined;
+    toast(`Resized ${name} to ${formatBytes(size)}.${mayHaveClients ? ' Clients see that when they reconnect.' : ''}`);
   };
   const submit = async (values: FormValues) => {
     const size = sizeFrom(values['size']);
@@ -44,7 +46,8 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
           This destroys the last ${formatBytes(current.size - size)} of ${strongName(current)}, and leaves
           ${` ${formatBytes(size)}`}. Shrink its file system first.
         </p>
-        ${isAttached && html`<p>It has ${plural(current.clients, 'client')}, whose I/O past the end will fail.</p>`}`,
+        ${isAttached && html`<p>It has ${clientsText(current)}, whose I/O past the end will fail.</p>`}
+        ${uncountedWarning(current)}`,
       action: 'Shrink',
       danger: true,
       typed: isAttached ? current.name : undefined,

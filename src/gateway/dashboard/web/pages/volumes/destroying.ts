@@ -5,6 +5,7 @@ import { formatBytes, formatDateTime, formatList, plural } from '../../format.ts
 import { navigate, path } from '../../router.ts';
 import { confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
 import { strongName } from './changing.ts';
+import { clientsText, uncountedWarning } from './client-counts.ts';
 import { refuseProtected, removalEffect } from './protecting.ts';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 
@@ -29,12 +30,13 @@ export async function removeVolume({ id }: Target): Promise<void> {
   confirmAction({
     title: `Remove the ${kind}?`,
     body: html`<p>${effect}</p>
-      ${clients > 0 && html`<p>It is in use: ${plural(clients, 'client')}${addresses} will be disconnected first.</p>`}
+      ${clients > 0 && html`<p>It is in use: ${clientsText(volume)}${addresses} will be disconnected first.</p>`}
+      ${uncountedWarning(volume)}
       ${clones > 0 && html`<p>It is the ancestor of ${plural(clones, 'clone')}. Clones keep their data.</p>`}
       ${kind === 'volume' && hasChildren && html`<p>Its snapshots are kept.</p>`}`,
     action: clients > 0 ? 'Disconnect and remove' : 'Remove',
     danger: true,
-    typed: clients > 0 || clones > 0 ? volume.name : undefined,
+    typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name : undefined,
     run: remove,
   });
 }
@@ -61,7 +63,8 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
       This destroys everything that was written to ${strongName(volume)} after the snapshot, and restores the size that
       it had then. To keep those writes, take another snapshot first.
     </p>
-    ${volume.clients > 0 && html`<p>It has ${plural(volume.clients, 'client')}. Stop them first.</p>`}
+    ${volume.clients > 0 && html`<p>It has ${clientsText(volume)}. Stop them first.</p>`}
+    ${uncountedWarning(volume)}
     ${
       only
         ? html`<p>The snapshot is ${strongName(only)}, taken at ${formatDateTime(only.createdAt)}.</p>`
@@ -84,8 +87,12 @@ export function disconnectClients(volume: Target, client?: ClientView): void {
     danger: true,
     async run() {
       const body = { client: client?.address ?? null };
-      const { disconnected } = await api('disconnectClients', { name: await addressOf(volume), body });
-      toast(`Disconnected ${plural(disconnected, 'client')} from ${volume.name}.`);
+      const { disconnected, unresponsiveNodes } = await api('disconnectClients', {
+        name: await addressOf(volume),
+        body,
+      });
+      const others = unresponsiveNodes ? `, and any on ${formatList(unresponsiveNodes)}, which did not respond` : '';
+      toast(`Disconnected ${plural(disconnected, 'client')} from ${volume.name}${others}.`);
     },
   });
 }

@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks';
 import type { FamilyView, VolumeInfoView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { nowMs } from '../../clock.ts';
-import { formatBytes, plural } from '../../format.ts';
+import { formatBytes } from '../../format.ts';
 import { addSample, type Sample } from '../../history.ts';
 import { type Resource, useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
@@ -15,6 +15,7 @@ import { VolumeAlerts } from './alerts.ts';
 import { stateBadges } from './badges.ts';
 import { ActivityCard, ChildrenCard, ClientsCard, childrenOf, DetailsCard, SpaceCard } from './cards.ts';
 import { checkVolume, editLabels, migrateVolume, renameVolume, resizeVolume } from './changing.ts';
+import { clientsText } from './client-counts.ts';
 import { ConnectCard } from './connecting.ts';
 import { cloneSnapshot, takeSnapshot } from './creating.ts';
 import { disconnectClients, removeVolume, revertVolume } from './destroying.ts';
@@ -89,9 +90,10 @@ function badgesOf({ kind, labels, lostWritesAt, hold, protected: isProtected }: 
   ];
 }
 
-function summaryOf({ kind, size, owner, clients }: VolumeInfoView): string {
+function summaryOf(volume: VolumeInfoView): string {
+  const { kind, size, owner } = volume;
   const served = kind === 'snapshot' ? 'read-only' : owner ? `owned by ${owner.node}` : 'no owner';
-  return [formatBytes(size), served, plural(clients, 'client')].join(' · ');
+  return [formatBytes(size), served, clientsText(volume)].join(' · ');
 }
 
 function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {

@@ -30,7 +30,7 @@ const STATISTICS_EVERY_MS = 15_000;
 
 const ROW_FIELDS = ['id', 'name', 'kind', 'size', 'owner', 'labels', 'states'] as const;
 type Row = Pick<VolumeRow, (typeof ROW_FIELDS)[number]>;
-type Statistics = ReadonlyMap<string, Pick<VolumeRow, 'clients' | 'allocatedBytes'>>;
+type Statistics = ReadonlyMap<string, Pick<VolumeRow, 'clients' | 'allocatedBytes' | 'unresponsiveNodes'>>;
 type Selection = Signal<ReadonlySet<string>>;
 
 const changesVolumes = ({ type }: EventView) => /^(volume|node|cluster\.recovered)/.test(type);
@@ -145,7 +145,7 @@ function columnsWith(statistics: Statistics | undefined): Column<Row>[] {
       header: 'Clients',
       kind: 'number',
       hide: 'narrow',
-      cell: ({ id }) => html`<${ClientsCell} id=${id} counted=${statistics?.get(id)?.clients} />`,
+      cell: ({ id }) => html`<${ClientsCell} id=${id} counted=${statistics?.get(id)} />`,
     },
     { header: 'IOPS', kind: 'number', cell: ({ id }) => html`<${IopsCell} id=${id} />` },
     { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => html`<${LatencyCell} id=${id} />` },

@@ -4,6 +4,7 @@ import { formatCount, formatLatency, formatRate } from '../../format.ts';
 import { load } from '../../stream.ts';
 import { html, meanLatencyMs } from '../../ui.ts';
 import type { Rates } from '../../views.ts';
+import type { ClientCount } from './client-counts.ts';
 
 /** The number of volumes in a message of the stream. */
 const STREAMED_VOLUMES = 50;
@@ -37,8 +38,10 @@ export function LatencyCell({ id }: { id: string }) {
 }
 
 /** `counted` is from the last request for statistics. No count includes the clients of a node that does not respond. */
-export function ClientsCell({ id, counted }: { id: string; counted: number | undefined }) {
+export function ClientsCell({ id, counted }: { id: string; counted: ClientCount | undefined }) {
   const { rates, hasAllClients, hasMissingNodes } = current.value;
-  const clients = rates.get(id)?.clients ?? (hasAllClients ? 0 : counted);
-  return clients ? formatCount(clients) : muted(formatCount(hasMissingNodes ? null : clients));
+  const clients = rates.get(id)?.clients ?? (hasAllClients ? 0 : counted?.clients);
+  const isLowerBound = !hasAllClients && counted?.unresponsiveNodes !== undefined;
+  if (clients) return `${isLowerBound ? '≥ ' : ''}${formatCount(clients)}`;
+  return muted(formatCount(hasMissingNodes || isLowerBound ? null : clients));
 }

@@ -1,0 +1,21 @@
+/** The client count of a volume, which is only a lower bound while a node does not respond. */
+import type { VolumeView } from '../../../../../api/admin.ts';
+import { formatList, plural } from '../../format.ts';
+import { html } from '../../ui.ts';
+
+export type ClientCount = Pick<VolumeView, 'clients' | 'unresponsiveNodes'>;
+
+export function clientsText({ clients, unresponsiveNodes }: ClientCount): string {
+  if (unresponsiveNodes === undefined) return plural(clients, 'client');
+  return clients === 0 ? 'clients unknown' : `at least ${plural(clients, 'client')}`;
+}
+
+/** Returns undefined if the count is complete. */
+export function uncountedText({ unresponsiveNodes }: Pick<ClientCount, 'unresponsiveNodes'>): string | undefined {
+  return unresponsiveNodes && `${formatList(unresponsiveNodes)} did not respond, and may still serve clients.`;
+}
+
+export function uncountedWarning(volume: ClientCount) {
+  const text = uncountedText(volume);
+  return text && html`<p>${text} First stop those guests or fence their hosts, and disconnect all clients.</p>`;
+}
