@@ -301,6 +301,9 @@ def reuse(name, size):
     labels = there["labels"]
     if labels.get(LABEL) != own and (there["hold"]["mode"] or there["clients"]):
         raise Failure("in-use", "volume '%s' is in use" % name, "stop the instance that uses it; `archipelago volume info` shows by whom")
+    if labels.get(LABEL) != own and there.get("unresponsiveNodes"):
+        hint = "try again; if the node is lost, stop its guests or fence its host, then run `archipelago volume disconnect id:%s`" % there["id"]
+        raise Failure("in-use", "volume '%s' may be in use: no response from %s" % (name, ", ".join(there["unresponsiveNodes"])), hint)
     # `setinfo` is the last step of creating a disk: without that label, no instance has the volume.
     if labels.get(LABEL, own) != own and INFO_LABEL in labels:
         hint = "if that instance no longer exists, run `archipelago volume label id:%s %s-`" % (there["id"], LABEL)

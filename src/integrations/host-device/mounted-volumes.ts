@@ -82,9 +82,13 @@ export async function releaseMapped(
     );
   } else if (api !== null) {
     const volume = await findVolume(api, `id:${id}`);
+    if (volume === null) return;
+    const { holder } = volume.hold;
     // A client on the holder's node may be a mount that this record directory does not list.
-    if (volume !== null && !volume.attached.some(({ node }) => node === volume.hold.holder))
-      await releaseMountLock(api, volume);
+    if (volume.attached.some(({ node }) => node === holder)) return;
+    if (holder !== null && volume.unresponsiveNodes?.includes(holder))
+      throw new ArchipelagoError('unavailable', `node ${holder} does not respond, and may still serve a mount`);
+    await releaseMountLock(api, volume);
   }
 }
 

@@ -1,7 +1,7 @@
 /** Finds the users of a block device on this host. */
 import { constants, type Stats } from 'node:fs';
 import { open, readdir, readFile, readlink, stat } from 'node:fs/promises';
-import { isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { mountContaining } from './mount-table.ts';
 import { type Mount, mounts } from './mounts.ts';
 
@@ -32,7 +32,11 @@ export async function userOf(device: string): Promise<string | null> {
 export function isBusy(device: string): Promise<boolean> {
   return open(device, constants.O_RDONLY | constants.O_EXCL).then(
     (file) => file.close().then(() => false),
-    (error: NodeJS.ErrnoException) => isSystemError(error, 'EBUSY'),
+    (error: unknown) => {
+      if (isSystemError(error, 'EBUSY')) return true;
+      if (isSystemError(error, 'ENOENT', 'ENXIO', 'ENODEV')) return false;
+      throw ArchipelagoError.from(error, `cannot check whether ${device} is in use`);
+    },
   );
 }
 

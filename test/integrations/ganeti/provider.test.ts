@@ -126,6 +126,22 @@ requireTools(['python3'])('the provider', () => {
     expect(await complaint({ EXTP_ORIGIN: 'base' })).toContain(`cannot read prealloc_wipe_disks from ${config}`);
   });
 
+  it('does not adopt a volume whose clients are unknown', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      await admin.request('createVolume', { body: { name: 'data', size: 2 ** 20 } });
+      const info = await admin.request('volumeInfo', { name: 'data' });
+      const lookUp = vi.spyOn(admin.handlers, 'volumeInfo').mockResolvedValue({ ...info, unresponsiveNodes: ['n2'] });
+      const adopt = () =>
+        call(installProvider(home, socketPath), 'create', { VOL_CNAME: 'data', EXTP_REUSE_DATA: 'true' });
+      expect((await adopt()).stderr).toContain("volume 'data' may be in use: no response from n2");
+      lookUp.mockRestore();
+      expect(await adopt()).toMatchObject({ status: 0, stderr: '' });
+    } finally {
+      await stop();
+    }
+  });
+
   it('reports why it cannot read a device record', async () => {
     const { admin, socketPath, stop } = await serve();
     try {
