@@ -59,6 +59,7 @@ export {
   volumeNameProblem,
   zoneProblem,
 } from './names.ts';
+export { pathExists } from './path-exists.ts';
 export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';

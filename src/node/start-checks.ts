@@ -1,7 +1,6 @@
 /** Checks that keep a node from starting if it is no longer a member, or has lost its Raft state. */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, type Log } from '../base/index.ts';
+import { ArchipelagoError, type Log, pathExists } from '../base/index.ts';
 import { closedDirectory } from '../gateway/sockets/unix-socket.ts';
 import type { NodeConfig } from './config.ts';
 import * as layout from './local/layout.ts';
@@ -33,7 +32,7 @@ export function refuseWithoutLog({
   dataDirectory,
   raftDirectory,
 }: Home & Pick<NodeConfig, 'raftDirectory'>): void {
-  if (existsSync(join(raftDirectory, 'log')) || !existsSync(join(dataDirectory, DATA_PID_FILE))) return;
+  if (pathExists(join(raftDirectory, 'log')) || !pathExists(join(dataDirectory, DATA_PID_FILE))) return;
   throw new ArchipelagoError('corrupt', `${raftDirectory} is gone, though node ${name} has run before`, {
     hint: `restore it as it was last, or remove ${name} from the cluster and let a new node join`,
   });

@@ -8,6 +8,7 @@
  */
 import { readdirSync, readlinkSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
+import { isSystemError } from '../../base/index.ts';
 
 const FILE_SYSTEMS = '/sys/fs';
 
@@ -20,8 +21,10 @@ export function mountOf(path: string): string {
       const found = statSync(`${FILE_SYSTEMS}/${kind}/${name}`, { throwIfNoEntry: false });
       if (found !== undefined) return `${name} ${found.ino}`;
     }
-  } catch {
-    // The file system has no block device, or sysfs is not mounted.
+  } catch (error) {
+    // The file system has no block device, or sysfs is absent or hidden. Any other failure would look like a remount,
+    // after which a takeover distrusts the unsynced writes in the page cache.
+    if (!isSystemError(error, 'ENOENT', 'ENOTDIR', 'EINVAL', 'EACCES', 'EPERM')) throw error;
   }
   return '';
 }

@@ -87,7 +87,9 @@ export class ClientProbe {
   private async isProbeInFlight(): Promise<boolean> {
     // A stream of replies may always have data in flight, and draws a reset within one round trip.
     if (!this.isInDoubt || this.options.socket.bytesWritten > this.sentBytes) return false;
-    return (await readTcpTable()).get(this.tcpInode!)?.hasDataInFlight === true;
+    const table = await readTcpTable();
+    // A failed read confirms nothing.
+    return table === null || table.get(this.tcpInode!)?.hasDataInFlight === true;
   }
 
   private release(): void {

@@ -1,7 +1,7 @@
 /** Reads the kernel's table of TCP connections, because Node has neither TCP_INFO nor TCP_USER_TIMEOUT (ADR 10). */
 import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { CoalescedRuns } from '../../base/index.ts';
+import { CoalescedRuns, isSystemError } from '../../base/index.ts';
 import type { SocketHandle } from './adopt.ts';
 
 const RETRANSMISSION_TIMER = '01:';
@@ -13,18 +13,22 @@ export interface TcpState {
   readonly hasDataInFlight: boolean;
 }
 
-let states = new Map<string, TcpState>();
+let states: Map<string, TcpState> | null = null;
 
 const reads = new CoalescedRuns(async () => {
-  // The second file is missing without IPv6.
-  const tables = await Promise.all(
-    ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')),
-  );
-  states = new Map(parseTable(tables.join('\n')));
+  const tables = await Promise.all(['tcp', 'tcp6'].map(readTable));
+  states = tables.includes(null) ? null : new Map(parseTable(tables.join('\n')));
 });
 
-/** Returns the connections by socket inode. Concurrent callers share a read. */
-export async function readTcpTable(): Promise<ReadonlyMap<string, TcpState>> {
+function readTable(name: string): Promise<string | null> {
+  // `tcp6` is missing without IPv6, and a sandbox may hide both files for good.
+  return readFile(`/proc/self/net/${name}`, 'latin1').catch((error: unknown) =>
+    isSystemError(error, 'ENOENT', 'EACCES', 'EPERM') ? '' : null,
+  );
+}
+
+/** Returns the connections by socket inode, or null if this read has failed. Concurrent callers share a read. */
+export async function readTcpTable(): Promise<ReadonlyMap<string, TcpState> | null> {
   await reads.run();
   return states;
 }

@@ -54,6 +54,7 @@ export class UnresponsiveClients {
 
   private async poll(): Promise<void> {
     const table = await readTcpTable();
+    if (table === null) return;
     const nowMs = this.clock.nowMs();
     for (const [inode, { attempts }] of table) {
       const client = this.watched.get(inode);

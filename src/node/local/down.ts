@@ -1,7 +1,15 @@
 /** `archipelago down`, and the supervision and shutdown of a foreground `up`. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, frontUnitOf, hostPaths, pause, retryUntil, serviceNodes } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  frontUnitOf,
+  hostPaths,
+  pathExists,
+  pause,
+  retryUntil,
+  serviceNodes,
+} from '../../base/index.ts';
 import { type ClusterEnvironment, inspect, runningDaemon, type Stopped, stopDaemons, stopFronts } from './daemons.ts';
 import { presentNodes, readDirectoryFile, removeClusterFile, wasRemoved } from './layout.ts';
 import { lockDirectory } from './lock.ts';
@@ -11,7 +19,7 @@ const LOCK_TIMEOUT_MS = 60_000;
 
 /** Stops all running nodes. It is not an error if none is running. */
 export async function down(directory: string, environment: ClusterEnvironment): Promise<Stopped[]> {
-  const shape = existsSync(directory) ? readDirectoryFile(directory) : null;
+  const shape = pathExists(directory) ? readDirectoryFile(directory) : null;
   if (shape === null) {
     const units = serviceNodes(hostPaths()).map(frontUnitOf).join(' ');
     const service = units === '' ? '' : `; \`systemctl stop ${units}\` stops the node of this host`;

@@ -21,7 +21,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, pathExists } from '../../base/index.ts';
 
 export const STORE_KINDS = ['file', 'memory', 'rados'] as const;
 export type StoreKind = (typeof STORE_KINDS)[number];
@@ -85,7 +85,7 @@ export function presentNodes(
 ): NodePaths[] {
   return [...nodeNames(nodes), ...joined]
     .map((name) => nodePaths(directory, name))
-    .filter((paths) => existsSync(paths.directory) && !wasRemoved(paths.directory));
+    .filter((paths) => pathExists(paths.directory) && !wasRemoved(paths.directory));
 }
 
 export function nodePaths(directory: string, name: string): NodePaths {
@@ -121,7 +121,7 @@ export function markRemoved(home: string, text: string): void {
 /** Returns null if `up` never finished creating this directory. */
 export function readDirectoryFile(directory: string): DirectoryFile | null {
   const path = directoryFile(directory);
-  if (!existsSync(path)) return null;
+  if (!pathExists(path)) return null;
   const corrupt = (why: string, cause?: unknown) =>
     new ArchipelagoError('corrupt', `${path}: ${why}`, {
       cause,

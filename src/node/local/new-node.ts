@@ -1,8 +1,8 @@
 /** Helpers that `cluster init` and `cluster join` share for creating a node's directory and node.toml. */
-import { existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, isLoopback, refuseProblem, zoneProblem } from '../../base/index.ts';
+import { ArchipelagoError, isLoopback, pathExists, refuseProblem, zoneProblem } from '../../base/index.ts';
 import type { JoinOptions } from '../../gateway/cli/cluster.ts';
 import { type PlacementOptions, placementOf } from '../../gateway/cli/host-setup.ts';
 import type { NodeConfig } from '../config.ts';
@@ -11,7 +11,7 @@ import type { NodeConfig } from '../config.ts';
 const LEFTOVER = /^identity\.key|\.\d+\.new$/;
 
 export function refuseUsed(home: string, allowed: readonly string[] = []): void {
-  const found = existsSync(home)
+  const found = pathExists(home)
     ? readdirSync(home).filter((entry) => !LEFTOVER.test(entry) && !allowed.includes(entry))
     : [];
   if (found.length === 0) return;

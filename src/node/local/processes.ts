@@ -1,6 +1,6 @@
 /** Tracks daemon processes. Pids are reused, so `node.pid` also stores the process's start time and the boot id. */
 import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, pathExists, permissionHint } from '../../base/index.ts';
 import { bootId } from '../boot-id.ts';
 import { writeAtomically } from './layout.ts';
 
@@ -35,14 +35,24 @@ export function identityOf(pid: number): ProcessIdentity | null {
 }
 
 export function isRunning(identity: ProcessIdentity): boolean {
-  const current = identityOf(identity.pid);
-  return current !== null && current.startTime === identity.startTime && current.bootId === identity.bootId;
+  try {
+    const current = identityOf(identity.pid);
+    return current !== null && current.startTime === identity.startTime && current.bootId === identity.bootId;
+  } catch {
+    // A lack of descriptors must not start a successor beside the process. This check needs none.
+    return pathExists(`/proc/${identity.pid}`);
+  }
 }
 
 /** Returns true if the process is stopped by a signal or a debugger, or has exited. */
 export function isStopped(pid: number): boolean {
-  const stat = readStat(pid);
-  return stat === null || /[TtZX]/.test(stat.state);
+  try {
+    const stat = readStat(pid);
+    return stat === null || /[TtZX]/.test(stat.state);
+  } catch {
+    // The state is unknown, which is no reason to kill the process.
+    return false;
+  }
 }
 
 /** Returns the live members of the process group that `leader` led. Empty after a reboot or if its pid was reused. */
@@ -98,9 +108,12 @@ export function readPidFile(path: string): ProcessIdentity | null {
   let value: Partial<ProcessIdentity> | null;
   try {
     value = JSON.parse(readFileSync(path, 'utf8')) as Partial<ProcessIdentity> | null;
-  } catch {
+  } catch (error) {
     // The file is missing, or was truncated by a power failure, which also ended its process.
-    return null;
+    if (error instanceof SyntaxError || isSystemError(error, 'ENOENT', 'ENOTDIR')) return null;
+    const { code, message } = ArchipelagoError.from(error, `cannot check whether the process of ${path} runs`);
+    const hint = permissionHint(error) ?? 'if it does not run, delete the file';
+    throw new ArchipelagoError(code, message, { cause: error, hint });
   }
   const { pid, startTime, bootId: boot } = value ?? {};
   return typeof pid === 'number' && typeof startTime === 'string' && typeof boot === 'string'
@@ -146,9 +159,10 @@ function readStat(entry: number | string): ProcessStat | null {
   let text: string;
   try {
     text = readFileSync(`/proc/${entry}/stat`, 'latin1');
-  } catch {
-    // No such process.
-    return null;
+  } catch (error) {
+    // The process has exited, or `hidepid` hides it because it belongs to another user.
+    if (isSystemError(error, 'ENOENT', 'ESRCH', 'EACCES', 'EPERM')) return null;
+    throw error;
   }
   // The second field is the command name in parentheses, which may itself contain spaces and parentheses.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');

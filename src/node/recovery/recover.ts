@@ -2,9 +2,8 @@
  * `archipelago node recover`: recovery from a permanently lost majority. The cluster continues with one surviving node,
  * from that node's state or from the store's registry backup if that is newer.
  */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, assert, type Clock, silentLog } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, pathExists, silentLog } from '../../base/index.ts';
 import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Recovery } from '../../gateway/cli/recover.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
@@ -42,7 +41,7 @@ export async function recover(
   const { name, raftDirectory } = config;
   if (config.store.kind === 'memory')
     throw new ArchipelagoError('conflict', `the store of node ${name} was in memory: there is no data to recover`);
-  if (!existsSync(join(raftDirectory, 'log'))) {
+  if (!pathExists(join(raftDirectory, 'log'))) {
     throw new ArchipelagoError('not-found', `${raftDirectory} has no Raft log: node ${name} has never run here`, {
       hint: 'run this command on a surviving node',
     });

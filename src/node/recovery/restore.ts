@@ -3,9 +3,9 @@
  * or the registry backup in the store, whichever is newer. The node's Raft log is built in a temporary directory and
  * renamed at the end, so an interrupted restore can simply be repeated.
  */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, isSystemError, silentLog } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, pathExists, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import type { Restoration } from '../../gateway/cli/restore.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -42,7 +42,7 @@ export async function restore(
   if (config.store.kind === 'memory') {
     throw new ArchipelagoError('conflict', `the store of node ${name} is in memory: there is no data to restore`);
   }
-  if (existsSync(raftDirectory)) {
+  if (pathExists(raftDirectory)) {
     throw new ArchipelagoError('conflict', `node ${name} has run here before: ${raftDirectory} exists`, {
       hint:
         "if it is a node of the lost cluster, use `archipelago node recover`, which also has the node's own log; " +

@@ -1,7 +1,8 @@
 /** The files under the storage: a LevelDB database and the watermark file in one directory. Simulators replace them. */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Level } from 'level';
+import { pathExists } from '../../base/index.ts';
 import { corrupt } from './records.ts';
 import { type Database, openFailure } from './recovery.ts';
 import { type Mark, type Marks, Watermark } from './watermark.ts';
@@ -20,8 +21,8 @@ export async function openLevelFiles(directory: string): Promise<LevelFiles> {
   mkdirSync(directory, { recursive: true });
   const path = join(directory, 'log');
   const markPath = join(directory, 'watermark');
-  const hadMark = existsSync(markPath);
-  if (hadMark && !existsSync(join(path, 'CURRENT')))
+  const hadMark = pathExists(markPath);
+  if (hadMark && !pathExists(join(path, 'CURRENT')))
     throw corrupt('the database is missing, though it was synced before', directory);
   const database = new Level<string, Uint8Array>(path, { keyEncoding: 'utf8', valueEncoding: 'view' });
   await database.open().catch((error: unknown) => {

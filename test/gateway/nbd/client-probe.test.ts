@@ -1,15 +1,19 @@
 /** The check of a TCP client whose socket the server has stopped reading. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
 import { systemClock } from '../../../src/node/clock.ts';
+import { systemError } from '../../support/system-errors.ts';
 import { requireTools } from '../../support/tools.ts';
 import { RamVolume } from './ram-device.ts';
 import { serve, until } from './support.ts';
+
+vi.mock('node:fs/promises', { spy: true });
 
 const WRITES = 24;
 
@@ -83,6 +87,18 @@ requireTools(['nbdsh', 'python3'])('the probe of a stalled TCP client', () => {
     child.kill('SIGKILL');
     await once(child, 'exit');
     expect(await isAbandoned(await startProbe())).toBe(true);
+  });
+
+  it("confirms no client while the kernel's table is unreadable", async () => {
+    const { startProbe } = await stalledClient();
+    const read = vi.mocked(readFile).mockRejectedValue(systemError('EMFILE', 'open'));
+    onTestFinished(() => void read.mockReset());
+    const checked = await startProbe();
+    read.mockClear();
+    await until(() => read.mock.calls.length > 6 || checked.mock.calls.length > 0);
+    expect(checked).not.toHaveBeenCalled();
+    read.mockReset();
+    expect(await isAbandoned(checked)).toBe(false);
   });
 
   it('waits for the acknowledgement of a slow or unreachable host', async () => {

@@ -1,10 +1,10 @@
 /**
  * The local record of a node's last start. `start.json` is next to the Raft log, so that both are rolled back together.
  */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, pathExists } from '../../../base/index.ts';
 import { bootId } from '../../boot-id.ts';
 import { writeAtomically } from '../../local/layout.ts';
 import type { Start } from './status-record.ts';
@@ -50,7 +50,7 @@ export function startFile(raftDirectory: string): StartRecord {
   const path = join(raftDirectory, 'start.json');
   return {
     async read() {
-      if (!existsSync(path)) return null;
+      if (!pathExists(path)) return null;
       const { formatVersion: _, place, incarnation = 0, ...known } = parse(path);
       return { ...known, incarnation, hasEnded: place === placeOf(raftDirectory) };
     },
