@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OperationId } from '../../api/admin.ts';
 import { onAbort } from '../../api/job.ts';
 import { type Principal, type Role, requireRole, SOCKET_CLIENT } from '../../api/roles.ts';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, nextTurn } from '../../base/index.ts';
 import { Unauthenticated } from '../dashboard/responses.ts';
 import { hasSessionHeader, type Sessions } from '../dashboard/sessions.ts';
 import type { AuditLog } from './audit-log.ts';
@@ -61,8 +61,11 @@ export class Gate {
     app.addHook('preHandler', async (request, reply) => {
       const { url = '' } = request.routeOptions;
       if (isVolumeCommand(url)) await this.commands.acquire(`${request.method} ${url}`, endOf(reply));
-      // The request has been audited as one without effect.
-      if (reply.raw.destroyed) throw new ArchipelagoError('unavailable', 'the client has disconnected');
+      // After a stall, a request is read before the EOF of a client that has given up. Two turns include one poll.
+      if (isChange(request)) await nextTurn().then(nextTurn);
+      // The request is audited as one without effect.
+      if (reply.raw.destroyed || request.socket.readableEnded || request.socket.destroyed)
+        throw new ArchipelagoError('unavailable', 'the client has disconnected');
       const passage = this.passages.get(request)!;
       // The client may have delayed the body, or waited in the queue.
       checkValid(passage.principal, reply);

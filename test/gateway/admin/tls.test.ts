@@ -1,11 +1,16 @@
 /** The admin API over TLS, with certificates from openssl. */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { get } from 'node:https';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { nextTurn } from '../../../src/base/index.ts';
 import { requireTools } from '../../support/tools.ts';
+import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';
 
 const tcp = { host: '127.0.0.1', port: 0, token: 'secret' };
@@ -56,6 +61,23 @@ requireTools(['openssl'])('TLS', () => {
     expect(await statusOf(url, readFileSync(certFile))).toBe(200);
     await expect(ask(url, 'GET', '/healthz', undefined, { authorization }), 'in the clear').rejects.toThrow();
     await served.stop();
+  });
+
+  it.each(['TLS', 'the Unix socket'])('drops a change whose client has left before it is read from %s', async (way) => {
+    const served = await serve({ tcp: { ...tcp, tls: { certFile, keyFile } } });
+    const port = Number(new URL(served.server.url!).port);
+    const socket =
+      way === 'TLS' ? connectTls(port, tcp.host, { ca: readFileSync(certFile) }) : connect(served.socketPath);
+    const rest = `HTTP/1.1\r\nHost: node\r\nAuthorization: ${authorization}\r\n\r\n`;
+    socket.write(`GET /healthz ${rest}`);
+    await once(socket, 'data');
+    await nextTurn();
+    // The server shares this event loop, so it is stalled during both calls.
+    socket.write(`DELETE /v1/volumes/disk ${rest}`);
+    socket.destroy();
+    await waitFor(() => expect(served.audit.recent(1).entries).toHaveLength(1));
+    await served.stop();
+    expect(served.admin.calls).toEqual([]);
   });
 
   it('loads a new certificate once its key is present too', async () => {

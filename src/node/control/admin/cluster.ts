@@ -13,6 +13,7 @@ import type { ClusterLinks } from '../cluster-links.ts';
 import { drainCompletely } from '../jobs/drain.ts';
 import type { Invitations } from '../membership/invitations.ts';
 import type { MemberOperations } from '../membership/member-operations.ts';
+import { addressedTo } from '../node-handlers.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { summarize } from './summary.ts';
@@ -121,10 +122,13 @@ async function gatherStatuses(cluster: ClusterAccess, voters: readonly string[])
   return { statuses: new Map([...(await first), ...others]), reported };
 }
 
-function drainBatch(cluster: ClusterAccess, node: string, job: JobControl, before: number) {
+async function drainBatch(cluster: ClusterAccess, node: string, job: JobControl, before: number) {
+  // A node must be able to drain itself without a quorum.
+  if (node !== cluster.node) await cluster.barrier();
+  const addressed = node === cluster.node ? {} : addressedTo(cluster.registry, node);
   return runTask(job, {
     clock: cluster.clock,
-    start: (task) => cluster.atNode(node, 'drain', task, undefined, job.signal),
+    start: (task) => cluster.atNode(node, 'drain', { ...task, ...addressed }, undefined, job.signal),
     status: (query) => cluster.atNode(node, 'drainTask', query),
     toJobProgress: ({ done, total, unit }) => ({ done: before + done, total: before + total!, unit }),
   });
