@@ -22,7 +22,8 @@ export interface DialerContext {
   readonly clock: Clock;
   readonly timing: Timing;
   readonly random: Prng;
-  readonly pacer: DialPacer;
+  readonly fallbackPacer: DialPacer;
+  readonly retryPacer: DialPacer;
   /** Connects a link or throws. The signal enforces the timeout. */
   connect(link: PeerLink, address: string, signal: AbortSignal): Promise<void>;
 }
@@ -47,6 +48,8 @@ export class Dialer {
   /** The last failure of an attempt or of a connection, unless a link has connected since. */
   private failure: { readonly atMs: number; readonly timedOut: boolean } | null = null;
   private readonly connectedAtMs = new Map<PeerLink, number>();
+  /** True if all addresses have failed since the last connection. */
+  private isRetrying = false;
   private backoffMs = 0;
   private timer: Timer | null = null;
   private attempt: Attempt | null = null;
@@ -87,6 +90,7 @@ export class Dialer {
       this.addresses = addresses;
       this.addressIndex = 0;
       this.failed = 0;
+      this.isRetrying = false;
     }
     if (hasMoved || !this.hasFailedLately) this.failure = null;
     this.policy = policy;
@@ -106,6 +110,7 @@ export class Dialer {
   connected(link: PeerLink): void {
     this.connectedAtMs.set(link, this.context.clock.nowMs());
     this.failure = null;
+    this.isRetrying = false;
     if (!this.isStanding) this.cancelPause();
   }
 
@@ -141,8 +146,13 @@ export class Dialer {
     if (this.stopped || this.attempt !== null || this.timer !== null || this.addresses.length === 0) return;
     const link = this.links.find((candidate) => candidate.needsDial);
     if (link === undefined) return;
-    if (this.policy !== 'accept' || this.context.pacer.take(this.dialNext)) void this.dial(link);
+    if (this.pacer?.take(this.dialNext) ?? true) void this.dial(link);
   };
+
+  private get pacer(): DialPacer | null {
+    if (this.policy === 'accept') return this.context.fallbackPacer;
+    return this.isStanding && this.isRetrying ? this.context.retryPacer : null;
+  }
 
   private async dial(link: PeerLink): Promise<void> {
     const attempt: Attempt = { link, controller: new AbortController(), hasYielded: false };
@@ -179,6 +189,7 @@ export class Dialer {
     if (this.failed < this.addresses.length) return 0;
     this.failed = 0;
     this.failure = { atMs: this.context.clock.nowMs(), timedOut };
+    this.isRetrying = true;
     for (const link of this.links) link.dialFailed();
     this.growBackoff();
     const pauseMs = this.jittered(this.backoffMs);

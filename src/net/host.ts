@@ -5,7 +5,7 @@ import { randomInt } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, type Log, Prng, type Timer } from '../base/index.ts';
 import { abortConnection } from './abort.ts';
 import { Channel } from './channel.ts';
-import { DialPacer } from './dial-pacer.ts';
+import { DialPacer, FALLBACK_RATE, RETRY_RATE } from './dial-pacer.ts';
 import { Dialer, type DialerContext, RefusedError } from './dialer.ts';
 import {
   type Agreement,
@@ -48,7 +48,8 @@ export class NetHost implements LinkContext, DialerContext {
   readonly limits: Limits;
   readonly timing: Timing;
   readonly random = new Prng(randomInt(2 ** 32));
-  readonly pacer = new DialPacer();
+  readonly fallbackPacer = new DialPacer(FALLBACK_RATE);
+  readonly retryPacer = new DialPacer(RETRY_RATE);
   private readonly traffic: readonly Traffic[];
   private readonly protocolPrefix: string;
   private readonly hello: OurHello;
@@ -335,12 +336,13 @@ export class NetHost implements LinkContext, DialerContext {
     const intervalMs = this.timing.keepAliveMs / 2;
     const startedMs = this.clock.nowMs();
     this.timer = this.clock.setTimer(intervalMs, () => {
+      const lateMs = intervalMs * 1.2;
       // Do not count our own pause against the peer: the data that it sent meanwhile may still be in the socket.
-      const elapsedMs = Math.min(this.clock.nowMs() - startedMs, intervalMs * 1.2);
+      const elapsedMs = Math.min(this.clock.nowMs() - startedMs, lateMs);
       for (const { links } of this.known.values()) {
         for (const traffic of this.traffic) links[traffic].tick(elapsedMs);
       }
-      this.pacer.tick();
+      for (const pacer of [this.fallbackPacer, this.retryPacer]) pacer.tick(elapsedMs === lateMs);
       if (this.stopping === null) this.scheduleTick();
     });
   }
