@@ -5,6 +5,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { ERRNO } from '../src/base/index.ts';
 
 const ROOT = resolve(import.meta.dirname, '..');
 const SELF = relative(ROOT, import.meta.filename);
@@ -66,7 +67,32 @@ const isSeededWithout = (permission: Permission) => (path: string) =>
 const inCore = (path: string) => /^src\/.+\/core\//.test(path);
 const isCode = (path: string) => /\.[cm]?[jt]s$/.test(path);
 
+const ERRNO_NAME = `'(?:${Object.keys(ERRNO).join('|')})'`;
+
 const RULES: readonly Rule[] = [
+  {
+    name: 'classifies a system error without base/system-errors.ts',
+    appliesTo: (path) => inSource(path) && isCode(path) && path !== 'src/base/system-errors.ts',
+    pattern: new RegExp(
+      [
+        `(?:[=!]==|case)\\s+${ERRNO_NAME}`,
+        `${ERRNO_NAME}[^\\]()]*\\]\\)?\\.(?:includes|has)\\(`,
+        /\.errno [=!]==|\bconstants\.errno\b|\bgetSystemErrorName\b/.source,
+        // These would miss a disk quota, which `isOutOfSpace` includes.
+        /'ENOSPC'|No space left/.source,
+      ].join('|'),
+    ),
+    breaks: [
+      "error.code === 'EDQUOT'",
+      "case 'ESTALE':",
+      "['EIO', 'EROFS'].includes(code)",
+      'error.errno === -122',
+      'const { EIO } = constants.errno;',
+      "isSystemError(error, 'ENOSPC')",
+      '/No space left/.test(output)',
+    ],
+    keeps: ["isSystemError(error, 'ENOENT', 'ESTALE')", "mode === 'ENABLED'", 'case nbd.ENOSPC:'],
+  },
   {
     name: 'reads the time without its Clock',
     appliesTo: isSeededWithout('time'),
