@@ -6,7 +6,6 @@ import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';
 
 const MIB = 1 << 20;
-const SECTOR = new Uint8Array(512).fill(7);
 
 daemonTest('an isolated node keeps its guests safe, and executes no abandoned command when it resumes', async () => {
   const cluster = await startCluster();
@@ -14,15 +13,14 @@ daemonTest('an isolated node keeps its guests safe, and executes no abandoned co
   await cluster.json('cluster', 'transfer-leader', 'n2');
   const [n1, n2] = [cluster.admin('n1'), cluster.admin('n2')];
   const moveTo = (name: string, to: string) => n2.request('migrateVolume', { name, body: { to } });
-  const rename = (name: string, to: string) => n2.request('renameVolume', { name, body: { name: to } });
   const revert = (name: string) => n2.request('revertVolume', { name, body: { snapshot: `${name}@0` } });
-  for (const name of ['owned', 'forwarded', 'unused', 'shrunk', 'renamed']) {
+  for (const name of ['owned', 'forwarded', 'unused', 'shrunk']) {
     await n2.request('createVolume', { body: { name, size: 8 * MIB } });
     await n2.request('snapshotVolume', { name, body: { name: `${name}@0` } });
   }
   await moveTo('forwarded', 'n3');
   for (const name of ['owned', 'forwarded']) await NbdClient.connect(cluster.uri(name, 'n1'));
-  for (const name of ['shrunk', 'renamed']) await moveTo(name, 'n1');
+  await moveTo('shrunk', 'n1');
 
   cluster.signalControl('n1', 'SIGSTOP');
   const operator = new AbortController();
@@ -42,16 +40,9 @@ daemonTest('an isolated node keeps its guests safe, and executes no abandoned co
       await expect(revert(name)).rejects.toMatchObject({ code: 'in-use', message: expect.stringContaining('node n1') });
     }),
   );
-  await Promise.all([
-    revert('unused'),
-    n2.request('disconnectClients', { name: 'owned' }).then(() => revert('owned')),
-    rename('renamed', 'old'),
-  ]);
-  const misled = await NbdClient.connect(cluster.uri('renamed', 'n1'));
-  const write = misled.write(0, SECTOR).catch((error) => error);
+  await Promise.all([revert('unused'), n2.request('disconnectClients', { name: 'owned' }).then(() => revert('owned'))]);
 
   cluster.signalControl('n1', 'SIGCONT');
-  expect(await write).toBeInstanceOf(Error);
   await cluster.ready();
   // These requests follow the abandoned ones.
   for (const name of ['shrunk', 'unused']) {

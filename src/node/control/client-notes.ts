@@ -17,6 +17,7 @@ export class ClientNotes {
   private readonly options: ClientNotesOptions;
   private readonly runs = new CoalescedRuns(() => this.publish());
   private latest: Attachments | null = null;
+  private isStopped = false;
 
   constructor(options: ClientNotesOptions) {
     this.options = options;
@@ -24,10 +25,17 @@ export class ClientNotes {
 
   /** Called for each new client, and with each heartbeat. No client waits for the note. */
   update(attachments: Attachments): void {
+    if (this.isStopped) return;
     this.latest = attachments;
     this.runs.run().catch((error: unknown) => {
       this.options.log.info({ error: String(error) }, 'the clients of this node are not recorded yet; retrying');
     });
+  }
+
+  /** The clients that a stopping node disconnects stay on record, because they wait for its next start. */
+  stop(last: Attachments | null): void {
+    if (last !== null) this.update(last);
+    this.isStopped = true;
   }
 
   private async publish(): Promise<void> {

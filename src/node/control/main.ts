@@ -137,6 +137,7 @@ class ControlProcess {
   private leaderNotice!: LeaderNotice;
   private members!: MemberOperations;
   private readonly invitations: Invitations;
+  private readonly clientNotes: ClientNotes;
   private readonly admission: Admission;
   private http!: HttpServer;
   private backupSweeper: BackupSweeper | null = null;
@@ -177,7 +178,7 @@ class ControlProcess {
     const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
     this.jobs = new JobTable({ ...shared, runId: randomBytes(4).toString('hex') });
     this.counts = new ControlCounts(config.name);
-    const clientNotes = new ClientNotes({ ...shared, propose });
+    this.clientNotes = new ClientNotes({ ...shared, propose });
     this.fanout = new Fanout({
       ...shared,
       renewMs: config.lease.renewMs,
@@ -185,7 +186,7 @@ class ControlProcess {
       links,
       status: () => this.processStatus(),
       attachments: () => this.child.request('attachments', {}),
-      onAttachments: (attachments) => clientNotes.update(attachments),
+      onAttachments: (attachments) => this.clientNotes.update(attachments),
     });
     const { relay, reports } = this.fanout;
     this.diagnostics = new Diagnostics({ ...shared, links, relay, dataPid: () => this.child.pid });
@@ -638,6 +639,8 @@ class ControlProcess {
     if (this.child.channel !== null) {
       this.draining.beginStop();
       this.child.channel.notify('avoidIndex', {});
+      // Without a response, the previous note stays.
+      this.clientNotes.stop(await this.child.request('attachments', {}, CLIENTS_WITHIN_MS).catch(() => null));
       await this.lastStep(
         this.child.request('stopClients', { keep: this.front.outlives }),
         'NBD clients were disconnected abruptly',

@@ -7,7 +7,7 @@ import type { VolumeId } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
-import type { Command } from '../../registry/index.ts';
+import { BASIS_LEVEL, type Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
   type Binding,
@@ -105,7 +105,10 @@ export function serviceMethods(
   const whenCurrent =
     <Request extends Binding & { id: VolumeId }, Result>(serve: (request: Request) => Promise<Result>) =>
     async (request: Request) => {
-      if (request.epoch !== undefined && !data().volumes.serves(request.id, request.epoch)) await data().barrier();
+      const { volumes, notices, barrier } = data();
+      const { id, epoch, basis } = request;
+      const lacksLevel = basis !== undefined && notices.level < BASIS_LEVEL;
+      if (lacksLevel || (epoch !== undefined && !volumes.serves(id, epoch))) await barrier();
       return serve(request);
     };
   return {

@@ -4,6 +4,7 @@ import { disconnectClients } from '../../../../src/node/control/admin/clients.ts
 import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
 import { removeRecord } from '../../../../src/node/control/admin/removing.ts';
+import { renameVolume } from '../../../../src/node/control/admin/renaming.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import { removeSealed } from '../../../../src/node/control/admin/sealing.ts';
 import { stopAllOwners } from '../../../../src/node/recovery/new-incarnation.ts';
@@ -212,6 +213,7 @@ export const SEAL_HISTORIES: readonly History[] = [
     },
     (script) => script.settle(script.snapshot('a', 's')),
   ),
+  stoppedBy('a rename seals the log', doesNotSeal('rename', 'a rename'), (access) => renameVolume(access, 'v', 'w')),
   stoppedBy('a shrink seals the log', SEAL_BUGS.shrinkDoesNotSeal, (_, script) =>
     script.node('c').volumes.resize(script.volume.id, { sizeBytes: BLOCK_BYTES, shrink: true }),
   ),

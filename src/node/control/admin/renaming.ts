@@ -8,7 +8,7 @@ export async function renameVolume(
   cluster: ClusterAccess,
   volume: string,
   name: string,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<VolumeRecord> {
   const record = await proposeChange(cluster, { volume, signal }, ({ id }) => ({ type: 'rename', id, name }));
   // An isolated node still resolves the old name, which may pass to another volume. It cannot serve this volume once

@@ -87,7 +87,7 @@ async function gather(
     if (unresponsiveNodes.length === 0) continue;
     const { clients = 0, blocks = null, ...rest } = gathered.get(record.id) ?? {};
     // The header in the store lacks what the owner has written since its last checkpoint.
-    const isUnknown = record.owner !== null && unresponsiveNodes.includes(record.owner.node);
+    const isUnknown = record.owner === null ? !record.clean : unresponsiveNodes.includes(record.owner.node);
     gathered.set(record.id, { ...rest, clients, blocks: isUnknown ? UNKNOWN : blocks, unresponsiveNodes });
   }
   return gathered;

@@ -73,7 +73,7 @@ describe.each([3, 4, 5])('at level %i', (level) => {
   });
 
   test('views name the nodes that did not respond', async () => {
-    const { attach, failures, api } = await newSlowCluster(level);
+    const { attach, failures, api, lose } = await newSlowCluster(level);
     await attach('n3');
     failures.set('n3', 'timeout');
     expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
@@ -82,6 +82,8 @@ describe.each([3, 4, 5])('at level %i', (level) => {
     });
     const rows = await api('listVolumes', { query: { kind: 'volume', fields: 'clients' } });
     expect(rows).toEqual([{ clients: 0, unresponsiveNodes: ['n3'] }]);
+    lose('n3');
+    expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({ owner: null, allocatedBytes: null });
   });
 });
 
@@ -129,6 +131,16 @@ test('a node records only the changes of its clients, and none below level 5', a
   await note(cluster, 'n3', [id(2)]);
   await cluster.api('removeVolume', { name: 'base', query: { permanent: true } });
   expect(recorded()).toEqual([]);
+});
+
+test('the clients that a stopping node disconnects stay on record', async () => {
+  const { registry, commit, livenessOf, time } = await newSlowCluster(5);
+  const notes = new ClientNotes({ node: 'n3', registry, log: silentLog, propose: async (command) => commit(command) });
+  const attachments = { ...livenessOf('n3'), sequence: 1, ids: [DISK], clients: { attached: 1, limit: 10 } };
+  notes.stop(attachments);
+  notes.update({ ...attachments, sequence: 2, ids: [] });
+  await time.pass(1);
+  expect(registry.clientNodesOf(DISK)).toEqual(['n3']);
 });
 
 test('a rename ends the ownership only if a node has not confirmed the new name', async () => {
