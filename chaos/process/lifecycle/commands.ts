@@ -28,6 +28,7 @@ const INTERRUPTIBLE: readonly CommandId[] = [
   'checkVolume',
 ];
 export const RETRY_MS = 200;
+const MAX_RETRY_MS = 2000;
 
 export interface SendOptions {
   /** The node for the first attempt. */
@@ -44,6 +45,11 @@ export interface Outcome<Value> {
   readonly refusal: ErrorCode | null;
   /** An earlier attempt has an unknown outcome. After a refusal, it may still take effect. */
   readonly isInDoubt: boolean;
+}
+
+/** Waits before a repetition. Rapid ones would slow a starting node down, and fill the history. */
+export function backOff(failures: number): Promise<void> {
+  return sleep(Math.min(failures * RETRY_MS, MAX_RETRY_MS));
 }
 
 /** Runs an idempotent command that must succeed. */
@@ -66,14 +72,14 @@ export async function send<Id extends CommandId>(
   { via = operator.anyNode(), refusals = [], ifRepeated }: SendOptions,
 ): Promise<Outcome<Output<Id>>> {
   let isInDoubt = false;
-  for (let node = via; ; node = operator.anyNode()) {
+  for (let node = via, failures = 0; ; node = operator.anyNode()) {
     const allowed: readonly ErrorCode[] = isInDoubt && ifRepeated ? [...refusals, ifRepeated] : refusals;
     const result = await sendOnce(operator, subject, id, input, node, allowed);
     if (!(result instanceof ArchipelagoError)) return { value: result, refusal: null, isInDoubt };
     if (allowed.includes(result.code))
       return { value: null, refusal: refusals.includes(result.code) ? result.code : null, isInDoubt };
     isInDoubt ||= result.code === 'timeout';
-    await sleep(RETRY_MS);
+    await backOff(++failures);
   }
 }
 
@@ -102,12 +108,13 @@ export function sendOnce<Id extends CommandId>(
 
 /** Records a request and its outcome in the history, and checks its error. */
 export async function attempt<Value>(
-  { site, retired }: Operator,
+  operator: Operator,
   subject: Subject,
   description: string,
   refusals: readonly ErrorCode[],
   request: () => Promise<Value>,
 ): Promise<Value | ArchipelagoError> {
+  const { site, retired } = operator;
   retired.signal.throwIfAborted();
   const number = site.count('commands');
   subject.history.add(`[${number}] ${description}`);
@@ -120,7 +127,8 @@ export async function attempt<Value>(
     const failure = `${error.code}: ${error.message}`;
     subject.history.add(`[${number}] ${failure}`);
     if (refusals.includes(error.code)) return error;
-    if (!TRANSIENT.includes(error.code) && !error.message.includes(OVERTAKEN))
+    operator.hasRacingAttempts ||= error.code === 'timeout';
+    if (!TRANSIENT.includes(error.code) && !(operator.hasRacingAttempts && error.message.includes(OVERTAKEN)))
       throw new VolumeViolation('outcome', subject, `${description} failed with ${failure}`);
     if (site.isCalm) site.report(new VolumeViolation('load', subject, `${description} failed with ${failure}`));
     site.count('transientErrors');

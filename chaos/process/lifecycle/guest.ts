@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
 import { sleep } from '../wait.ts';
-import { attempt, command, RETRY_MS } from './commands.ts';
+import { attempt, backOff, command, RETRY_MS } from './commands.ts';
 import { type Range, stampedBytes, ZEROS } from './content.ts';
 import { type Volume, VolumeViolation } from './model.ts';
 import type { Operator } from './operator.ts';
@@ -32,7 +32,7 @@ export class Guest {
   /** Waits for the node if it is down. */
   static async attach(operator: Operator, volume: Volume, node = operator.anyNode()): Promise<Guest> {
     const { cluster } = operator.site;
-    for (; ; await sleep(RETRY_MS)) {
+    for (let failures = 0; ; await backOff(++failures)) {
       const [pid, { name, disconnects, content }] = [cluster.dataPid(node), volume];
       const connect = () => NbdClient.connect(cluster.uri(name, node), { signal: operator.retired.signal });
       const client = await attempt(operator, volume, `attach ${name} at ${node}`, [], connect);

@@ -2,7 +2,8 @@
  * Pauses and kills the processes of one node at a time. It announces each fault, so that operators can move their
  * volumes and guests to the victim, and have commands in flight when the fault begins.
  */
-import type { Prng } from '../../../src/base/index.ts';
+import { type Prng, retryUntil } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/node/clock.ts';
 import { signalProcess } from '../../../src/node/local/processes.ts';
 import type { Cluster } from '../cluster.ts';
 import { shuffled } from '../faults.ts';
@@ -10,7 +11,13 @@ import { sleep } from '../wait.ts';
 import { History } from './history.ts';
 import { pick } from './random.ts';
 
-const ANNOUNCE_MS = 3000;
+/** A fault begins when this many operators are waiting for it, or after the timeout. */
+const WAITING_OPERATORS = 11;
+const ANNOUNCEMENT = { clock: systemClock, timeoutMs: 8000, intervalMs: 50 };
+/** Operators send their commands at most this long before or after the beginning of a fault. */
+export const SPREAD_MS = 150;
+/** On a busy machine, a start can outlast the timeout of `Cluster.ready`. */
+const RECOVERY = { clock: systemClock, timeoutMs: 120_000, intervalMs: 0, retryOn: () => true };
 /** Time for a resumed process to execute its old requests, before the operators access their volumes again. */
 const AFTERMATH_MS = 1000;
 
@@ -86,10 +93,15 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
 };
 
+/** The faults after which a process acts on an outdated state are more frequent. */
+const DECK = [...Object.keys(FAULTS), 'pause-data', 'pause-data', 'pause-control', 'stale-owner', 'stale-owner'];
+
 export interface Announcement {
   readonly victim: string;
-  /** On the scale of `performance.now`. */
-  readonly beginsMs: number;
+  /** The operators that have prepared their commands. */
+  waiting: number;
+  /** Resolves `SPREAD_MS` before the fault begins. */
+  readonly imminent: Promise<void>;
   /** Resolves when the victim has recovered. */
   readonly ended: Promise<void>;
 }
@@ -102,7 +114,7 @@ export class Nemesis {
   victim: string | null = null;
   private readonly cluster: Cluster;
   private readonly prng: Prng;
-  /** Every fault occurs once before any repeats. */
+  /** The rest of the shuffled `DECK`. */
   private deck: string[] = [];
 
   constructor(cluster: Cluster, prng: Prng) {
@@ -113,17 +125,20 @@ export class Nemesis {
   /** Runs one fault, and waits until all nodes are ready. */
   async strike(): Promise<void> {
     const { cluster, prng } = this;
-    if (this.deck.length === 0) this.deck = shuffled(prng, Object.keys(FAULTS));
+    if (this.deck.length === 0) this.deck = shuffled(prng, DECK);
     const [name, victim] = [this.deck.pop()!, pick(prng, cluster.names)];
-    const ended = Promise.withResolvers<void>();
-    this.announced = { victim, beginsMs: performance.now() + ANNOUNCE_MS, ended: ended.promise };
-    await sleep(ANNOUNCE_MS);
+    const [imminent, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const announced = { victim, waiting: 0, imminent: imminent.promise, ended: ended.promise };
+    this.announced = announced;
+    await retryUntil(ANNOUNCEMENT, () => announced.waiting >= WAITING_OPERATORS);
     this.announced = null;
+    imminent.resolve();
+    await sleep(SPREAD_MS);
     this.victim = victim;
     try {
       await FAULTS[name]!(this.scene(name, victim));
       await sleep(AFTERMATH_MS);
-      await cluster.ready();
+      await retryUntil(RECOVERY, () => cluster.ready());
       this.history.add(`*** ${name}: all nodes are ready`);
     } finally {
       this.victim = null;

@@ -6,7 +6,7 @@ import { sleep } from '../wait.ts';
 import type { Content } from './content.ts';
 import { History } from './history.ts';
 import type { Subject, Volume, VolumeViolation } from './model.ts';
-import type { Announcement, Nemesis } from './nemesis.ts';
+import { type Announcement, type Nemesis, SPREAD_MS } from './nemesis.ts';
 import { pick } from './random.ts';
 
 /** What all operators share. */
@@ -35,6 +35,8 @@ export class Operator implements Subject {
   readonly retired = new AbortController();
   /** The fault at which the current activity aims. */
   aim: Announcement | null = null;
+  /** The current activity has sent several attempts of a command that may overtake each other. */
+  hasRacingAttempts = false;
   private names = 0;
 
   constructor(name: string, site: Site, prng: Prng) {
@@ -78,6 +80,8 @@ export class Operator implements Subject {
   /** If the activity aims at a fault, waits until about `delayMs` after its beginning. */
   async awaitFault(delayMs = 0): Promise<void> {
     if (this.aim === null) return;
-    await sleep(Math.max(0, this.aim.beginsMs + delayMs - 150 + this.prng.below(300) - performance.now()));
+    this.aim.waiting++;
+    await this.aim.imminent;
+    await sleep(delayMs + this.prng.below(2 * SPREAD_MS));
   }
 }

@@ -148,7 +148,8 @@ class LifecycleRun implements Site {
     const { prng } = operator;
     const [name, volume] = [pick(prng, WEIGHTED_ACTIVITIES), pick(prng, operator.all('volume'))];
     const before = new Set(operator.volumes);
-    operator.aim = prng.chance(0.8) ? this.nemesis.announced : null;
+    operator.aim = prng.chance(0.9) ? this.nemesis.announced : null;
+    operator.hasRacingAttempts = false;
     volume.history.add(`--- ${name}`);
     return this.guard(operator, volume, async () => {
       if (operator.aim !== null) await migrate(operator, volume, operator.aim.victim);

@@ -100,6 +100,7 @@ async function tryUnderGuest(operator: Operator, discard: Discard, guest: Guest,
     via: operator.anyNode(),
     refusals: times > 1 ? (['in-use', 'not-found'] as const) : (['in-use'] as const),
   };
+  operator.hasRacingAttempts ||= times > 1;
   const outcomes = await Promise.all(Array.from({ length: times }, () => discard.send(options)));
   const hasSucceeded = outcomes.some(({ refusal }) => refusal !== 'in-use');
   if (hasSucceeded) {

@@ -1,8 +1,7 @@
 /** Open modes and locks. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { sleep } from '../../wait.ts';
 import { expectEqual } from '../checks.ts';
-import { command, RETRY_MS, sendOnce } from '../commands.ts';
+import { backOff, command, sendOnce } from '../commands.ts';
 import { Guest } from '../guest.ts';
 import type { Volume } from '../model.ts';
 import type { Operator } from '../operator.ts';
@@ -69,7 +68,7 @@ function otherNode(operator: Operator, node: string): string {
 
 /** Repeats a command that acts for the node that receives it. `conflict` means that an earlier attempt has unlocked. */
 async function insist(request: () => Promise<unknown>): Promise<void> {
-  for (; ; await sleep(RETRY_MS)) {
+  for (let failures = 0; ; await backOff(++failures)) {
     const result = await request();
     if (!(result instanceof ArchipelagoError) || result.code === 'conflict') return;
   }
