@@ -21,7 +21,8 @@ export async function withDevice<Result>(
   { id }: Disk,
   work: (device: Device) => Promise<Result>,
 ): Promise<Result> {
-  const device = await node.data.services.volumes.attach(`id:${id}`);
+  // As for a client that attaches by name. An id alone could find a record that is not current.
+  const device = await node.data.devices.afterBarrier(() => node.data.services.volumes.attach(`id:${id}`));
   try {
     return await work(device);
   } finally {

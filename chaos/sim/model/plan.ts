@@ -57,6 +57,7 @@ export function planOf(seed: number, mix = OPERATIONS): Plan {
     collectsByItself: random.chance(0.3),
     steps: operations.flatMap((operation) => withScopedCycle({ operation, seed: random.next32() })),
     isStoreExact: random.chance(0.5),
+    lagSeed: random.next32(),
   };
 }
 

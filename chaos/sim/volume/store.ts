@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError, type Epoch, type Generation, Prng, type VolumeId } from '../../../src/base/index.ts';
 import { objectExists, pageMissing, superseded } from '../../../src/blocker/errors.ts';
+import { ObjectCache } from '../../../src/blocker/object-cache.ts';
 import type {
   BlockObject,
   CollectedKind,
@@ -19,6 +20,9 @@ import { SimObject } from './object.ts';
 import { NOTHING, type Operation, type OperationKind } from './operation.ts';
 import type { SteppedStore, StorageBackend } from './setting.ts';
 import { SimVolumeStore } from './volume-store.ts';
+
+/** Small, so that reads also miss, and see what has happened to the disk. */
+const CACHE_BYTES = 32 << 10;
 
 export interface SimFaults {
   /** The failure probability of creations, writes, appends, pages and headers. */
@@ -38,6 +42,7 @@ export class SimStore implements SteppedStore {
   atOnce = 0.3;
   dead = false;
   private readonly inFlightOperations: Operation[] = [];
+  private readonly cache = new ObjectCache(CACHE_BYTES, (...name) => new SimObject(this, null, ...name));
 
   constructor(disk: SimDisk, seed: number) {
     this.disk = disk;
@@ -152,7 +157,13 @@ export class SimStore implements SteppedStore {
   }
 
   immutableObject(generation: Generation, index: number): BlockObject {
-    return new SimObject(this, null, generation, index);
+    // A cached copy would hide that GC has deleted a block that is in use.
+    if (!this.disk.objects.has(`${generation}/${index}`)) this.evict({ generation, index });
+    return this.cache.object(generation, index);
+  }
+
+  evict({ generation, index }: ObjectName): void {
+    this.cache.forget(generation, index);
   }
 
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {

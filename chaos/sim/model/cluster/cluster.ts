@@ -1,10 +1,23 @@
 /** Simulated nodes over one store and one registry log. */
+import { Prng } from '../../../../src/base/index.ts';
 import { type BackupParts, type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
+import type { NodeMethods } from '../../../../src/node/protocol.ts';
 import type { Settings } from './config.ts';
 import { Node } from './node.ts';
 import { RegistryLog } from './registry-log.ts';
 import { FaultyStore } from './store.ts';
 import { Time } from './time.ts';
+
+const LAG_CHANCE = 0.2;
+const MAX_LAG_MS = 20;
+
+/** A call from one node to another, or to itself. */
+export interface NodeCall {
+  readonly to: string;
+  readonly method: keyof NodeMethods;
+  /** Passes the request to the receiver, again with each call. */
+  deliver(): Promise<unknown>;
+}
 
 export class Cluster {
   readonly settings: Settings;
@@ -15,20 +28,26 @@ export class Cluster {
   readonly nodes = new Map<string, Node>();
   /** Receives the warnings that nodes log. */
   onWarning: (text: string) => void = () => undefined;
+  /** Carries all calls of nodes while it is set, and may delay, repeat or fail them. */
+  network: ((call: NodeCall) => Promise<unknown>) | null = null;
+  private readonly lags: Prng | null;
   private readonly localBases = new Map<string, BackupParts>();
   private namesUsed = 0;
 
   constructor(settings: Settings) {
     this.settings = settings;
+    this.lags = settings.lagSeed === undefined ? null : new Prng(settings.lagSeed);
   }
+
+  readonly nextLagMs = (): number => (this.lags?.chance(LAG_CHANCE) ? 1 + this.lags.below(MAX_LAG_MS) : 0);
 
   get names(): string[] {
     return [...this.nodes.keys()];
   }
 
-  /** The store as that node has opened it. */
+  /** The store as a new process of that node opens it. */
   storeOf(_name: string): NodeStore {
-    return this.faults.store;
+    return this.faults.open();
   }
 
   localBasesOf(name: string): BackupParts {

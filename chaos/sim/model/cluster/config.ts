@@ -8,6 +8,10 @@ export const VERSION = versionOf(LATEST_LEVEL);
 export interface Settings {
   /** Garbage collection also runs by itself, shortly after each removal. */
   readonly collectsByItself: boolean;
+  /** Seeds the delays of log entries and of registry notices. Without it, both arrive at once. */
+  readonly lagSeed?: number;
+  /** Without it, leases never end. */
+  readonly leaseMs?: number;
 }
 
 export function configOf(name: string, { collectsByItself }: Settings, directory = '/nonexistent'): NodeConfig {

@@ -8,6 +8,7 @@ import type { NodeStore } from '../../../../src/blocker/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
+import { CurrentNames } from '../../../../src/node/data/current-names.ts';
 import { Disconnects } from '../../../../src/node/data/disconnects.ts';
 import { embedIndex } from '../../../../src/node/data/index-launcher.ts';
 import { createDataServices, type DataServices, serviceMethods } from '../../../../src/node/data/services.ts';
@@ -15,10 +16,14 @@ import { CONTROL_PROCESS, type ControlMethods, DATA_PROCESS, type DataMethods } 
 import type { Registry } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import { SimLink } from '../../ownership/link.ts';
+import type { Delivery } from './delivery.ts';
 
 export interface DataProcessOptions {
   readonly config: NodeConfig;
-  readonly store: NodeStore;
+  /** Called once for this process, and once for each index process. */
+  readonly openStore: () => NodeStore;
+  /** Carries all messages from the control process. */
+  readonly inbox: Delivery;
   readonly clock: Clock;
   readonly registry: Registry;
   readonly control: Handlers<ControlMethods>;
@@ -26,19 +31,21 @@ export interface DataProcessOptions {
 
 export class DataProcess {
   readonly services: DataServices;
+  /** The directory through which clients attach. */
+  readonly devices: CurrentNames;
   /** The control process's end. */
   readonly channel: DataChannel;
   private readonly clock: Clock;
   private readonly links = new Map<string, SimLink>();
   private isRunning = true;
 
-  constructor({ config, store, clock, registry, control }: DataProcessOptions) {
+  constructor({ config, openStore, inbox, clock, registry, control }: DataProcessOptions) {
     this.clock = clock;
     this.services = createDataServices({
       config,
-      store,
+      store: openStore(),
       request: (method, parameters) => channel.request(method, parameters),
-      launchIndex: async () => embedIndex({ store, clock, log: silentLog }),
+      launchIndex: async () => embedIndex({ store: openStore(), clock, log: silentLog }),
       livenessEpoch: () => notices.livenessEpoch,
       level: () => notices.level,
       takeovers: new Turns(),
@@ -49,6 +56,7 @@ export class DataProcess {
       links: () => registry.nodes().flatMap(({ name }) => (name === config.name ? [] : [this.linkTo(name)])),
     });
     const { volumes, lease } = this.services;
+    this.devices = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
     const peers = {
       setLevel: () => undefined,
       replaceAll: () => undefined,
@@ -70,9 +78,9 @@ export class DataProcess {
         notices.liveness({ livenessEpoch });
         notices.table(table);
       },
-      clients: () => [],
+      clients: ({ id }) => volumes.stats([id]).flatMap(({ clients }) => Array<string>(clients).fill('guest')),
     };
-    const [dataEnd, controlEnd] = this.connectedPorts();
+    const [dataEnd, controlEnd] = this.connectedPorts(inbox);
     const channel: Channel<DataMethods, ControlMethods> = new Channel(
       dataEnd,
       methods as Handlers<DataMethods>,
@@ -102,11 +110,13 @@ export class DataProcess {
     }
   }
 
-  private connectedPorts(): [MessagePort, MessagePort] {
+  private connectedPorts(inbox: Delivery): [MessagePort, MessagePort] {
     const [one, other] = [new EventEmitter(), new EventEmitter()];
     const sendTo = (receiver: EventEmitter) => (message: object) => {
       const text = JSON.stringify(message);
-      queueMicrotask(() => this.isRunning && receiver.emit('message', JSON.parse(text)));
+      const arrive = () => queueMicrotask(() => this.isRunning && receiver.emit('message', JSON.parse(text)));
+      if (receiver === one) inbox.send(arrive);
+      else arrive();
       return true;
     };
     return [Object.assign(one, { send: sendTo(other) }), Object.assign(other, { send: sendTo(one) })];

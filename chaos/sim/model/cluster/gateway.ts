@@ -54,6 +54,7 @@ export interface GatewayOptions {
   readonly config: NodeConfig;
   readonly store: BlockStore;
   readonly registry: Registry;
+  readonly barrier: () => Promise<void>;
   readonly clock: Clock;
   /** Unique to this start of the gateway. */
   readonly sender: string;
@@ -97,12 +98,10 @@ export class Gateway {
   private readonly s3: S3;
 
   constructor(options: GatewayOptions) {
-    const { config, store: blockStore, registry, clock } = options;
+    const { config, store: blockStore, registry, barrier, clock } = options;
     this.options = options;
     this.ask = retrying((request) => this.send(request), clock, options.sender);
-    const answers = new ObjectChild({ config, registry, barrier: async () => undefined, clock, log: silentLog })[
-      'handlers'
-    ];
+    const answers = new ObjectChild({ config, registry, barrier, clock, log: silentLog })['handlers'];
     const ask = (async (method, parameters) => answers[method](parameters as never)) as Caller<GatewayControlMethods>;
     const pageCache = new PageCache();
     const data = new ObjectData({

@@ -1,6 +1,6 @@
 /**
  * One start of a simulated node: the production admin handlers, registry backup writer, GC schedule and drain over its
- * data process. Its lease never ends.
+ * data process.
  */
 
 import type { AdoptionView } from '../../../../src/api/admin.ts';
@@ -11,22 +11,26 @@ import type { NodeConfig } from '../../../../src/node/config.ts';
 import { AccountRemoval } from '../../../../src/node/control/admin/account-removal.ts';
 import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import type { ClusterLinks } from '../../../../src/node/control/cluster-links.ts';
 import { BackupProcesses } from '../../../../src/node/control/jobs/backup-processes.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
 import { TrashExpiry } from '../../../../src/node/control/jobs/trash-expiry.ts';
 import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
+import { nodeHandlers } from '../../../../src/node/control/node-handlers.ts';
 import { Scheduler } from '../../../../src/node/control/schedules/scheduler.ts';
-import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
+import { type DataMethods, NODE_METHODS, type NodeMethods } from '../../../../src/node/protocol.ts';
 import { BackupWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
 import type { Caller, Handlers } from '../../../../src/rpc/index.ts';
+import { PendingCalls } from '../../../../src/rpc/pending-calls.ts';
 import { Host } from '../../host.ts';
 import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import type { Cluster } from './cluster.ts';
 import { configOf, VERSION } from './config.ts';
 import { DataProcess } from './data-process.ts';
+import { Delivery } from './delivery.ts';
 import { Gateway } from './gateway.ts';
 import { registryOf } from './registry-log.ts';
 
@@ -38,7 +42,13 @@ export class Node {
   readonly accountRemoval: AccountRemoval;
   readonly backups: BackupWriter;
   readonly scheduler: Scheduler;
+  /** The committed entries, on their way to this node's registry. While they stall, so do proposals and the lease. */
+  readonly entries: Delivery;
+  /** The notices, calls and responses on their way to the data process. */
+  readonly dataInbox: Delivery;
   wasDrained = false;
+  private appliedIndex: number;
+  private readonly calls: PendingCalls;
   private readonly cluster: Cluster;
   private readonly config: NodeConfig;
   private readonly host: Host;
@@ -54,20 +64,25 @@ export class Node {
     this.config = configOf(name, cluster.settings);
     this.host = new Host(name, cluster.time.scheduler, 1, () => undefined);
     this.registry = registryOf(cluster.log.last);
-    const { config, registry, request, propose } = this;
-    const store = cluster.storeOf(name);
+    const { config, registry, request, propose, barrier, call } = this;
+    const openStore = () => cluster.storeOf(name);
     const { clock } = this.host;
+    this.appliedIndex = cluster.log.last.index;
+    this.entries = new Delivery(clock, cluster.nextLagMs);
+    this.dataInbox = new Delivery(clock, cluster.nextLagMs);
+    this.calls = new PendingCalls(NODE_METHODS, clock);
     const log: Log = {
       ...silentLog,
       warn: (fields, message) => cluster.onWarning(`${name} warns: ${message} ${JSON.stringify(fields)}`),
       child: () => log,
     };
     const shared = { node: name, registry, clock, log };
-    const control = { propose, barrier: () => undefined, copied: () => this.backups.settle(), registerClients() {} };
-    this.data = new DataProcess({ config, store, clock, registry, control });
+    const control = { propose, barrier, copied: () => this.backups.settle(), registerClients() {} };
+    this.data = new DataProcess({ config, openStore, inbox: this.dataInbox, clock, registry, control });
     this.gateway = new Gateway({
       config,
-      store,
+      store: openStore(),
+      barrier,
       clock,
       registry,
       sender: `${name}-${cluster.log.last.position}`,
@@ -81,7 +96,7 @@ export class Node {
       jobs: { add: () => 'gc' },
       livenessEpoch: () => this.life.livenessEpoch,
       request,
-      links: () => ({ call: (node, method, parameters) => this.call(node)(method, parameters) }),
+      links: () => ({ call }),
       propose,
     });
     this.backups = new BackupWriter({
@@ -99,14 +114,14 @@ export class Node {
       ...shared,
       child: { request },
       others: () => cluster.names.filter((other) => other !== name),
-      stateOf: (other) => this.call(other)('drainState', {}),
+      stateOf: (other) => call(other, 'drainState', {}),
     });
     const access = new ClusterAccess({
       ...shared,
       raft: this.raft,
       links: {
         memberNames: () => cluster.names,
-        call: (node, method, parameters) => this.call(node)(method, parameters),
+        call,
       },
       livenessEpoch: () => this.life.livenessEpoch,
     });
@@ -118,7 +133,7 @@ export class Node {
 
   async start(): Promise<void> {
     const { name, registry, life } = this;
-    this.cluster.log.replicas.add(registry);
+    this.cluster.log.replicas.add(this.receive);
     registry.onChange((change) => {
       life.registryChanged(change);
       if (change.kind === 'collection') this.schedule.changed();
@@ -132,11 +147,22 @@ export class Node {
       dataAddresses: [],
       version: VERSION,
     } satisfies Command;
-    life.notifyDeadline(await life.begin(this.data.channel, start), Number.MAX_SAFE_INTEGER);
+    await life.begin(this.data.channel, start);
+    await this.renewLease();
+  }
+
+  private async renewLease(): Promise<void> {
+    const { leaseMs } = this.cluster.settings;
+    const { clock } = this.host;
+    const deadlineMs = leaseMs === undefined ? Number.MAX_SAFE_INTEGER : clock.nowMs() + leaseMs;
+    await this.barrier();
+    const { alive, livenessEpoch } = this.registry.node(this.name)!;
+    if (alive) this.life.notifyDeadline(livenessEpoch, deadlineMs);
+    if (leaseMs !== undefined) clock.setTimer(leaseMs / 2, () => void this.renewLease());
   }
 
   kill(): void {
-    this.cluster.log.replicas.delete(this.registry);
+    this.cluster.log.replicas.delete(this.receive);
     this.host.crash();
     this.data.kill();
   }
@@ -150,6 +176,7 @@ export class Node {
 
   /** Runs a scoped cycle at once, also if garbage collection does not run by itself. This node must be the leader. */
   async collectRemovals(): Promise<unknown> {
+    await this.barrier();
     const schedule = this.schedule['removals'];
     const removals = [...this.registry.removals.values()];
     if (schedule['cycle'] !== null) return;
@@ -169,35 +196,49 @@ export class Node {
     command: Extract<Command, { type: Type }>,
   ): Promise<CommandValues[Type]> => propose<Type>(this.raft, command);
 
-  readonly request: Caller<DataMethods> = (method, parameters) => this.data.channel.request(method, parameters);
+  readonly request: Caller<DataMethods> = (...call) => this.data.channel.request(...call);
+
+  /** Resolves when this node has applied everything that was committed before the call. */
+  private readonly barrier = (): Promise<void> => this.entries.flush();
+
+  private readonly receive = (command: Uint8Array, index: number, term: number): void =>
+    this.entries.send(() => {
+      this.appliedIndex = index;
+      this.registry.apply(command, index, term);
+    });
 
   private readonly raft = {
     propose: async (command: Uint8Array) => {
+      const { log } = this.cluster;
       // A listener of the registry may propose, and the registry does not apply commands recursively.
-      await null;
-      return this.cluster.log.replicas.has(this.registry)
-        ? this.cluster.log.commit(command)
-        : new Promise<never>(() => undefined);
+      await (this.entries.isBlocked ? this.barrier() : null);
+      if (!log.replicas.has(this.receive)) return new Promise<never>(() => undefined);
+      const result = log.commit(command);
+      await this.barrier();
+      return result;
     },
-    readBarrier: async () => undefined,
+    readBarrier: this.barrier,
     status: () => {
-      const { leader, term, last } = this.cluster.log;
-      return { leader, term, appliedIndex: last.index, voters: this.cluster.names };
+      const { leader, term } = this.cluster.log;
+      return { leader, term, appliedIndex: this.appliedIndex, voters: this.cluster.names };
     },
   } as unknown as RaftNode;
 
-  /** The control process passes all other methods on to its data process. */
-  private readonly methods: Partial<Handlers<NodeMethods>> = {
-    drain: async () => {
-      this.wasDrained = true;
-      await this.request('avoidIndex', {});
-      return { node: this.name, ...(await this.draining.drainBatch()) };
-    },
-    drainState: () => this.draining.state,
-    collectNow: () => this.schedule.collectNow(),
-    settle: () => this.request('ping', {}),
-  };
+  private readonly methods: Partial<Handlers<NodeMethods>> = nodeHandlers({
+    request: this.request,
+    barrier: this.barrier,
+    handlers: {
+      drain: async () => {
+        this.wasDrained = true;
+        await this.request('avoidIndex', {});
+        return { node: this.name, ...(await this.draining.drainBatch()) };
+      },
+      drainState: () => this.draining.state,
+      collectNow: () => this.schedule.collectNow(),
+    } satisfies Partial<Handlers<NodeMethods>> as never,
+  });
 
+  /** Any other method goes to the data process. */
   private readonly serve = (async (method, parameters) => {
     const own = this.methods[method];
     return own === undefined
@@ -205,12 +246,20 @@ export class Node {
       : own(parameters as never);
   }) as Caller<NodeMethods>;
 
-  private call(name: string): Caller<NodeMethods> {
-    return (
-      this.cluster.nodes.get(name)?.serve ??
-      (() => Promise.reject(new ArchipelagoError('unavailable', `node ${name} is down`)))
-    );
-  }
+  private readonly call: ClusterLinks['call'] = (to, method, parameters, timeoutMs, signal) =>
+    this.calls.start(`node ${to}`, method, timeoutMs, signal, (id) => {
+      const { nodes, network } = this.cluster;
+      const deliver = async () => {
+        const receiver = nodes.get(to);
+        if (receiver === undefined) throw new ArchipelagoError('unavailable', `node ${to} is down`);
+        return receiver.serve(method, parameters);
+      };
+      (network?.({ to, method, deliver }) ?? deliver()).then(
+        (result) => this.calls.take(id)?.resolve(result),
+        (error: ArchipelagoError) => this.calls.take(id)?.reject(error),
+      );
+      return undefined;
+    });
 
   private createAdmin(access: ClusterAccess): LocalAdmin {
     const { config, raft, gateway } = this;

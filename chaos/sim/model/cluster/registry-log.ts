@@ -1,6 +1,6 @@
 /**
- * Stands in for Raft, which has a scenario of its own: every running node applies a command at once. It keeps each
- * state that the registry has had, so a disaster can go back to any of them.
+ * Stands in for Raft, which has a scenario of its own: a command commits at once, and is sent to every running node.
+ * It keeps each state that the registry has had, so a disaster can go back to any of them.
  */
 import { Registry, type StoredEntry } from '../../../../src/registry/index.ts';
 
@@ -22,8 +22,8 @@ export function registryOf({ entries }: Pick<RegistryState, 'entries'>): Registr
 export class RegistryLog {
   readonly registry = new Registry();
   readonly states: RegistryState[] = [];
-  /** The registries of the running nodes. */
-  readonly replicas = new Set<Registry>();
+  /** The running nodes, each as the function that receives a committed entry. */
+  readonly replicas = new Set<(command: Uint8Array, index: number, term: number) => void>();
   leader: string | null = null;
   term = 1;
   afterCommit: (() => void) | null = null;
@@ -43,7 +43,7 @@ export class RegistryLog {
     const { result, changes } = this.registry.apply(command, index, this.term);
     const kept = this.last.entries.filter(({ key }) => !changes.some((change) => change.key === key));
     this.record(index, [...kept, ...changes.flatMap(({ key, value }) => (value === null ? [] : [{ key, value }]))]);
-    for (const replica of this.replicas) replica.apply(command, index, this.term);
+    for (const receive of this.replicas) receive(command, index, this.term);
     this.afterCommit?.();
     return result;
   }

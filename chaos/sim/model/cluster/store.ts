@@ -1,9 +1,12 @@
 /**
  * The memory store, with the faults of a real one: it can be full, refuse registry backups, and lose or damage a log.
  */
-import { ArchipelagoError, type VolumeId } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type Epoch, type VolumeId } from '../../../../src/base/index.ts';
 import { refuse } from '../../../../src/blocker/errors.ts';
 import { type NodeStore, openMemoryStore, type VolumeStore } from '../../../../src/blocker/index.ts';
+import { ObjectCache } from '../../../../src/blocker/object-cache.ts';
+
+const CACHE_BYTES = 1 << 20;
 
 /** The memory store's own record of a log. */
 export interface StoredLog {
@@ -22,6 +25,10 @@ export class FaultyStore {
   /** Writes a part of a registry backup whatever the faults. */
   readonly replacePart = this.store.backups.writePart;
 
+  /** While it is set, the appends of the owner with this epoch to this log are queued here. */
+  slowJournal: { readonly volume: VolumeId; readonly epoch: Epoch; readonly appends: (() => void)[] } | null = null;
+  private readonly caches: ObjectCache[] = [];
+
   constructor() {
     const { store } = this;
     const [takeOver, writeBlock] = [store.takeOver.bind(store), store.writeBlock.bind(store)];
@@ -35,11 +42,29 @@ export class FaultyStore {
     };
     store.writeBlock = (...parameters) =>
       this.fullFor === null ? writeBlock(...parameters) : Promise.reject(noSpace());
+    const remove = store.remove.bind(store);
+    store.remove = (kind, names) => {
+      // A cached copy in any process would hide that GC has deleted a block that is in use.
+      if (kind === 'object')
+        for (const cache of this.caches) for (const { generation, index } of names) cache.forget(generation, index);
+      return remove(kind, names);
+    };
     store.backups.writePart = async (...parameters) => {
       if (this.refusesBackups) throw new ArchipelagoError('io-error', 'the store has refused the write');
       if (this.fullFor === 'everything') throw noSpace();
       await this.replacePart(...parameters);
     };
+  }
+
+  /** Returns the store as one process sees it: through its own object cache, as on RADOS. */
+  open(): NodeStore {
+    const cache = new ObjectCache(CACHE_BYTES, (generation, index) => this.store.immutableObject(generation, index));
+    this.caches.push(cache);
+    const cached: Partial<NodeStore> = {
+      immutableObject: (generation, index) => cache.object(generation, index),
+      evict: ({ generation, index }) => cache.forget(generation, index),
+    };
+    return new Proxy(this.store, { get: (store, name: keyof NodeStore) => cached[name] ?? store[name] });
   }
 
   get logs(): Map<VolumeId, StoredLog> {
@@ -61,10 +86,13 @@ export class FaultyStore {
       }
       return block;
     };
-    log.appendJournal = (segment, position, bytes, waiter, evenWhenFull) =>
-      this.fullFor === 'everything' && !evenWhenFull
-        ? refuse(waiter, noSpace())
-        : appendJournal(segment, position, bytes, waiter, evenWhenFull);
+    log.appendJournal = (segment, position, bytes, waiter, evenWhenFull) => {
+      if (this.fullFor === 'everything' && !evenWhenFull) return refuse(waiter, noSpace());
+      const append = () => appendJournal(segment, position, bytes, waiter, evenWhenFull);
+      if (this.slowJournal?.volume !== log.volume || this.slowJournal.epoch !== log.epoch) return append();
+      this.slowJournal.appends.push(() => append() && waiter.storeDone(null));
+      return false;
+    };
     log.writePage = (...page) => (this.fullFor === 'everything' ? Promise.reject(noSpace()) : writePage(...page));
   }
 }

@@ -107,7 +107,7 @@ class Guest {
     const values: number[] = [];
     for (const id of snapshotIds) {
       const bytes = new Uint8Array(CELL_BYTES);
-      const device = await this.run.anyNode().data.services.volumes.attach(`id:${id}`);
+      const device = await this.run.anyNode().data.devices.attach(`id:${id}`);
       await submit(device, IO_READ, 0, bytes).finally(() => device.close());
       values.push(valueIn(bytes));
     }
