@@ -4,6 +4,7 @@ import { FILE } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
+import { MODEL_STALLS } from './model/stalls.ts';
 import { MULTIPART } from './multipart/scenario.ts';
 import { LOST_MAJORITY } from './ownership/lost-majority.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
@@ -23,6 +24,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MULTIPART,
   MODEL,
   MODEL_PROTECTION,
+  MODEL_STALLS,
   LOST_MAJORITY,
   FLEET,
 ];

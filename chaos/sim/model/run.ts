@@ -2,7 +2,7 @@
 import { ArchipelagoError, type ErrorCode, Prng, type VolumeId } from '../../../src/base/index.ts';
 import type { Registry } from '../../../src/registry/index.ts';
 import { Violation } from '../../checkers/checker.ts';
-import type { Cluster } from './cluster/cluster.ts';
+import type { Cluster, NodeCall } from './cluster/cluster.ts';
 import type { Node } from './cluster/node.ts';
 import type { RegistryState } from './cluster/registry-log.ts';
 import { Model } from './model.ts';
@@ -25,7 +25,7 @@ export type Property =
    * users.
    */
   | 'closed-account-stays-closed'
-  /** A protected disk is not destroyed, a disk in the trash is not served, and a restore does not overwrite. */
+  /** A protected or attached disk is not destroyed, one in the trash is not served, and a restore does not overwrite. */
   | 'refused'
   /** A request fails only because of a fault. */
   | 'available';
@@ -64,6 +64,8 @@ export class Run {
    * Logs and snapshots that are damaged, or that garbage collection was entitled to delete. Requests for them may fail.
    */
   readonly damaged = new Set<VolumeId>();
+  /** Requests that are still in the network, and must have no effect when they arrive. */
+  readonly lateCalls: NodeCall[] = [];
   /** Each step has its own, so that leaving out a step changes the others as little as possible. */
   random = new Prng(0);
   private lastNumber = 0;
@@ -143,15 +145,16 @@ export class Run {
     }
   }
 
-  async expectRefusal(request: Promise<unknown>, code: ErrorCode): Promise<void> {
+  async expectRefusal(request: Promise<unknown>, ...codes: readonly ErrorCode[]): Promise<void> {
     const outcome = await this.succeed(
       request.then(
         () => 'success',
         (error: ArchipelagoError) => error.code,
       ),
     );
-    if (outcome !== code) this.violate('refused', `the request ends with ${outcome}, not ${code}`);
-    this.count(`refusal with ${code}`);
+    if (!codes.some((code) => code === outcome))
+      this.violate('refused', `the request ends with ${outcome}, not ${codes.join(' or ')}`);
+    this.count(`refusal with ${outcome}`);
   }
 
   /** Waits for a request that no fault excuses. */

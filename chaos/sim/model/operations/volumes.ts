@@ -82,8 +82,8 @@ export async function read(run: Run, disk = run.pick(run.model.disks.values())):
   await checkDisk(run, disk);
 }
 
-async function snapshot(run: Run): Promise<void> {
-  const [volume, name] = [run.pick(run.model.ofKind('volume')), nameForNewDisk(run)];
+export async function snapshot(run: Run, volume = run.pick(run.model.ofKind('volume'))): Promise<void> {
+  const name = nameForNewDisk(run);
   if (volume === undefined || name === undefined) return;
   run.note('snapshot', `${volume.name} as ${name}`);
   run.model.contentOf(volume).unshared.clear();

@@ -1,0 +1,6 @@
+/** The model scenario for stalls and faulty calls from a random base seed, and a search for each planted bug. */
+import { MODEL_STALLS } from '../../../chaos/sim/model/stalls.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(MODEL_STALLS, 200);
+itFindsBugsBySearch(MODEL_STALLS, 200);
