@@ -177,6 +177,16 @@ export const anyCommand = fc.oneof(
     attached: fc.array(volume, { maxLength: 3 }),
     detached: fc.array(volume, { maxLength: 3 }),
   }),
+  shape({ type: fc.constant('acquireForGc'), ...held, node: text, livenessEpoch: counter.map(life) }),
+  shape({
+    type: fc.constant('exportSnapshot'),
+    ...held,
+    generation: counter.map(generation),
+    name: text,
+    root,
+    createdAt: text,
+    exporter: text,
+  }),
   shape({ type: fc.constant('forgetLog'), ...held }),
   shape({ type: fc.constant('open'), id: volume, node: text, livenessEpoch: counter.map(life), shared: fc.boolean() }),
   shape({
@@ -365,6 +375,8 @@ const TYPES: [Command['type'], number][] = [
   ['closeGenerations', 8],
   ['closeEarlierGenerations', 8],
   ['noteClients', 6],
+  ['acquireForGc', 4],
+  ['exportSnapshot', 6],
   ['cloneFile', 8],
   ['cloneImage', 8],
   ['cloneForAccount', 4],
@@ -444,6 +456,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       };
     }
     case 'acquire':
+    case 'acquireForGc':
       return { type, node, livenessEpoch, ...held };
     case 'handOver':
       return { type, ...held, to: node, toLivenessEpoch: livenessEpoch };
@@ -606,6 +619,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, run: RUN, finishedAt: NOON, outcome: { succeeded: 1, failed: 0, pruned: 0, failures: [] } };
     case 'scheduledSnapshot':
       return { ...commandFor({ ...intent, type: 'snapshot' }, registry), type, run: RUN } as Command;
+    case 'exportSnapshot':
+      return { ...commandFor({ ...intent, type: 'snapshot' }, registry), type, exporter: node } as Command;
     case 'pruneSnapshot':
       return { type, id: volume, run: RUN };
     case 'beginScrub':

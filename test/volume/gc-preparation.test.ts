@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { BLOCK_BYTES } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
 import { ClosedLogs, GcCycle } from '../../src/mapper/index.ts';
+import type { VolumeRecord } from '../../src/registry/index.ts';
 import type { Device } from '../../src/volume/device.ts';
 import { attach, cluster, startCluster, volumeId } from './ownership-support.ts';
 
@@ -29,7 +30,7 @@ async function collect(): Promise<number> {
     bootId: 'boot',
     closed: new ClosedLogs(),
     records: async () => [...cluster.registry.volumes()],
-    takeOver: async (id) => void (await volumes.own(id)),
+    takeOver: (id) => volumes.takeOverForGc(id),
     mayRemove: async () => undefined,
     maxOperationsPerSecond: 1e6,
     memoryBytes: 1 << 24,
@@ -84,4 +85,38 @@ test('no generation is closed without a checkpoint', async () => {
   const [first] = cluster.record('v').openGenerations;
   await cluster.until(volumes.checkpointForGc(8000));
   expect(cluster.record('v').openGenerations).toContain(first);
+});
+
+/** The node becomes the owner, and dies before it has taken the log over. */
+function dieAsNewOwner({ id, epoch }: VolumeRecord, node: string): void {
+  const { livenessEpoch } = cluster.node(node);
+  cluster.kill(node);
+  cluster.apply({ type: 'acquire', id, epoch, node, livenessEpoch });
+  cluster.apply({ type: 'expireNode', node, livenessEpoch, term: 1 });
+}
+
+test.each(['recovery', 'crash'])('the lock of a lost node stops no cycle after a %s, and stays', async (cause) => {
+  await cluster.until(write(a, 2 * BLOCK_BYTES, 0, 6 * BLOCK_BYTES));
+  crash('a');
+  const id = volumeId();
+  const { hold } = cluster.apply({ type: 'lock', id, node: 'b', livenessEpoch: cluster.node('b').livenessEpoch });
+  if (cause === 'crash') dieAsNewOwner(cluster.record('v'), 'b');
+  else {
+    cluster.kill('b');
+    cluster.apply({ type: 'recover', incarnation: 1 });
+    cluster.apply({ type: 'endAdoption' });
+  }
+  await collect();
+  expect(await collect()).toBe(2);
+  expect(cluster.record('v')).toMatchObject({ owner: null, hold });
+  cluster.startNode('b');
+  expect(await cluster.until(read(await attach('b'), 0, 2 * BLOCK_BYTES))).toBe(9);
+});
+
+test('the import of a lost node stops no cycle', async () => {
+  const importer = { node: 'b', livenessEpoch: cluster.node('b').livenessEpoch };
+  const sizes = { sizeBytes: BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES };
+  const record = cluster.apply({ type: 'create', name: 'import', ...sizes, labels: {}, importer, createdAt: NOON });
+  dieAsNewOwner(record, 'b');
+  expect(await collect()).toBe(8);
 });

@@ -164,3 +164,10 @@ test('a volume opened for an operation is closed afterwards, unless it is in use
   expect(cluster.record('v').owner).toMatchObject({ node: 'a' });
   await cluster.until(write(again, 0, 1));
 });
+
+// Counterexample: the exporting node crashes before it sets the label, and nothing removes the snapshot.
+test('the snapshot of an export has its label from the start', async () => {
+  cluster.raiseLevel();
+  const taken = cluster.node('a').volumes.snapshot(volumeId(), 's', undefined, undefined, { exporter: 'b' });
+  expect((await cluster.until(taken)).labels).toEqual({ 'archipelago/export': 'b' });
+});

@@ -168,3 +168,12 @@ test('fifty concurrent shrinks, grows and snapshots succeed', async () => {
   await cluster.until(Promise.all(commands));
   await expectFinishedByItself('a');
 });
+
+test('a check during a shrink does not report the blocks beyond the end', async () => {
+  vi.spyOn(SimObject.prototype, 'zero').mockImplementation((_offset, _length, waiter) => {
+    queueMicrotask(() => waiter.storeDone(new ArchipelagoError('io-error', 'the disk fails')));
+    return false;
+  });
+  await cluster.until(resize(SHRUNK_BYTES));
+  expect(await cluster.until(volumesOf('a').check(volumeId()))).toMatchObject({ blocks: BLOCKS, problems: [] });
+});
