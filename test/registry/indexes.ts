@@ -19,11 +19,15 @@ export function checkIndexes(registry: Registry): void {
   check(indexes.byNode, ({ owner, importer }) => [owner?.node, importer]);
   check(indexes.byStickyHolder, ({ hold }) => hold?.holders.map(({ node, sticky }) => sticky && node) ?? []);
   check(indexes.byExpiredOwner, ({ name, expiredOwners = [] }) => (isHidden(name) ? [] : [...expiredOwners]));
-  check<string>(indexes.byTrait as IdLookup<string>, ({ name, revoked, owner, clean, lostWrites, sealBelow }) => [
-    revoked && 'revoked',
-    sealBelow !== undefined && !isHidden(name) && 'sealRequested',
-    ...(isHidden(name) ? ['hidden'] : [owner === null && !clean && 'unclean', lostWrites && 'lostWrites']),
-  ]);
+  check<string>(
+    indexes.byTrait as IdLookup<string>,
+    ({ name, revoked, owner, clean, lostWrites, sealBelow, zeroFromBytes }) => [
+      zeroFromBytes !== null && !isHidden(name) && 'shrinking',
+      revoked && 'revoked',
+      sealBelow !== undefined && !isHidden(name) && 'sealRequested',
+      ...(isHidden(name) ? ['hidden'] : [owner === null && !clean && 'unclean', lostWrites && 'lostWrites']),
+    ],
+  );
   for (const { labels } of all)
     for (const [key, value] of Object.entries(labels)) {
       const ids = visible.filter((record) => record.labels[key] === value).map(({ id }) => id);
