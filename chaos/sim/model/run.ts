@@ -25,7 +25,7 @@ export type Property =
    * users.
    */
   | 'closed-account-stays-closed'
-  /** A protected or attached disk is not destroyed, one in the trash is not served, and a restore does not overwrite. */
+  /** A protected or attached disk is not destroyed, a trashed one is not served, and a restore does not overwrite. */
   | 'refused'
   /** A request fails only because of a fault. */
   | 'available';

@@ -180,6 +180,7 @@ export class HistoryScript {
     );
     this.ledger.snapshots.read(`${name} sector ${sector}`, writeIn(bytes, sector));
     await device.close();
+    this.node('c').store.dropCache();
   }
 
   private device(at: string): Device {

@@ -34,6 +34,8 @@ export interface SteppedStore extends BlockStore {
   step(): boolean;
   /** Kills the process. No further operation completes. */
   die(): void;
+  /** Gives later handles an empty object cache. A cached copy would hide that a snapshot has changed on the disk. */
+  dropCache?(): void;
   /** Runs an operation asynchronously. */
   promise<Result>(operation: () => Result): Promise<Result>;
 }

@@ -519,6 +519,7 @@ export class VolumeSimulation {
     const faults = { ...this.store.faults };
     this.calm();
     const { store: blockStore, cache } = this;
+    blockStore.dropCache?.();
     const pages = new PagedTree(blockStore, snapshot.root, cache);
     const served = new ServedVolume({
       blockStore,

@@ -42,7 +42,7 @@ export class SimStore implements SteppedStore {
   atOnce = 0.3;
   dead = false;
   private readonly inFlightOperations: Operation[] = [];
-  private readonly cache = new ObjectCache(CACHE_BYTES, (...name) => new SimObject(this, null, ...name));
+  private cache: ObjectCache | null = null;
 
   constructor(disk: SimDisk, seed: number) {
     this.disk = disk;
@@ -159,11 +159,16 @@ export class SimStore implements SteppedStore {
   immutableObject(generation: Generation, index: number): BlockObject {
     // A cached copy would hide that GC has deleted a block that is in use.
     if (!this.disk.objects.has(`${generation}/${index}`)) this.evict({ generation, index });
+    this.cache ??= new ObjectCache(CACHE_BYTES, (...name) => new SimObject(this, null, ...name));
     return this.cache.object(generation, index);
   }
 
   evict({ generation, index }: ObjectName): void {
-    this.cache.forget(generation, index);
+    this.cache?.forget(generation, index);
+  }
+
+  dropCache(): void {
+    this.cache = null;
   }
 
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {

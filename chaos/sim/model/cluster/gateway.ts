@@ -1,6 +1,6 @@
 /**
- * The object gateway of a simulated node: the production Swift and S3 handlers, without HTTP. All authenticated requests
- * are an operator's.
+ * The object gateway of a simulated node: the production Swift and S3 handlers, without HTTP. All authenticated
+ * requests are an operator's.
  */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';

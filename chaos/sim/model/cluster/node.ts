@@ -49,6 +49,7 @@ export class Node {
   wasDrained = false;
   private appliedIndex: number;
   private readonly calls: PendingCalls;
+  private readonly methods: Partial<Handlers<NodeMethods>>;
   private readonly cluster: Cluster;
   private readonly config: NodeConfig;
   private readonly host: Host;
@@ -125,6 +126,7 @@ export class Node {
       },
       livenessEpoch: () => this.life.livenessEpoch,
     });
+    this.methods = this.createMethods();
     this.admin = this.createAdmin(access);
     const backupProcesses = new BackupProcesses(config, clock);
     this.scheduler = new Scheduler({ cluster: access, jobs: { add: () => 'schedule' }, backupProcesses, log });
@@ -224,19 +226,24 @@ export class Node {
     },
   } as unknown as RaftNode;
 
-  private readonly methods: Partial<Handlers<NodeMethods>> = nodeHandlers({
-    request: this.request,
-    barrier: this.barrier,
-    handlers: {
-      drain: async () => {
-        this.wasDrained = true;
-        await this.request('avoidIndex', {});
-        return { node: this.name, ...(await this.draining.drainBatch()) };
-      },
-      drainState: () => this.draining.state,
-      collectNow: () => this.schedule.collectNow(),
-    } satisfies Partial<Handlers<NodeMethods>> as never,
-  });
+  private createMethods(): Handlers<NodeMethods> {
+    return nodeHandlers({
+      node: this.name,
+      registry: this.registry,
+      hasLease: () => this.data.services.lease.current.valid,
+      request: this.request,
+      barrier: this.barrier,
+      handlers: {
+        drain: async () => {
+          this.wasDrained = true;
+          await this.request('avoidIndex', {});
+          return { node: this.name, ...(await this.draining.drainBatch()) };
+        },
+        drainState: () => this.draining.state,
+        collectNow: () => this.schedule.collectNow(),
+      } satisfies Partial<Handlers<NodeMethods>> as never,
+    });
+  }
 
   /** Any other method goes to the data process. */
   private readonly serve = (async (method, parameters) => {

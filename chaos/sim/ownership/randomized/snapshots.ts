@@ -84,5 +84,6 @@ export class Snapshots {
       });
     }
     await device.close();
+    data.store.dropCache();
   }
 }
