@@ -216,6 +216,18 @@ describe('an owner', () => {
     await sync;
   });
 
+  // Counterexample: the process is killed at this point, and the next owners count its marker as a failed sync.
+  it('has no marker of a file system sync whose child process has not started', async () => {
+    await owner(store, 1, 1);
+    syncs.holding = /^file system/;
+    const sync = (await owner(store, 1, 2, false)).sync();
+    await until(() => syncs.log.some((what) => what.startsWith('file system')));
+    const markers = readdirSync(`${directory}/syncs`);
+    syncs.resume();
+    await sync;
+    expect(markers.filter((name) => name.startsWith('running'))).toEqual([]);
+  });
+
   it('does not count a sync that a power failure interrupted as failed', async () => {
     await owner(store, 1, 1);
     writeFileSync(`${directory}/syncs/running.earlier-boot.pid:[1].1.1.another.1`, '');

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
+import { NoMarkerError, runSyncfs } from '../../src/blocker/file/syncfs-command.ts';
 import { waitFor } from '../support/wait.ts';
 import { freshDirectory, removeDirectory } from './support.ts';
 
@@ -11,7 +12,6 @@ afterEach(() => removeDirectory(directory));
 
 it('completes and records its success after its parent has been killed', async () => {
   const at = (name: string) => join(directory, name);
-  writeFileSync(at('marker'), '');
   // A stub of the `sync` program, whose duration the test controls.
   writeFileSync(at('sync'), '#!/bin/sh\ntouch "$2/begun"\nwhile ! [ -e "$2/go" ]; do sleep 0.01; done\n', {
     mode: 0o755,
@@ -32,4 +32,8 @@ it('completes and records its success after its parent has been killed', async (
   expect(existsSync(at('marker'))).toBe(true);
   writeFileSync(at('go'), '');
   await waitFor(() => expect(existsSync(at('marker'))).toBe(false));
+});
+
+it('does not start without its marker', async () => {
+  await expect(runSyncfs(directory, join(directory, 'missing/marker'))).rejects.toThrow(NoMarkerError);
 });

@@ -5,6 +5,7 @@
 import { constants } from 'node:fs';
 import { assert, Prng } from '../../../src/base/index.ts';
 import type { FileSystem } from '../../../src/blocker/file/file-system.ts';
+import { NoMarkerError } from '../../../src/blocker/file/syncfs-command.ts';
 import { SECTOR, SimFile } from '../volume/file.ts';
 import { Directory, type FileDisk, type Node } from './disk.ts';
 
@@ -378,6 +379,11 @@ export class FileCalls implements FileSystem {
 
   syncfs(_path: string, note: string, fd?: number): Promise<void> {
     const opened = fd === undefined ? null : this.opened(fd);
+    try {
+      this.writeFileSync(note, '');
+    } catch (error) {
+      return Promise.reject(new NoMarkerError(String(error)));
+    }
     let end: (() => void) | null = null;
     const begin = () => {
       const { errors } = this.disk;

@@ -78,8 +78,9 @@ export interface FileSystem {
   /** Identifies the mount of the file system that holds `path` (see `mount.ts`). Returns '' if that is unknown. */
   mountOf(path: string): string;
   /**
-   * Makes durable everything that any process has written to the file system that holds `path`, and removes the file
-   * `marker` on success. The sync continues if this process dies. Without `fd`, it reports the write-back errors that
+   * Makes durable everything that any process has written to the file system that holds `path`. It first creates the
+   * file `marker` if that is missing, or rejects with `NoMarkerError`, and removes the file on success. A sync that has
+   * created its marker continues if this process dies. Without `fd`, it reports the write-back errors that
    * no earlier call of any program has reported. With `fd`, a descriptor on the same file system, it also reports all
    * errors since that was opened or last used here, unless the host lacks the means (`syncfs-command.ts`).
    */

@@ -16,10 +16,16 @@ const BY_PATH = 'sync -f "$0"';
 const BY_DESCRIPTOR = `perl -e 'syscall(${SYSCALL}, 3) == 0 or die "syncfs: $!\\n"'`;
 const BY_DESCRIPTOR_IF_POSSIBLE = `if command -v perl >/dev/null; then ${BY_DESCRIPTOR}; else ${BY_PATH}; fi`;
 
+const NO_MARKER_STATUS = 75;
+const CREATE_MARKER = `umask 077; true >>"$1" || exit ${NO_MARKER_STATUS}`;
+
+/** The sync has not started, because its marker could not be created. */
+export class NoMarkerError extends Error {}
+
 /** See `FileSystem.syncfs`. */
 export function runSyncfs(path: string, marker: string, fd?: number): Promise<void> {
   const sync = fd === undefined || SYSCALL === undefined ? BY_PATH : BY_DESCRIPTOR_IF_POSSIBLE;
-  return run('setsid', ['sh', '-c', `trap "" HUP INT TERM; ${sync} && rm -f "$1"`, path, marker], fd);
+  return run('setsid', ['sh', '-c', `trap "" HUP INT TERM; ${CREATE_MARKER}; ${sync} && rm -f "$1"`, path, marker], fd);
 }
 
 /** Returns true if `runSyncfs` uses a descriptor on this host. The probe's is invalid, so it syncs nothing. */
@@ -40,6 +46,7 @@ function run(program: string, args: readonly string[], fd?: number): Promise<voi
     child.stderr?.on('data', (chunk: Buffer) => (message += chunk.toString()));
     child.on('close', (status, signal) => {
       if (status === 0) resolve();
+      else if (status === NO_MARKER_STATUS) reject(new NoMarkerError(message));
       else reject(new Error(message || `syncing the file system ended with ${signal ?? `status ${status}`}`));
     });
   });

@@ -15,6 +15,7 @@ import { ArchipelagoError, type Clock, CoalescedRuns, hex16, isSystemError, paus
 import type { Ext4Warnings } from './ext4-warnings.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
+import { NoMarkerError } from './syncfs-command.ts';
 
 /** The directory of the markers, below the store directory. */
 export const SYNCS = 'syncs';
@@ -85,7 +86,7 @@ export class FileSystemSyncs {
   async countWarnings(): Promise<void> {
     if (this.uncounted === null && this.options.warnings?.findNew()) {
       this.reason = new Error('ext4 has logged a warning, see dmesg');
-      this.uncounted = await this.createMarker();
+      this.uncounted = await this.createMarker(this.nextMarker());
     }
     await this.countOwnFailure();
   }
@@ -104,20 +105,33 @@ export class FileSystemSyncs {
   }
 
   private async round(): Promise<void> {
-    const { files, directory } = this.options;
     await this.countOwnFailure();
     this.followMount();
-    const marker = await this.createMarker();
-    try {
-      await files.syncfs(directory, marker, this.errorDescriptor ?? undefined);
-    } catch (error) {
-      this.reason = error;
+    // The child creates the marker. If this process did and was killed before the child had started, the marker would
+    // count as a failed sync, and volumes would lose their unflushed writes on a healthy disk.
+    const marker = this.nextMarker();
+    let failure = await this.trySync(marker);
+    // This creates a missing directory, or throws the cause, such as a full disk.
+    if (failure instanceof NoMarkerError) failure = await this.trySync(await this.createMarker(marker));
+    if (failure !== null) {
+      this.reason = failure;
       this.uncounted = marker;
+      // A child that could not be started has left no marker to count.
+      await this.createMarker(marker);
       await this.countOwnFailure();
       return;
     }
     if (this.options.warnings !== undefined) await this.countWarnings();
     await this.othersEnded();
+  }
+
+  /** Resolves to the error, or to null. */
+  private trySync(marker: string): Promise<unknown> {
+    const { files, directory } = this.options;
+    return files.syncfs(directory, marker, this.errorDescriptor ?? undefined).then(
+      () => null,
+      (error: unknown) => error,
+    );
   }
 
   /** A descriptor of a detached file system would sync nothing of the one that has replaced it. */
@@ -135,9 +149,12 @@ export class FileSystemSyncs {
     return this.options.files.openSync(this.options.directory, constants.O_RDONLY | constants.O_DIRECTORY);
   }
 
-  private async createMarker(): Promise<string> {
+  private nextMarker(): string {
+    return `${this.directory}/${markerName(this.options.process, ++this.begun)}`;
+  }
+
+  private async createMarker(marker: string): Promise<string> {
     const { promises } = this.options.files;
-    const marker = `${this.directory}/${markerName(this.options.process, ++this.begun)}`;
     await promises.writeFile(marker, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
       if (!isSystemError(error, 'ENOENT')) throw error;
       await promises.mkdir(this.directory, { recursive: true, mode: 0o700 });
