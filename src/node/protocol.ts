@@ -158,7 +158,7 @@ const QUERY = { timeoutMs: 5000, idempotent: true };
 /** A query whose response is always small. */
 const SMALL_QUERY = { ...QUERY, replyBytes: 16 << 10 };
 /** An operation that may wait for I/O in flight, or for a quorum. */
-const OPERATION = { timeoutMs: 120_000 };
+const OPERATION = { timeoutMs: 120_000, stoppable: true };
 /** An operation that reads a whole volume or index. */
 const SCAN = { timeoutMs: 24 * 3_600_000, idempotent: true, stoppable: true, replyBytes: 256 << 10 };
 /**
@@ -303,7 +303,6 @@ export const NODE_METHODS = {
   drain: method<TaskName & Addressed, { node: string; moved: number; left?: number }>({
     ...OPERATION,
     idempotent: true,
-    stoppable: true,
   }),
   drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: 4 }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),

@@ -2,7 +2,7 @@
 import type { ClientView, Output } from '../../../api/admin.ts';
 import { isAddressOf } from '../../../base/index.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
-import { changeVolume, isStale } from './changing.ts';
+import { changeVolume, isStale, proposeChange } from './changing.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { endOwnership, stopIsolatedOwners } from './ending-ownership.ts';
 import { unresponsiveNodesOf } from './volume-stats.ts';
@@ -35,13 +35,18 @@ export async function disconnectClients(
   client: string | null,
   signal?: AbortSignal,
 ): Promise<Output<'disconnectClients'>> {
+  const command = { type: 'disconnect', id: volume.id, client } as const;
   const request = { volume: `id:${volume.id}`, first: volume, signal, retryOn: isStale };
   const { record, attached, unresponsiveNodes } = await changeVolume(cluster, request, async (change) => {
     const listed = await listClients(cluster, change.record);
     await stopIsolatedOwners(cluster, change.record);
-    return { ...listed, record: await change.propose({ type: 'disconnect', id: volume.id, client }) };
+    return { ...listed, record: await change.propose(command) };
   });
   await endOwnership(cluster, record);
+  // An owner that has expired only now is on record again as a node that may have clients.
+  const hasExpired = record.owner !== null && cluster.registry.node(record.owner.node)?.alive === false;
+  if (client === null && hasExpired)
+    await endOwnership(cluster, await proposeChange(cluster, { volume: request.volume, signal }, () => command));
   await cluster.settle();
   const clients = attached.filter(({ address }) => client === null || isAddressOf(address, client));
   return {

@@ -4,6 +4,7 @@ import { ArchipelagoError, refuseProblem, volumeNameProblem } from '../../../bas
 import { GROUP_LABEL, GROUP_LEVEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import { coordinateGroup } from '../../../volume/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
+import { refuseAbandoned } from './volume-change.ts';
 import { volumeView } from './volume-views.ts';
 
 /** Longer than for one volume, because each attempt opens and closes the volumes that have no owner. */
@@ -19,7 +20,8 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
   let attempts = 0;
 
-  async function takeGroup(sources: readonly Source[]): Promise<readonly VolumeRecord[]> {
+  async function takeGroup(sources: readonly Source[], signal: AbortSignal): Promise<readonly VolumeRecord[]> {
+    refuseAbandoned(signal);
     // The registry would detect this too, but only after the volumes have paused.
     const taken = sources.find(({ name }) => registry.isTaken(name));
     if (taken)
@@ -30,6 +32,7 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
       clock: cluster.clock,
       call: (node, request, timeoutMs) => cluster.atNode(node, 'groupStep', request, timeoutMs),
       publish(points) {
+        refuseAbandoned(signal);
         const members = points.map((point, place) => ({ ...point, name: sources[place]!.name }));
         return cluster.propose({ type: 'snapshotGroup', members, createdAt: cluster.now() });
       },
@@ -37,11 +40,11 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
   }
 
   return {
-    async snapshotGroup({ query, body }) {
+    async snapshotGroup({ query, body }, { signal }) {
       const snapshots = await cluster.followOwner(
         () => findSources(cluster, body),
         (sources) =>
-          takeGroup(sources).catch(
+          takeGroup(sources, signal).catch(
             (error: unknown) => (query.ifMissing && existingGroup(registry, sources)) || Promise.reject(error),
           ),
         { intervalMs: RETRY_MS },

@@ -28,9 +28,11 @@ export async function refuseInUse(
   const startedMs = clock.nowMs();
   const detachMs = record.kind === 'volume' ? DETACH_MS : 0;
   const hasLease = (node: string) => registry.node(node)?.alive === true;
-  const hadLease = new Set(cluster.members().filter(hasLease));
+  const before = new Map(cluster.members().map((node) => [node, registry.node(node)]));
   /** The nodes that had a lease and a client, and whose connection was up but unresponsive. */
   const stalled = new Set<string>();
+  /** The nodes that had a client, and were down. Their clients need time to reconnect when they are back. */
+  const down = new Set<string>();
   for (; ; await pause(clock, RETRY_MS)) {
     const elapsedMs = clock.nowMs() - startedMs;
     const timeoutMs = Math.min(Math.max(elapsedMs, CALL_MS.least), CALL_MS.most);
@@ -44,7 +46,8 @@ export async function refuseInUse(
     );
     for (const { node, error, reported } of stats.failed) {
       const hasClient = reported?.includes(id) ?? stranded.mayBeAt(node, id);
-      if (error.code === 'timeout' && hadLease.has(node) && hasClient) stalled.add(node);
+      if (error.code === 'timeout' && before.get(node)?.alive && hasClient) stalled.add(node);
+      if (error.code !== 'timeout' && hasClient && command !== 'remove') down.add(node);
     }
     const undecided = stats.failed.find(({ node, reported }) => hasLease(node) || reported !== undefined);
     if (undecided !== undefined) {
@@ -55,6 +58,8 @@ export async function refuseInUse(
     const mayServe = (node: string) => stalled.has(node) || (command !== 'remove' && stranded.mayBeAt(node, id));
     const serving = stats.failed.find(({ node }) => mayServe(node));
     if (serving !== undefined) throw unreachableError(record, serving.node);
+    const restarted = [...down].find((node) => registry.node(node)?.livenessEpoch !== before.get(node)?.livenessEpoch);
+    if (restarted !== undefined) throw restartedError(record, restarted);
     return stats;
   }
 }
@@ -70,6 +75,12 @@ function undecidedError({ kind, name }: VolumeRecord, { node, error }: FailedNod
   const message = `node ${node} may have clients of ${kind} '${name}', and does not respond: ${error.message}`;
   return new ArchipelagoError('unavailable', message, {
     hint: 'try again; `archipelago cluster status` shows the state of the node',
+  });
+}
+
+function restartedError({ kind, name }: VolumeRecord, node: string): ArchipelagoError {
+  return new ArchipelagoError('in-use', `node ${node} has just restarted, and had a client of ${kind} '${name}'`, {
+    hint: 'a guest would reconnect: stop the guest, and repeat the command',
   });
 }
 

@@ -52,7 +52,11 @@ export class VolumeChange {
     if (this.hasOwnershipChanged) throw lateRequestError(record, epoch);
     const livenessEpoch = this.bindTo(node)?.livenessEpoch;
     const request = { ...parameters, id: record.id, epoch, livenessEpoch, ...this.basisField };
-    return cluster.atNode(node, method, request as never);
+    return cluster.atNode(node, method, request as never, undefined, this.signal).catch((error: unknown) => {
+      // The request was withdrawn from the queue of the link.
+      if (error === this.signal?.reason) refuseAbandoned(this.signal);
+      throw error;
+    });
   }
 
   /** True if the local registry no longer has the state of the lookup. */

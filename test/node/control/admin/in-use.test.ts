@@ -52,6 +52,17 @@ describe.each([3, 4, 5])('at level %i', (level) => {
     expect(await revert(cluster)).toMatchObject({ size: 8 * MIB });
   });
 
+  test('one disconnect suffices while the lease of a dead owner is still valid', async () => {
+    const cluster = await newSlowCluster(level);
+    await cluster.attach('n3');
+    cluster.cluster.kill('n3');
+    const disconnecting = cluster.start('disconnectClients', { name: 'disk' });
+    await cluster.time.pass(1000);
+    cluster.expire('n3');
+    await cluster.time.until(disconnecting);
+    expect(await cluster.resize(1)).toMatchObject({ size: MIB });
+  });
+
   test('an expired owner prevents no growth, forced shrink or removal', async () => {
     const { attach, lose, resize, api, registry } = await newSlowCluster(level);
     await attach('n3');
@@ -96,6 +107,17 @@ test('an expired node that forwarded the I/O of a client prevents a revert and a
   await cluster.api('removeVolume', { name: 'disk' });
   await cluster.api('restoreFromTrash', { name: 'disk' });
   await expectRefusals(cluster);
+});
+
+test('a revert does not outwait the restart of a node with a client', async () => {
+  const slow = await newSlowCluster(5);
+  await note(slow, 'n3', [DISK]);
+  slow.failures.set('n3', 'unavailable');
+  const outcome = slow.start('revertVolume', { name: 'disk', body: { snapshot: 'base' } }).catch((error) => error);
+  await slow.time.pass(500);
+  await slow.time.until(slow.cluster.restart('n3'));
+  slow.failures.clear();
+  expect(await slow.time.until(outcome)).toMatchObject({ code: 'in-use' });
 });
 
 test('a removal does not outwait a stalled node whose client has not reached the new owner', async () => {

@@ -127,6 +127,15 @@ describe.each([4, 5])('at level %i', (level) => {
     expect(cluster.registry.byId(DISK)?.sizeBytes).toBe(waits ? MIB : 8 * MIB);
   });
 
+  test('a group snapshot is not published after its client has left', async () => {
+    const request: Request = (api) => api('snapshotGroup', { body: { volumes: ['disk'], suffix: 'late' } });
+    const { cluster, client, held, outcome } = await startHeld(level, 'call groupStep', { request });
+    client.abort();
+    held.deliver();
+    expect(await outcome()).toMatchObject({ code: 'cancelled' });
+    expect(cluster.registry.byName('disk@late')).toBeNull();
+  });
+
   test('a shrink does not pass to the volume that has taken the name', async () => {
     const { cluster, held, outcome } = await startHeld(level, 'call resize', BOUND.resize!);
     await cluster.moveTo('n3');
