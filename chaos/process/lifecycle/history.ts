@@ -1,6 +1,6 @@
 /** The recent requests and responses of a volume, or the recent faults. The times match those in the nodes' logs. */
 
-const MAX_ENTRIES = 120;
+const MAX_ENTRIES = 400;
 /** A fault that began this long before the first entry may still matter. */
 const FAULT_CONTEXT_MS = 20_000;
 

@@ -31,7 +31,7 @@ export const lockActivities: Activities = {
       await insist(() => sendOnce(operator, volume, 'lockVolume', { name: volume.name }, node));
       await write(operator, volume, node);
       await insist(() =>
-        sendOnce(operator, volume, 'unlockVolume', { name: volume.name, body: {} }, node, ['conflict']),
+        sendOnce(operator, volume, 'unlockVolume', { name: volume.name, body: {} }, node, ifUnlocked(operator)),
       );
       await release(operator, volume, node);
     },
@@ -47,7 +47,7 @@ export const lockActivities: Activities = {
       const node = otherNode(operator, holder);
       if (operator.prng.chance(0.5))
         await insist(() =>
-          sendOnce(operator, volume, 'unlockVolume', { name, body: { force: true } }, node, ['conflict']),
+          sendOnce(operator, volume, 'unlockVolume', { name, body: { force: true } }, node, ifUnlocked(operator)),
         );
       else await command(operator, volume, 'openVolume', { name, body: { node, force: true } });
       await guest.expectReadOnly();
@@ -66,7 +66,12 @@ function otherNode(operator: Operator, node: string): string {
   );
 }
 
-/** Repeats a command that acts for the node that receives it. `conflict` means that an earlier attempt has unlocked. */
+/** Only an earlier attempt with an unknown outcome may have ended the lock. */
+function ifUnlocked({ hasRacingAttempts }: Operator) {
+  return hasRacingAttempts ? (['conflict'] as const) : [];
+}
+
+/** Repeats a command that acts for the node that receives it. */
 async function insist(request: () => Promise<unknown>): Promise<void> {
   for (let failures = 0; ; await backOff(++failures)) {
     const result = await request();
