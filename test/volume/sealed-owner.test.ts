@@ -2,7 +2,9 @@
 import { expect, test } from 'vitest';
 import { wrap } from '../../chaos/sim/ownership/bugs/bug.ts';
 import { HistoryScript } from '../../chaos/sim/ownership/history-script.ts';
-import { write } from '../../chaos/sim/ownership/io.ts';
+import { submit, write } from '../../chaos/sim/ownership/io.ts';
+import { writeIn } from '../../chaos/sim/ownership/ledger.ts';
+import { IO_READ } from '../../src/volume/device.ts';
 import { sealLogs, sealOfAllOwners } from '../../src/volume/index.ts';
 import { attach, cluster, ownedByA, volumeId } from './ownership-support.ts';
 
@@ -64,4 +66,21 @@ test('a repaired seal needs no takeover, and earlier takeovers do not count agai
   expect(await writeSealed(0)).toEqual({ outcome: 'written', takeovers: 0 });
   await cool();
   expect(await writeSealed(3)).toEqual({ outcome: 'written', takeovers: 3 });
+});
+
+test('a sealed owner without a lease does not start a write', async () => {
+  const script = new HistoryScript({ bug: null, fence: 'guard', merges: false });
+  await script.begin();
+  script.cluster.raiseLevel();
+  await script.leave('b');
+  await script.isolate('a');
+  script.expire('a');
+  await script.write('a', 1);
+  await script.settle(sealLogs(script.node('c').store, sealOfAllOwners(script.volume)));
+  void script.submit('a', 2);
+  await script.rest();
+  await script.attach('c');
+  const sector = new Uint8Array(512);
+  await script.settle(submit(script['device']('c'), IO_READ, 0, sector));
+  expect(writeIn(sector, 0)).toBe(1);
 });

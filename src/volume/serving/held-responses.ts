@@ -1,6 +1,7 @@
 /**
  * Holds the responses to I/O that the store completed while the lease was expired. They are sent once the lease is
- * extended, or a check finds the log unsealed. If neither happens for too long, the I/O fails.
+ * extended, or a check finds the log unsealed. If neither happens for too long, the I/O fails. Changes that arrive
+ * without a lease wait for the same proof before they start.
  */
 import { ArchipelagoError, pause } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
@@ -25,6 +26,10 @@ export class HeldResponses {
     this.lease = lease;
     this.again = again;
     this.end = end;
+  }
+
+  get isEmpty(): boolean {
+    return this.held.length === 0;
   }
 
   hold(io: VolumeIo, error: ArchipelagoError | null): void {

@@ -24,6 +24,7 @@ export class Responses {
   private readonly owned: Owned;
   private readonly meter: IoMeter | null;
   private readonly held: HeldResponses | null;
+  private readonly unstarted: HeldResponses | null;
   /** Null if a flush has nothing to sync. */
   private readonly predictor: FlushPredictor | null;
   /** The flush that started early, until a client's flush uses it or another write completes. */
@@ -32,11 +33,25 @@ export class Responses {
   /** Set when the ownership has ended; receives the I/O that was submitted under it. */
   private takeBack: ((io: VolumeIo) => void) | null = null;
 
-  constructor(owned: Owned, meter: IoMeter | null) {
+  constructor(owned: Owned, meter: IoMeter | null, start: (io: VolumeIo) => void) {
     this.owned = owned;
     this.meter = meter;
     this.predictor = owned === null || owned.map.store.isExact ? null : new FlushPredictor();
     this.held = owned && new HeldResponses(owned.lease, this.respond.bind(this), this.end.bind(this));
+    const proceed = (io: VolumeIo, error: ArchipelagoError | null) =>
+      error !== null || this.revoked ? this.end(io, error) : start(io);
+    const retry = (io: VolumeIo) => this.holdChange(io) || proceed(io, null);
+    this.unstarted = owned && new HeldResponses(owned.lease, retry, proceed);
+  }
+
+  /**
+   * Returns true if a change must wait for the lease or a seal check. A seal does not reject writes, so a fenced or
+   * disconnected client could otherwise change the volume until the next takeover. Later changes wait behind it.
+   */
+  holdChange(io: VolumeIo): boolean {
+    if (this.unstarted === null || this.revoked || (this.owned?.lease.valid && this.unstarted.isEmpty)) return false;
+    this.unstarted.hold(io, null);
+    return true;
   }
 
   /** The ownership has ended. */
@@ -58,9 +73,10 @@ export class Responses {
     this.takeBack = takeBack;
   }
 
-  /** Releases the responses that are waiting for a lease. */
+  /** Releases the responses and changes that are waiting for a lease. */
   releaseHeld(): void {
     this.held?.release();
+    this.unstarted?.release();
   }
 
   /** Ends an operation that has no response. */

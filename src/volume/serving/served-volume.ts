@@ -80,7 +80,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.pages = options.pages;
     this.owned = options.owned;
     this.meter = options.meter ?? null;
-    this.responses = new Responses(this.owned, this.meter);
+    this.responses = new Responses(this.owned, this.meter, this.start.bind(this));
     const budget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
     this.blocks = new BlockTable(this, options.blockStore, budget, this.responses);
     this.sizeBytes = options.sizeBytes;
@@ -113,10 +113,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   submit(io: VolumeIo): void {
     assert(this.responses.admitting, 'I/O is submitted only while the volume admits it');
     this.responses.inFlight++;
-    if (io.kind === IO_FLUSH) {
-      this.responses.respondWhenDurable(io);
-      return;
-    }
+    if (io.kind === IO_FLUSH) this.responses.respondWhenDurable(io);
+    else if (io.kind === IO_READ || !this.responses.holdChange(io)) this.start(io);
+  }
+
+  private start(io: VolumeIo): void {
     this.freeSpaceQueue?.supersede(io);
     const index = Math.floor(io.offset / this.blockSizeBytes);
     const start = io.offset - index * this.blockSizeBytes;

@@ -51,9 +51,11 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     rule: 'the new owner seals the log before it reads it',
     bug: FENCE_BUGS.readsBeforeSealing,
     async run(script) {
+      // Below level 4, A would start no write without a lease.
+      script.cluster.raiseLevel();
       await script.write('a', 1);
       // A's lease expires, and its process keeps running.
-      script.pause('a');
+      await script.isolate('a');
       script.expire('a');
       script.hold('b', 1);
       const owned = script.node('b').volumes.own(script.volume.id);
