@@ -42,7 +42,7 @@ const LONG_ONLY = [
     'e2e/voters',
     'e2e/{events-history,gc-resume,multipart,s3-faults,s3-memory,token-recovery,usage-faults}',
     'e2e/backup-{faults,remote}',
-    'e2e/hot-regions',
+    'e2e/{hot-regions,unfinished-work}',
     'e2e/{full-store-seals,leader-record,lost-quorum}',
     'e2e/{nbd-lifecycle,throttled-clients}',
     'e2e/{dashboard-trash,trash-faults}',

@@ -35,6 +35,10 @@ export const volumeView = (z: Zod) =>
       .number()
       .nullable()
       .describe('mapped blocks, shared ones included; counts whole blocks, so it can exceed `size`; null on a timeout'),
+    allocatedBytesOutdated: z
+      .literal(true)
+      .optional()
+      .describe('only while the count may lack the last writes of an owner that has failed; since 0.5.0'),
     limits: z
       .object({ iops: z.number(), bandwidth: z.number().describe('bytes per second'), burstSeconds: z.number() })
       .exactOptional()

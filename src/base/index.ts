@@ -67,4 +67,4 @@ export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } fr
 export { abbreviate, escapeJsonControls, NOT_IN_XML } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';
-export { pause, retryUntil, withTimeout } from './waiting.ts';
+export { pause, type RetryOptions, retryUntil, withTimeout } from './waiting.ts';

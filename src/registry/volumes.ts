@@ -285,7 +285,7 @@ export const volumeCommands = {
     // An isolated owner would serve new clients under the old name.
     return update(state, volume, {
       name,
-      ...(state.level >= RENAME_SEAL_LEVEL && sealingExpiredOwners(state, volume.record)),
+      ...(state.level >= RENAME_SEAL_LEVEL && sealingExpiredOwners(volume.record)),
     });
   }),
 

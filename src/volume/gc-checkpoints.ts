@@ -4,7 +4,7 @@
  * GC also skips open generations, so those in which the volume no longer creates objects are closed.
  */
 import { AssertionFailure, forEachBounded, pause } from '../base/index.ts';
-import { GC_PREPARATION_LEVEL } from '../registry/gc.ts';
+import { GC_PREPARATION_LEVEL } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import type { Volume } from './volume.ts';
 

@@ -1,6 +1,6 @@
 /** GC trusts a log only once the volume's latest epoch has taken it over. A recovery or crash leaves that undone. */
 import { ArchipelagoError } from '../base/index.ts';
-import { GC_PREPARATION_LEVEL } from '../registry/gc.ts';
+import { GC_PREPARATION_LEVEL } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import { releaseVolume } from './operations.ts';
 import type { Volume } from './volume.ts';

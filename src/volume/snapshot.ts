@@ -1,7 +1,6 @@
 /** The owner's part of a snapshot. */
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
-import { EXPORT_SNAPSHOT_LEVEL } from '../registry/export-snapshots.ts';
-import type { ScheduleRun, VolumeRecord } from '../registry/index.ts';
+import { EXPORT_SNAPSHOT_LEVEL, type ScheduleRun, type VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import { mapOf, ownFor } from './operations.ts';
 import type { ServedVolume } from './serving/served-volume.ts';

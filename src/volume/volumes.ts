@@ -52,6 +52,8 @@ export interface VolumeStats {
   readonly unfencedBlocks?: number;
   /** The clients at other nodes whose I/O this owner serves. Absent if there are none, and from version 0.4.0. */
   readonly forwardedClients?: number;
+  /** Set by the control process while clients of the previous data process may still reconnect. */
+  readonly awaitsClients?: true;
 }
 
 export interface OwnedVolume {

@@ -49,4 +49,13 @@ daemonTest('an isolated node keeps its guests safe, and executes no abandoned co
     await moveTo(name, 'n1');
     expect(await n1.request('snapshotVolume', { name, body: { name: `${name}@1` } })).toMatchObject({ size: 8 * MIB });
   }
+
+  // The guest of a restarted node gets time to reconnect.
+  await cluster.kill('n1');
+  await cluster.start('n1');
+  await cluster.ready();
+  const reverting = revert('forwarded').catch((error) => error);
+  await revert('owned');
+  await NbdClient.connect(cluster.uri('forwarded', 'n1'));
+  expect(await reverting).toMatchObject({ code: 'in-use' });
 });

@@ -84,6 +84,9 @@ describe('calls between control processes', () => {
   it('reach the data process without a second timeout, and `own` waits for the registry first', async () => {
     const steps: unknown[] = [];
     const handlers = nodeHandlers({
+      node: 'n1',
+      registry: {} as never,
+      hasLease: () => true,
       request: async (name, _parameters, timeoutMs) => steps.push([name, timeoutMs]) as never,
       barrier: async () => void steps.push('barrier'),
       handlers: {} as never,

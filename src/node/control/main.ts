@@ -515,6 +515,7 @@ class ControlProcess {
     this.space.opened(started.store);
     await this.mountCheck?.begin(channel);
     await this.membership.placement.publishBeforeStart();
+    this.clientNotes.processStarted();
     const livenessEpoch = await this.liveness.begin(channel, {
       type: 'startNode',
       name: config.name,
@@ -554,6 +555,7 @@ class ControlProcess {
     return nodeHandlers({
       ...this.shared,
       hasLease: () => this.ready,
+      clientNotes: this.clientNotes,
       request: this.child.request,
       barrier: () => this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
       handlers: {

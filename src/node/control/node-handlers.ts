@@ -3,6 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import { type Addressed, type DataMethods, FORWARDED_METHODS, type NodeMethods } from '../protocol.ts';
+import type { ClientNotes } from './client-notes.ts';
 
 type Forwarded = keyof typeof FORWARDED_METHODS;
 
@@ -11,6 +12,7 @@ export interface NodeHandlersOptions {
   readonly registry: Registry;
   /** True if this node's lease is valid, so that it cannot have expired. */
   readonly hasLease: () => boolean;
+  readonly clientNotes?: Pick<ClientNotes, 'awaitedClients'>;
   /** Calls the data process. */
   readonly request: Caller<DataMethods>;
   /** Resolves when this node has applied everything that was committed before the call. */
@@ -52,6 +54,11 @@ export function nodeHandlers(options: NodeHandlersOptions): Handlers<NodeMethods
     own,
     load,
     volumeLoad: load,
+    async stats(query) {
+      // A client that returns between these two steps is in both.
+      const awaited = options.clientNotes?.awaitedClients(query.ids) ?? [];
+      return [...(await forwarded.stats(query)), ...awaited];
+    },
     drain: (parameters) => refuseLate(parameters).then(() => handlers.drain(parameters)),
     removeNode: (parameters) => refuseLate(parameters).then(() => handlers.removeNode(parameters)),
   };

@@ -264,7 +264,7 @@ describe('concurrent requests', () => {
     const { url, admin, caller } = await startNode();
     const { headers } = caller('greedy', 'reader');
     const blocked = Promise.withResolvers<{ total: number }>();
-    admin.countVolumes = () => blocked.promise;
+    Object.assign(admin, { countVolumes: () => blocked.promise });
     const agent = new Agent({ keepAlive: true });
     onTestFinished(() => agent.destroy());
     const outcomes = { served: 0, evicted: 0 };
@@ -289,7 +289,7 @@ describe('concurrent requests', () => {
     const { admin, server, stop } = await serve({ tcp: { host: '127.0.0.1', port: 0, token: 'secret' } });
     onTestFinished(stop);
     const blocked = Promise.withResolvers<{ total: number }>();
-    admin.countVolumes = () => blocked.promise;
+    Object.assign(admin, { countVolumes: () => blocked.promise });
     const list = () => ask(server.url!, 'GET', '/v1/volume-count', undefined, { authorization: 'Bearer secret' });
     const lists = Promise.all(Array.from({ length: 70 }, list));
     await waitFor(() => expect(admin.calls).toHaveLength(70));

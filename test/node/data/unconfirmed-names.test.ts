@@ -1,5 +1,6 @@
 /** Clients that attach by name at a node that cannot reach the majority. */
 import { expect, test, vi } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
 import type { NbdClient } from '../../../src/gateway/nbd/connection.ts';
 import { CurrentNames } from '../../../src/node/data/current-names.ts';
@@ -7,7 +8,6 @@ import { Disconnects } from '../../../src/node/data/disconnects.ts';
 import { UnconfirmedNames } from '../../../src/node/data/unconfirmed-names.ts';
 import type { DeviceDirectory } from '../../../src/volume/index.ts';
 import { id, ownedDisk } from '../../registry/harness.ts';
-import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 
 test.each([false, true])(
   'a rename disconnects a client unless a barrier has confirmed its name (%s)',

@@ -89,7 +89,7 @@ async function expire(run: Run, { name }: Node, proposer: Node): Promise<void> {
 /** The snapshot may exist whatever the response was, and must then have the content of its volume. */
 async function checkOutcome(run: Run, volume: Disk): Promise<void> {
   const { model, registry } = run;
-  const record = registry.volumes().find(({ id, originId }) => originId === volume.id && !model.disks.has(id));
+  const record = [...registry.volumes()].find(({ id, originId }) => originId === volume.id && !model.disks.has(id));
   run.count(record === undefined ? 'snapshot aborted by a stall' : 'snapshot taken despite a stall');
   if (record === undefined) return;
   const { id, kind, name, labels } = record;

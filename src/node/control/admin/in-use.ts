@@ -28,6 +28,8 @@ export async function refuseInUse(
   const startedMs = clock.nowMs();
   const detachMs = record.kind === 'volume' ? DETACH_MS : 0;
   const hasLease = (node: string) => registry.node(node)?.alive === true;
+  // A later expiry adds the owner, whether or not it had a client.
+  const recorded = registry.clientNodesOf(id);
   const before = new Map(cluster.members().map((node) => [node, registry.node(node)]));
   /** The nodes that had a lease and a client, and whose connection was up but unresponsive. */
   const stalled = new Set<string>();
@@ -45,7 +47,7 @@ export async function refuseInUse(
       command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined,
     );
     for (const { node, error, reported } of stats.failed) {
-      const hasClient = reported?.includes(id) ?? stranded.mayBeAt(node, id);
+      const hasClient = reported?.includes(id) ?? recorded.includes(node);
       if (error.code === 'timeout' && before.get(node)?.alive && hasClient) stalled.add(node);
       if (error.code !== 'timeout' && hasClient && command !== 'remove') down.add(node);
     }
@@ -60,7 +62,8 @@ export async function refuseInUse(
     if (serving !== undefined) throw unreachableError(record, serving.node);
     const restarted = [...down].find((node) => registry.node(node)?.livenessEpoch !== before.get(node)?.livenessEpoch);
     if (restarted !== undefined) throw restartedError(record, restarted);
-    return stats;
+    const awaitsClient = stats.responses.flat().some((each) => each.id === id && each.awaitsClients);
+    if (!awaitsClient || command === 'remove') return stats;
   }
 }
 

@@ -36,6 +36,7 @@ export async function requestStats(
   const reported = await cluster.reportedClients(ids);
   const wanted = new Map([...reported].map(([node, used]) => [node, new Set<VolumeId>(used)]));
   if (needsOwners) for (const { id, owner } of records) if (owner !== null) wanted.get(owner.node)?.add(id);
+  for (const id of ids) for (const node of cluster.registry.clientNodesOf(id)) wanted.get(node)?.add(id);
   const all = ids.length <= MAX_BROADCAST_IDS ? { ids } : {};
   const nodes = cluster.members().filter((node) => wanted.get(node)?.size !== 0);
   const queryFor = (node: string) => (wanted.has(node) ? { ids: [...wanted.get(node)!] } : all);

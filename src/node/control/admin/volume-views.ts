@@ -54,6 +54,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
             blocks * record.blockSizeBytes,
             Math.ceil(record.sizeBytes / record.blockSizeBytes) * record.blockSizeBytes,
           ),
+    ...(record.owner === null && !record.clean && { allocatedBytesOutdated: true }),
     ...(record.limits && { limits: record.limits }),
     createdAt: record.createdAt,
     labels: { ...record.labels },

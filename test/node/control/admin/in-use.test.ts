@@ -18,8 +18,8 @@ async function expectRefusals(cluster: SlowCluster) {
   await expect(cluster.resize(1)).rejects.toMatchObject(UNREACHABLE);
 }
 
-async function note({ registry, commit, livenessOf, time }: SlowCluster, node: string, ids: VolumeId[]) {
-  const notes = new ClientNotes({ node, registry, log: silentLog, propose: async (command) => commit(command) });
+async function note({ registry, clock, commit, livenessOf, time }: SlowCluster, node: string, ids: VolumeId[]) {
+  const notes = new ClientNotes({ node, registry, clock, log: silentLog, propose: async (command) => commit(command) });
   notes.update({ ...livenessOf(node), sequence: 1, ids, clients: { attached: ids.length, limit: 10 } });
   await time.pass(1);
 }
@@ -94,7 +94,11 @@ describe.each([3, 4, 5])('at level %i', (level) => {
     const rows = await api('listVolumes', { query: { kind: 'volume', fields: 'clients' } });
     expect(rows).toEqual([{ clients: 0, unresponsiveNodes: ['n3'] }]);
     lose('n3');
-    expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({ owner: null, allocatedBytes: null });
+    expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
+      owner: null,
+      allocatedBytes: null,
+      allocatedBytesOutdated: true,
+    });
   });
 });
 
@@ -156,13 +160,54 @@ test('a node records only the changes of its clients, and none below level 5', a
 });
 
 test('the clients that a stopping node disconnects stay on record', async () => {
-  const { registry, commit, livenessOf, time } = await newSlowCluster(5);
-  const notes = new ClientNotes({ node: 'n3', registry, log: silentLog, propose: async (command) => commit(command) });
+  const { registry, clock, commit, livenessOf, time } = await newSlowCluster(5);
+  const notes = new ClientNotes({
+    node: 'n3',
+    registry,
+    clock,
+    log: silentLog,
+    propose: async (command) => commit(command),
+  });
   const attachments = { ...livenessOf('n3'), sequence: 1, ids: [DISK], clients: { attached: 1, limit: 10 } };
   notes.stop(attachments);
   notes.update({ ...attachments, sequence: 2, ids: [] });
   await time.pass(1);
   expect(registry.clientNodesOf(DISK)).toEqual(['n3']);
+});
+
+test('a restarted node awaits its clients until they are back, or for 20 s', async () => {
+  const slow = await newSlowCluster(5);
+  const { registry, clock, commit, livenessOf, time } = slow;
+  await note(slow, 'n3', [DISK, id(2)]);
+  const notes = new ClientNotes({ node: 'n3', registry, clock, log: silentLog, propose: async (each) => commit(each) });
+  const awaitedWith = async (ids: VolumeId[]) => {
+    notes.update({ ...livenessOf('n3'), sequence: 1, ids, clients: { attached: ids.length, limit: 10 } });
+    await time.pass(1);
+    return notes.awaitedClients([DISK, id(2)]).map((stats) => stats.id);
+  };
+  notes.processStarted();
+  expect([await awaitedWith([]), await awaitedWith([id(2)]), await awaitedWith([])]).toEqual([[1, 2], [1], [1]]);
+  await time.pass(20_000);
+  expect([await awaitedWith([]), registry.volumesWithClientsAt('n3')]).toEqual([[], []]);
+});
+
+test('a removal outwaits an owner without clients that has lost its power', async () => {
+  const cluster = await newSlowCluster(5);
+  await cluster.moveTo('n3');
+  cluster.failures.set('n3', 'timeout');
+  const removing = cluster.start('removeVolume', { name: 'disk' });
+  await cluster.time.pass(500);
+  cluster.cluster.nodes.get('n3')!.kill();
+  cluster.expire('n3');
+  expect(await cluster.time.until(removing)).toMatchObject({ name: 'disk' });
+});
+
+test.each([4, 5])('a rename requests a seal for an expired owner from level 5 on (%i)', async (level) => {
+  const { moveTo, lose, commit, registry } = await newSlowCluster(level);
+  await moveTo('n3');
+  lose('n3');
+  commit({ type: 'rename', id: DISK, name: 'other' });
+  expect(registry.byId(DISK)?.sealBelow).toBe(level < 5 ? undefined : 3);
 });
 
 test('a rename ends the ownership only if a node has not confirmed the new name', async () => {

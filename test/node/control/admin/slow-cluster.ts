@@ -1,5 +1,6 @@
 /** Simulated nodes whose calls and proposals a test can delay or fail. Commands are made at n2. */
 import { onTestFinished } from 'vitest';
+import { Host } from '../../../../chaos/sim/host.ts';
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { Cluster } from '../../../../chaos/sim/model/cluster/cluster.ts';
 import type { AdminRequest } from '../../../../src/api/client.ts';
@@ -7,7 +8,6 @@ import { ArchipelagoError, type ErrorCode } from '../../../../src/base/index.ts'
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { encodeCommand, typeOfCommand } from '../../../../src/registry/codec.ts';
 import type { Command } from '../../../../src/registry/index.ts';
-import { Host } from '../../../../chaos/sim/host.ts';
 import { id, MIB } from '../../../registry/harness.ts';
 
 export const DISK = id(1);
@@ -57,9 +57,10 @@ export async function newSlowCluster(level: number) {
         get: (_, name: string) => (parameters: unknown) => transmit(`call ${name}`, () => call(node, name, parameters)),
       },
     );
+  const { clock } = new Host('admin', time.scheduler, 1, () => undefined);
   const access = fakeClusterAccess({
     node: 'n2',
-    clock: new Host('admin', time.scheduler, 1, () => undefined).clock,
+    clock,
     registry,
     propose: (command) => transmit(`propose ${typeOfCommand(command)}`, async () => log.commit(command)),
     members: () => NAMES,
@@ -77,7 +78,7 @@ export async function newSlowCluster(level: number) {
   await api('createVolume', { body: { name: 'disk', size: 8 * MIB } });
   await api('snapshotVolume', { name: 'disk', body: { name: 'base' } });
   return {
-    ...{ cluster, time, registry, handlers, failures, sent, commit, start, api, expire, livenessOf },
+    ...{ cluster, clock, time, registry, handlers, failures, sent, commit, start, api, expire, livenessOf },
     /** Holds back the next `call METHOD` or `propose COMMAND`. */
     hold: (message: string) => time.until(new Promise<HeldMessage>((resolve) => holds.set(message, resolve))),
     moveTo: (to: string) => api('migrateVolume', { name: 'disk', body: { to } }),
