@@ -346,7 +346,7 @@ export const volumeOperations = {
   },
   disconnectClients: {
     route: 'POST /v1/volumes/:name/disconnect',
-    summary: 'Disconnect clients; after the response, none of their in-flight writes can take effect',
+    summary: 'Disconnect clients; after the response, their in-flight writes cannot affect any later I/O',
     role: 'operator',
     params: nameOnly,
     body: (z) =>

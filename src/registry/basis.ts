@@ -20,12 +20,12 @@ export const basis = z.strictObject({
 export type Basis = Frozen<z.output<typeof basis>>;
 
 interface Rule {
-  readonly checks?: keyof Revisions;
+  readonly checks: readonly (keyof Revisions)[];
   readonly advances?: keyof Revisions;
 }
 
-const CONTENT: Rule = { checks: 'content', advances: 'content' };
-const SETTINGS: Rule = { checks: 'settings', advances: 'settings' };
+const CONTENT: Rule = { checks: ['content'], advances: 'content' };
+const SETTINGS: Rule = { checks: ['settings'], advances: 'settings' };
 
 /** The commands that accept a basis. */
 const RULES = {
@@ -48,9 +48,9 @@ const RULES = {
   unlock: SETTINGS,
   revoke: SETTINGS,
   // The first command of a snapshot. Snapshots do not conflict with each other, and a repetition finds its name taken.
-  reserveGeneration: { checks: 'content' },
+  reserveGeneration: { checks: ['content', 'snapshots'] },
   // The epoch orders handovers.
-  handOver: {},
+  handOver: { checks: [] },
 } satisfies Record<string, Rule>;
 
 export type BoundType = keyof typeof RULES;
@@ -73,7 +73,7 @@ export function hasBasis<Of extends object>(command: Of): command is Of & BoundC
 export function checkBasis(state: State, { type, id, basis }: BoundCommand): VolumeRecord {
   const { record } = storedVolumeOf(state, id);
   const { checks }: Rule = RULES[type];
-  if (checks !== undefined && basis.revisions[checks] !== state.revisionsOf(id)[checks]) {
+  if (checks.some((name) => basis.revisions[name] !== state.revisionsOf(id)[name])) {
     const message = `another command has changed ${record.kind} ${quote(record.trashed?.name ?? record.name)}`;
     throw refusal('stale-epoch', message, 'this command had no effect; check the state, and repeat it');
   }
@@ -84,11 +84,11 @@ export function checkBasis(state: State, { type, id, basis }: BoundCommand): Vol
 /** Voids the requests that a successful command has overtaken, even if that command has changed nothing. */
 export function advanceRevision(state: State, type: BoundType, { id, kind, originId }: VolumeRecord): void {
   const { advances }: Rule = RULES[type];
-  if (advances === undefined) return;
+  const advance = (volume: VolumeId, name: keyof Revisions) => {
+    const before = state.revisionsOf(volume);
+    state.annotateVolume(volume, { revisions: { ...before, [name]: before[name] + 1 } });
+  };
+  if (advances !== undefined) advance(id, advances);
   // The name of a snapshot may be free now, and no longer stops a repetition of the request that took it.
-  const origin = kind === 'snapshot' && advances === 'content' && originId !== null ? [originId] : [];
-  for (const each of [id, ...origin]) {
-    const before = state.revisionsOf(each);
-    state.annotateVolume(each, { revisions: { ...before, [advances]: before[advances] + 1 } });
-  }
+  if (kind === 'snapshot' && advances === 'content' && originId !== null) advance(originId, 'snapshots');
 }

@@ -184,7 +184,7 @@ export const volumeRecord = z.strictObject({
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;
 
 /** Counts the requests that have changed a volume; see `basis.ts`. */
-export const revisions = z.strictObject({ content: counter, settings: counter });
+export const revisions = z.strictObject({ content: counter, settings: counter, snapshots: counter });
 
 export type Revisions = Frozen<z.output<typeof revisions>>;
 

@@ -38,7 +38,7 @@ const INITIAL_GC: GcRecord = {
   totals: { cycles: 0, freedObjects: 0, freedBytes: 0 },
 };
 
-const NO_REVISIONS: Revisions = { content: 0, settings: 0 };
+const NO_REVISIONS: Revisions = { content: 0, settings: 0, snapshots: 0 };
 
 /** A record as stored by Raft. */
 export interface StoredEntry {

@@ -37,8 +37,11 @@ export async function disconnectClients(
 ): Promise<Output<'disconnectClients'>> {
   const command = { type: 'disconnect', id: volume.id, client } as const;
   const request = { volume: `id:${volume.id}`, first: volume, signal, retryOn: isStale };
+  let listing: ReturnType<typeof listClients> | undefined;
   const { record, attached, unresponsiveNodes } = await changeVolume(cluster, request, async (change) => {
-    const listed = await listClients(cluster, change.record);
+    // A retry must not wait for unresponsive nodes again, or it could lose every race.
+    listing ??= listClients(cluster, change.record);
+    const listed = await listing;
     await stopIsolatedOwners(cluster, change.record);
     return { ...listed, record: await change.propose(command) };
   });

@@ -46,9 +46,11 @@ export async function refuseInUse(
       clients,
       command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined,
     );
+    // A call in flight also fails with `timeout` when its node dies, but at once.
+    const hasWaited = clock.nowMs() - startedMs - elapsedMs >= timeoutMs / 2;
     for (const { node, error, reported } of stats.failed) {
       const hasClient = reported?.includes(id) ?? recorded.includes(node);
-      if (error.code === 'timeout' && before.get(node)?.alive && hasClient) stalled.add(node);
+      if (error.code === 'timeout' && hasWaited && before.get(node)?.alive && hasClient) stalled.add(node);
       if (error.code !== 'timeout' && hasClient && command !== 'remove') down.add(node);
     }
     const undecided = stats.failed.find(({ node, reported }) => hasLease(node) || reported !== undefined);

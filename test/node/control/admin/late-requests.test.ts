@@ -217,6 +217,12 @@ describe('at the commit', () => {
     await expectNoEffect(cluster, held.duplicate);
   });
 
+  test('the removal of a snapshot does not void a resize of its volume', async () => {
+    const { cluster, held } = await startHeld(5, 'call resize', BOUND.resize!);
+    await cluster.api('removeVolume', { name: 'base' });
+    expect(await held.duplicate()).toMatchObject({ sizeBytes: MIB });
+  });
+
   test('fifty commands for one volume all succeed, with two attempts each at most', async () => {
     const { start, time, sent, registry } = await newSlowCluster(5);
     const keys = Array.from({ length: 50 }, (_, at) => `key${at}`);

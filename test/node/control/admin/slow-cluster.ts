@@ -4,7 +4,7 @@ import { Host } from '../../../../chaos/sim/host.ts';
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { Cluster } from '../../../../chaos/sim/model/cluster/cluster.ts';
 import type { AdminRequest } from '../../../../src/api/client.ts';
-import { ArchipelagoError, type ErrorCode } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type ErrorCode, pause } from '../../../../src/base/index.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { encodeCommand, typeOfCommand } from '../../../../src/registry/codec.ts';
 import type { Command } from '../../../../src/registry/index.ts';
@@ -47,6 +47,7 @@ export async function newSlowCluster(level: number) {
   }
   const call = async (node: string, method: string, parameters: unknown) => {
     const code = cluster.nodes.has(node) ? failures.get(node) : 'unavailable';
+    if (code === 'timeout') await pause(clock, 1000);
     if (code !== undefined) throw new ArchipelagoError(code, `no response from ${node}`);
     return cluster.nodes.get(node)!['serve'](method as never, parameters as never);
   };
