@@ -54,6 +54,10 @@ export class SimFile {
     return !this.linked || this.dirty.size > 0 || this.length !== this.durableLength;
   }
 
+  get dirtySectors(): number {
+    return this.dirty.size;
+  }
+
   read(offset: number, into: Uint8Array): void {
     into.fill(0);
     if (offset < this.length) into.set(this.cached.subarray(offset, Math.min(this.length, offset + into.byteLength)));

@@ -11,6 +11,9 @@ import { VolumeSimulation } from './simulation.ts';
 const FULL_EVERY = 4;
 /** Every Nth run starts from a map with placed entries. */
 const PLACED_EVERY = 9;
+/** Every Nth run tears journal syncs. Its owners otherwise last long, so that their journals span several sectors. */
+const TEARING_EVERY = 7;
+const TEARING = { tearsSyncs: true, steps: 700, deaths: 0, failovers: 0, handOvers: 0 };
 
 /** Draws widely varying parameters: a bug that never shows with average ones may show immediately with extreme ones. */
 function drawOptions(seed: number): SimulationOptions {
@@ -34,11 +37,18 @@ export const VOLUME: Scenario = {
   name: 'volume',
   bugs: BUGS,
 
-  canHave: (seed, bugName) => seed % PLACED_EVERY === 0 || !PLACED_BUGS.some(({ name }) => name === bugName),
+  canHave(seed, bugName) {
+    if (bugName === 'marker-synced-with-other-sector') return seed % TEARING_EVERY === 0;
+    return seed % PLACED_EVERY === 0 || !PLACED_BUGS.some(({ name }) => name === bugName);
+  },
 
   run(seed, bugName) {
     const bug = BUGS.find(({ name }) => name === bugName);
-    const options = { isPlaced: seed % PLACED_EVERY === 0, ...(bug && { hooks: bug.hooks }) };
+    const options = {
+      isPlaced: seed % PLACED_EVERY === 0,
+      ...(seed % TEARING_EVERY === 0 && TEARING),
+      ...(bug && { hooks: bug.hooks }),
+    };
     return seed % FULL_EVERY === 0 ? runFull(seed, options) : runVolumes(seed, options);
   },
 };

@@ -32,6 +32,8 @@ export interface SteppedStore extends BlockStore {
   atOnce: number;
   /** Advances a random in-flight operation. Returns false if there is none. */
   step(): boolean;
+  /** The number of journal syncs in flight that cover several sectors, of which a power failure may keep any. */
+  readonly tearableSyncs?: number;
   /** Kills the process. No further operation completes. */
   die(): void;
   /** Gives later handles an empty object cache. A cached copy would hide that a snapshot has changed on the disk. */
@@ -88,6 +90,8 @@ export interface SimulationOptions {
   readonly coolings?: number;
   /** The fraction of I/Os that are additional flushes. */
   readonly flushes?: number;
+  /** The power fails during each journal sync that it can tear. */
+  readonly tearsSyncs?: boolean;
 }
 
 /** The operations that a crash can interrupt. */

@@ -176,6 +176,7 @@ export class VolumeSimulation {
       await this.die(prng.chance(0.5));
     if (prng.chance(this.options.failovers ?? 0.004)) await this.failOverWithRegions();
     await nextTurn();
+    if (this.options.tearsSyncs && this.store.tearableSyncs) await this.die(true);
   }
 
   /** Lets enough time pass for regions to cool, while the store completes nothing. */

@@ -41,6 +41,7 @@ export class SimStore implements SteppedStore {
   /** The probability that an operation completes synchronously. */
   atOnce = 0.3;
   dead = false;
+  tearableSyncs = 0;
   private readonly inFlightOperations: Operation[] = [];
   private cache: ObjectCache | null = null;
 

@@ -255,7 +255,15 @@ export class SimVolumeStore implements VolumeStore {
   }
 
   syncJournal(): Promise<void> {
-    return this.finishSync([...this.log.segments.values()], NOTHING);
+    const segments = [...this.log.segments.values()];
+    const isTearable = segments.some(({ dirtySectors }) => dirtySectors > 1);
+    const synced = this.finishSync(segments, NOTHING);
+    if (isTearable) {
+      this.store.tearableSyncs++;
+      const end = () => this.store.tearableSyncs--;
+      synced.then(end, end);
+    }
+    return synced;
   }
 
   private finishSync(files: readonly SimFile[], then: () => void): Promise<void> {

@@ -95,7 +95,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'marker-synced-with-other-sector',
     mistake: 'a sync marker is synced together with frames that it covers in another sector',
-    seed: 107,
+    seed: 7,
     caughtBy: 'corrupt',
     hooks: {
       map(map) {
