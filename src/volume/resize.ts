@@ -23,7 +23,8 @@ export async function resizeVolume(
   otherClients: () => number,
 ): Promise<VolumeRecord> {
   while (!(await commitSize(context, volume, resize, otherClients))) await volume.shrink.finish();
-  await withTimeout(volume.shrink.finish(), FINISH_WAIT_MS, context.clock).catch((error: unknown) => {
+  const finished = volume.shrink.finish(Number.POSITIVE_INFINITY);
+  await withTimeout(finished, FINISH_WAIT_MS, context.clock).catch((error: unknown) => {
     // The new size is in effect, and the second phase is retried in the background.
     if (!(error instanceof ArchipelagoError)) throw error;
   });

@@ -10,6 +10,8 @@ import { trimLiveBlocks, zeroTail } from './serving/truncation.ts';
 import type { Volume } from './volume.ts';
 
 const RETRY_MS = 2000;
+/** How long a command waits for trims. GC frees the remaining blocks after the next snapshot or release. */
+const TRIM_WAIT_MS = 10_000;
 
 /** How far one ownership has come with one shrink. */
 interface Progress {
@@ -48,7 +50,7 @@ export class ShrinkFinisher {
     const { clock, log } = this.context;
     this.isRunning = true;
     try {
-      await this.finish();
+      await this.finish(Number.POSITIVE_INFINITY);
       this.loggedCode = null;
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
@@ -69,9 +71,10 @@ export class ShrinkFinisher {
    * Resolves when no shrink is pending, and rejects at the first failure. Concurrent calls share their progress. Each
    * step is an exclusive operation of its own, so that a handover need not wait. The caller must not be in one.
    */
-  async finish(): Promise<void> {
+  async finish(trimMs = TRIM_WAIT_MS): Promise<void> {
+    const trimUntilMs = this.context.clock.nowMs() + trimMs;
     try {
-      while (this.isPending) await this.volume.exclusively(() => this.step());
+      while (this.isPending) await this.volume.exclusively(() => this.step(trimUntilMs));
     } catch (cause) {
       if (cause instanceof AssertionFailure) throw cause;
       const { code, message, hint } = ArchipelagoError.from(cause, 'dropping data');
@@ -83,7 +86,7 @@ export class ShrinkFinisher {
     }
   }
 
-  private async step(): Promise<void> {
+  private async step(trimUntilMs: number): Promise<void> {
     const { volume } = this;
     const { served } = volume;
     const { id, zeroFromBytes, blockSizeBytes, owner } = volume.record;
@@ -94,6 +97,7 @@ export class ShrinkFinisher {
     if (this.progress?.served !== served || this.progress.zeroFromBytes !== zeroFromBytes)
       this.progress = { served, zeroFromBytes, nextBlock: firstDropped, isTruncated: false };
     const { progress } = this;
+    if (this.context.clock.nowMs() >= trimUntilMs) progress.nextBlock = END;
     if (progress.nextBlock !== END) {
       progress.nextBlock = await trimLiveBlocks(served, progress.nextBlock);
       // A store may complete a batch synchronously, and guest I/O must run in between.

@@ -177,3 +177,19 @@ test('a check during a shrink does not report the blocks beyond the end', async 
   await cluster.until(resize(SHRUNK_BYTES));
   expect(await cluster.until(volumesOf('a').check(volumeId()))).toMatchObject({ blocks: BLOCKS, problems: [] });
 });
+
+test.each(['grow', 'snapshot'])('a %s does not wait for all trims of a large shrink', async (command) => {
+  await cluster.until(resize(500 * BLOCK_BYTES));
+  const large = await attach('a');
+  for (let index = BLOCKS; index < 500; index++) await cluster.until(write(large, index * BLOCK_BYTES, 9, 512));
+  const { zero } = SimObject.prototype;
+  vi.spyOn(SimObject.prototype, 'zero').mockImplementation(function (this: SimObject, offset, length, waiter) {
+    const run = () => void (zero.call(this, offset, length, waiter) && waiter.storeDone(null));
+    cluster.node('a').clock.setTimer(1000, run);
+    return false;
+  });
+  await cluster.until(resize(SHRUNK_BYTES));
+  if (command === 'snapshot') await cluster.until(volumesOf('a').snapshot(volumeId(), 's'));
+  await cluster.until(resize(FULL_BYTES));
+  await expectOnlyKeptData(a);
+});
