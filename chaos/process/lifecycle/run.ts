@@ -2,7 +2,7 @@
  * The lifecycle soak. In each round the operators work first without faults and then under faults, and everything is
  * read through every node. At the end all nodes are killed, everything is read again, and the space must return.
  */
-import { copyFileSync, mkdtempSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.ts';
@@ -44,11 +44,20 @@ export async function runLifecycle(options: SoakOptions): Promise<SoakResult> {
   await cluster.admin('n1').request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_MS } });
   let result: SoakResult | undefined;
   try {
-    result = await new LifecycleRun(cluster, options).run();
+    const counts = await new LifecycleRun(cluster, options).run();
+    const crashes = crashesOf(cluster);
+    for (const crash of crashes) options.note(`VIOLATION (crash): ${crash}`);
+    result = { ...counts, violations: counts.violations + crashes.length };
     return result;
   } finally {
     if (result?.violations !== 0) options.note(`the logs of the nodes are in ${saveLogs(cluster)}`);
   }
+}
+
+/** To its clients, a crash looks like one of the injected kills. */
+function crashesOf({ directory, names }: Cluster): string[] {
+  const lines = names.flatMap((node) => readFileSync(nodePaths(directory, node).log, 'utf8').split('\n'));
+  return lines.filter((line) => line.includes('stopping: unexpected error'));
 }
 
 function saveLogs({ directory, names }: Cluster): string {
