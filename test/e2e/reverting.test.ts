@@ -23,6 +23,9 @@ requireTools(['qemu-io'])('a reverted volume', () => {
       () => 'done',
       () => 'refused',
     );
+    const refused = await cluster.cli(['volume', 'revert', 'disk', 'disk@1'], { via: 'n1' });
+    expect(refused.error).toMatchObject({ code: 'in-use' });
+    await cluster.jsonVia('n1', 'volume', 'disconnect', 'disk');
     await cluster.jsonVia('n1', 'volume', 'revert', 'disk', 'disk@1');
     await qemuIo(cluster.uri('disk', 'n3'), 'read -P 1 0 1M', 'write -P 3 512k 64k');
     cluster.signal('n2', 'SIGCONT');

@@ -30,7 +30,7 @@ const CASES: Readonly<Record<string, Case>> = {
   'remote-close': { before: STICKY_OPEN, command: ['POST', `/close?node=${OWNER}`], content: 2 },
   disconnect: { command: ['POST', '/disconnect', {}], content: 2 },
   revert: { before: ['POST', '/snapshot', { name: 's' }], command: ['POST', '/revert', { snapshot: 's' }], content: 1 },
-  shrink: { command: ['POST', '/resize', { size: MIB, shrink: true }], content: 2 },
+  shrink: { command: ['POST', '/resize', { size: MIB, shrink: true, force: true }], content: 2 },
   remove: { command: ['DELETE', ''], content: null },
 };
 
@@ -67,6 +67,11 @@ export async function sealIsolatedOwner(
   for (const [name, guest] of guests) {
     beforeCommand();
     await guest.read(0, 4096);
+    if (name === 'revert') {
+      await expect(call('n1', name, CASES[name]!.command)).rejects.toMatchObject({ code: 'in-use' });
+      await guest.read(0, 4096);
+      await call('n1', name, CASES['disconnect']!.command);
+    }
     await call('n1', name, CASES[name]!.command);
     writeLate(name, guest);
   }
