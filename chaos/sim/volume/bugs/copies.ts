@@ -13,7 +13,7 @@ export const COPY_BUGS: readonly Bug[] = [
   {
     name: 'record-names-copy-in-flight',
     mistake: 'a record includes the sub-blocks of copies whose data is not complete',
-    seed: 16,
+    seed: 33,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {

@@ -17,7 +17,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'write-answered-before-its-record',
     mistake: 'a change is recorded after its write was acknowledged',
-    seed: 7,
+    seed: 5,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -52,7 +52,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'presence-bit-too-many',
     mistake: 'a presence bitmap has a bit too many',
-    seed: 5,
+    seed: 6,
     caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
@@ -116,7 +116,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
-    seed: 47,
+    seed: 28,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

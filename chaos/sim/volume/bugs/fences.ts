@@ -34,7 +34,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'nothing-claimed',
     mistake: 'no object is fenced',
-    seed: 1,
+    seed: 16,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B writes v2, acknowledged; v1 lands',
     hooks: {
@@ -47,7 +47,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'read-does-not-claim',
     mistake: 'a read does not fence its object',
-    seed: 3,
+    seed: 18,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B reads 0 without fencing; v1 lands; B reads v1',
     hooks: {
@@ -88,7 +88,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
-    seed: 51,
+    seed: 10,
     caughtBy: 'flushed-survives-power-loss',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),
@@ -96,7 +96,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'io-does-not-wait-for-claim',
     mistake: 'I/O does not wait until its block is fenced',
-    seed: 14,
+    seed: 12,
     caughtBy: 'acknowledged-survives-death',
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {

@@ -17,7 +17,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'scope-lacks-descendants',
     mistake: 'a scoped cycle marks only the volume and its own snapshots',
-    seed: 9,
+    seed: 1,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -37,7 +37,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'scope-includes-inherited',
     mistake: 'a scoped cycle also deletes what the removed map has inherited',
-    seed: 3,
+    seed: 10,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -65,7 +65,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
-    seed: 17,
+    seed: 18,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -77,7 +77,7 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'collect-unfinished-folds',
     mistake:
       "GC treats all pages of a volume's current generation as superseded, including those of a running checkpoint",
-    seed: 1,
+    seed: 3,
     caughtBy: 'no-live-object-freed',
     history:
       'a checkpoint writes its pages; GC reads the log with the old header; the header is written; ' +

@@ -10,7 +10,7 @@ export const PLACED_BUGS: readonly Bug[] = [
   {
     name: 'walk-ignores-placed-index',
     mistake: 'GC marks the block object with the index of the block, not the one that a placed entry names',
-    seed: 162,
+    seed: 117,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -27,7 +27,7 @@ export const PLACED_BUGS: readonly Bug[] = [
   {
     name: 'journal-drops-base-index',
     mistake: 'the record of a partial block does not name the index of its base',
-    seed: 108,
+    seed: 162,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {

@@ -27,7 +27,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'cools-with-change-in-flight',
     mistake: 'a region cools by time alone',
-    seed: 23,
+    seed: 31,
     caughtBy: 'reads-are-current',
     history: "A's write stalls; its region cools; takeover; B reads it without fencing; the write lands",
     hooks: {

@@ -44,7 +44,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-does-not-keep-guest-away',
     mistake: 'a merge does not block guest I/O to its block',
-    seed: 20,
+    seed: 24,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {
@@ -58,7 +58,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-overwrites-newer-write',
     mistake: 'a merge copies base data over sub-blocks written since it started',
-    seed: 6,
+    seed: 7,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
@@ -82,7 +82,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-outlives-first-write',
     mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
-    seed: 25,
+    seed: 23,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       served(served) {
