@@ -106,7 +106,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-keeps-old-secret',
     mistake: '`gc adopt` does not take the token signing secret from a newer backup',
-    seed: 2,
+    seed: 228,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
@@ -248,7 +248,7 @@ const VERSION_BUGS: readonly ModelBug[] = [
   {
     name: 'lost-response-makes-two-versions',
     mistake: 'a retried upload looks for its tombstone instead of its receipt, but has become an old version',
-    seed: 2,
+    seed: 44,
     caughtBy: 'exactly-once',
     plant: () =>
       replace(objects, objects.commit, (original, request, attempt) => {

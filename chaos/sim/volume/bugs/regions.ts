@@ -39,8 +39,8 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
-    seed: 78,
-    caughtBy: 'reads-are-current',
+    seed: 24,
+    caughtBy: 'acknowledged-survives-death',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
     hooks: {
       served: (served) => {
