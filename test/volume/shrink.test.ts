@@ -171,7 +171,7 @@ test('fifty concurrent shrinks, grows and snapshots succeed', async () => {
 
 test('a check during a shrink does not report the blocks beyond the end', async () => {
   vi.spyOn(SimObject.prototype, 'zero').mockImplementation((_offset, _length, waiter) => {
-    queueMicrotask(() => waiter.storeDone(new ArchipelagoError('io-error', 'the disk fails')));
+    queueMicrotask(() => waiter.storeDone(new ArchipelagoError('unavailable', 'the disk fails')));
     return false;
   });
   await cluster.until(resize(SHRUNK_BYTES));
@@ -190,6 +190,18 @@ test.each(['grow', 'snapshot'])('a %s does not wait for all trims of a large shr
   });
   await cluster.until(resize(SHRUNK_BYTES));
   if (command === 'snapshot') await cluster.until(volumesOf('a').snapshot(volumeId(), 's'));
+  await cluster.until(resize(FULL_BYTES));
+  await expectOnlyKeptData(a);
+});
+
+test('a bad block beyond the end does not prevent a grow', async () => {
+  const { zero } = SimObject.prototype;
+  vi.spyOn(SimObject.prototype, 'zero').mockImplementation(function (this: SimObject, offset, length, waiter) {
+    if (this.index !== BLOCKS - 1) return zero.call(this, offset, length, waiter);
+    cluster.node('a').clock.setTimer(1, () => waiter.storeDone(new ArchipelagoError('io-error', 'bad sector')));
+    return false;
+  });
+  await cluster.until(resize(SHRUNK_BYTES));
   await cluster.until(resize(FULL_BYTES));
   await expectOnlyKeptData(a);
 });

@@ -16,7 +16,8 @@ const BY_PATH = 'sync -f "$0"';
 const BY_DESCRIPTOR = `perl -e 'syscall(${SYSCALL}, 3) == 0 or die "syncfs: $!\\n"'`;
 const BY_DESCRIPTOR_IF_POSSIBLE = `if command -v perl >/dev/null; then ${BY_DESCRIPTOR}; else ${BY_PATH}; fi`;
 
-const NO_MARKER_STATUS = 75;
+/** Above every errno, with which a failed sync may exit, and every status of a signal. */
+const NO_MARKER_STATUS = 200;
 const CREATE_MARKER = `umask 077; true >>"$1" || exit ${NO_MARKER_STATUS}`;
 
 /** The sync has not started, because its marker could not be created. */

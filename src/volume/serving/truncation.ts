@@ -70,9 +70,10 @@ async function trimBlock(served: ServedVolume, index: number, generation: Genera
   try {
     await submit(served, IO_ZERO, index * served.blockSizeBytes, served.blockSizeBytes);
   } catch (error) {
-    // GC frees a damaged object, and one of a previous owner that a full store cannot fence.
+    // GC frees a damaged or unwritable object, and one of a previous owner that a full store cannot fence.
     const code = error instanceof ArchipelagoError && error.code;
-    if (code !== 'corrupt' && !(code === 'no-space' && generation !== served.map.naming)) throw error;
+    if (code !== 'corrupt' && code !== 'io-error' && !(code === 'no-space' && generation !== served.map.naming))
+      throw error;
   }
 }
 
