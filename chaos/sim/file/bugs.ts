@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 60,
+    seed: 18,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -55,7 +55,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 53,
+    seed: 30,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -70,7 +70,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 47,
+    seed: 89,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -87,14 +87,14 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claim-renamed-before-sync',
     mistake: 'a fencing copy is renamed into place before it is durable',
-    seed: 3,
+    seed: 6,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/claims\//),
   },
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 5,
+    seed: 2,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
@@ -117,7 +117,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 65,
+    seed: 71,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
