@@ -109,7 +109,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
     seed: 5,
-    caughtBy: 'corrupt',
+    caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
     },
@@ -136,8 +136,8 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 234,
-    caughtBy: 'reads-are-current',
+    seed: 32,
+    caughtBy: 'snapshots-never-change',
     hooks: {
       map(map) {
         (map.store as FileVolumeStore).supersededNow = () => null;
@@ -147,8 +147,8 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 14,
-    caughtBy: 'corrupt',
+    seed: 12,
+    caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
       const ours = cacheName(calls.bootId, calls.mountOf());
@@ -158,8 +158,8 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'remount-not-noticed',
     mistake: 'the page cache is assumed to be intact until a reboot, even after a remount',
-    seed: 21,
-    caughtBy: 'corrupt',
+    seed: 3,
+    caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       calls.mountOf = () => 'the same';
     },
@@ -167,8 +167,8 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'mount-noted-too-early',
     mistake: 'a copied log is marked with the current mount before its owner has recorded the takeover',
-    seed: 8,
-    caughtBy: 'flushed-survives-power-loss',
+    seed: 14,
+    caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
       const ours = cacheName(calls.bootId, calls.mountOf());
@@ -180,7 +180,7 @@ export const BUGS: readonly FileBug[] = [
     losesWrites: true,
     mistake: 'a file system sync does not check whether another process has consumed a write-back error',
     seed: 84,
-    caughtBy: 'acknowledged-survives-death',
+    caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
       calls.readdirSync = (path) => (path.endsWith('/syncs') ? [] : read(path));
@@ -215,7 +215,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'written-to-own-cache',
     isShared: true,
     mistake: "a write is acknowledged while it is only in the client host's page cache",
-    seed: 1,
+    seed: 4,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const [openSync, open] = [calls.openSync.bind(calls), calls.open];
