@@ -199,3 +199,19 @@ it('keeps the visible part of a failed write once it has been synced', async () 
   store = ground.open(1);
   expectBytes(await read((await takeOver(2)).store, 1), large.subarray(0, 512));
 });
+
+it('does not let GC settle a copy whose write-back error went to an owner that could not record it', async () => {
+  const { store: first } = await takeOver(1);
+  await now(first.writeHeader(pattern(1, 512)));
+  nextProcess();
+  const { store: second } = await takeOver(2);
+  for (const file of ground.disk.files()) ground.disk.failWriteBack(file);
+  store.faults.noSpace = 1;
+  await expectCode(now(second.sync()), 'io-error');
+  nextProcess();
+  await expectCode(now(store.readLog(volumeId(1))), 'io-error');
+  store.die();
+  ground.losePower(WORST);
+  store = ground.open(1);
+  expectBytes((await takeOver(3)).header!, pattern(1, 512));
+});

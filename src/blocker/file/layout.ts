@@ -46,6 +46,8 @@ export const SETTLED = 'settled';
 export const UNSYNCED = 'unsynced';
 export const UNSEALED = 'unsealed';
 export const OWNER = 'owner';
+/** The file in a log that holds `knownFailures`, unless that is 0. */
+export const FAILURES = 'failures';
 export const FENCE_COPIES = 'claims';
 export const TEMPORARY = '.tmp';
 

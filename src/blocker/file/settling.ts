@@ -5,13 +5,12 @@ import { ArchipelagoError, forEachBounded, isSystemError, takeAll, type VolumeId
 import { volumeText } from '../errors.ts';
 import type { VolumeLog } from '../store.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from './durability.ts';
-import type { FileSystem } from './file-system.ts';
 import { HEADER, SETTLED, segmentOf, TEMPORARY, VOLUMES, volumePath } from './layout.ts';
 import { removeIfEmpty } from './listing.ts';
 import { LOST } from './lost-writes.ts';
 import type { FileStoreParts } from './parts.ts';
 import { syncAndClose } from './pending-sync.ts';
-import { findLogs, isIntact, READ_ATTEMPTS, readLog, readLost } from './stored-logs.ts';
+import { findLogs, isIntact, READ_ATTEMPTS, readFailures, readLog, readLost } from './stored-logs.ts';
 
 /**
  * The number of log files that are synced concurrently: half of libuv's default thread pool. The other half remains for
@@ -47,7 +46,7 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
     // This owner may have dropped journal segments meanwhile.
     await forEachBounded(names, atOnce, (name) => unlessGone(syncFile(files, `${logDirectory}/${name}`)));
     await syncDirectory(files, logDirectory);
-    if (copies === null) expectIntact(files, logDirectory);
+    if (copies === null) await expectWrittenBack(parts, logDirectory);
     await files.promises.writeFile(`${logDirectory}/${SETTLED}`, '', { mode: 0o600 });
     await syncDirectory(files, logDirectory);
   }
@@ -75,13 +74,21 @@ export async function discardCopy({ files }: FileStoreParts, logDirectory: strin
 
 /**
  * Verifies the log for a reader that is not the owner: the kernel may have reported a write-back error only to the
- * owner.
+ * owner, which may have failed to record it. The page cache then still has the content, and only a sync of the file
+ * system shows the error.
  */
-function expectIntact(files: FileSystem, path: string): void {
-  if (!files.readdirSync(path).includes(LOST) && isIntact(files, path)) return;
+async function expectWrittenBack({ files, fileSystemSyncs, isShared }: FileStoreParts, path: string): Promise<void> {
+  const syncing = isShared ? Promise.resolve() : fileSystemSyncs.cover(readFailures(files, path));
+  const isSynced = await syncing.then(
+    () => true,
+    (error: unknown) => (error instanceof ArchipelagoError ? false : Promise.reject(error)),
+  );
+  if (isSynced && !files.readdirSync(path).includes(LOST) && isIntact(files, path)) return;
   // The owner is running, and has modified its copy after settling it.
   if (files.readdirSync(path).includes(SETTLED)) return;
-  throw new ArchipelagoError('io-error', `write-back failed for part of ${path}; the error was reported to its owner`);
+  throw new ArchipelagoError('io-error', `write-back may have failed for part of ${path}`, {
+    hint: 'opening the volume, as `archipelago volume check` does, copies its log again',
+  });
 }
 
 /**

@@ -2,7 +2,7 @@ import { ArchipelagoError, crc32, EMPTY, type Epoch, isSystemError, type VolumeI
 import { hex8, volumeText } from '../errors.ts';
 import type { JournalSegment } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
-import { BOOT, epochOf, HEADER, MOUNT, OWNER, SETTLED, segmentOf, UNSYNCED, volumePath } from './layout.ts';
+import { BOOT, epochOf, FAILURES, HEADER, MOUNT, OWNER, SETTLED, segmentOf, UNSYNCED, volumePath } from './layout.ts';
 import { decodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
@@ -89,6 +89,11 @@ export function isIntact(files: FileSystem, path: string): boolean {
   const { upTo, sum } = copied;
   const segments = readSegments(files, path)?.segments.filter(({ number }) => number <= upTo);
   return segments !== undefined && checksumOf({ header: readOrNull(files, `${path}/${HEADER}`), segments }) === sum;
+}
+
+/** A lost count reads as zero, so that every failed sync counts against the log. */
+export function readFailures(files: FileSystem, path: string): number {
+  return Number(readOrNull(files, `${path}/${FAILURES}`)?.toString()) || 0;
 }
 
 export function checksumOf({ header, segments }: Pick<LogContent, 'header' | 'segments'>): number {

@@ -30,6 +30,7 @@ import type { FileSystem } from './file-system.ts';
 import {
   BOOT,
   epochOf,
+  FAILURES,
   FENCE_COPIES,
   HEADER,
   MOUNT,
@@ -52,6 +53,7 @@ import {
   findLogs,
   type LogContent,
   readCopied,
+  readFailures,
   readLog,
   readLost,
   readOrNull,
@@ -90,8 +92,6 @@ export interface TakenLog extends Omit<NewLog, 'mount'>, UnsettledLog {
   readonly newMount: string | null;
 }
 
-/** The file in a log that holds `knownFailures`, unless that is 0. */
-const FAILURES = 'failures';
 /** The maximum number of attempts to empty a `claims` directory in which a previous owner still creates copies. */
 const EMPTYING_ATTEMPTS = 64;
 
@@ -168,10 +168,7 @@ function newLog(
   const unsynced =
     !isShared && isCached && (isRecentLoss ? lost.objects === null : content.unsynced || (lost === null && !clean));
   // A loss that has been reported once need not be reported again.
-  const adoptedFailures =
-    failures === 0 || isRecentLoss
-      ? failures
-      : Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0;
+  const adoptedFailures = failures === 0 || isRecentLoss ? failures : readFailures(files, source.path);
   const counts = { knownFailures: unsynced ? adoptedFailures : failures, adoptedFailures };
   return { ...content, unsynced, mount: source.isCached ? mount : source.mount, ...counts, lost };
 }
