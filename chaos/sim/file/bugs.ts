@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 18,
+    seed: 5,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -55,7 +55,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 30,
+    seed: 32,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -94,21 +94,21 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 2,
+    seed: 6,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
   {
     name: 'names-of-objects-not-synced',
     mistake: 'a flush does not sync the directories of new objects',
-    seed: 29,
+    seed: 6,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 5,
+    seed: 12,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -117,7 +117,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 71,
+    seed: 101,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
@@ -136,8 +136,8 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 32,
-    caughtBy: 'snapshots-never-change',
+    seed: 38,
+    caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
         (map.store as FileVolumeStore).supersededNow = () => null;
@@ -158,7 +158,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'remount-not-noticed',
     mistake: 'the page cache is assumed to be intact until a reboot, even after a remount',
-    seed: 3,
+    seed: 81,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       calls.mountOf = () => 'the same';
@@ -167,8 +167,8 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'mount-noted-too-early',
     mistake: 'a copied log is marked with the current mount before its owner has recorded the takeover',
-    seed: 14,
-    caughtBy: 'corrupt',
+    seed: 3,
+    caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
       const ours = cacheName(calls.bootId, calls.mountOf());
@@ -179,7 +179,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'failed-whole-sync-forgotten',
     losesWrites: true,
     mistake: 'a file system sync does not check whether another process has consumed a write-back error',
-    seed: 84,
+    seed: 24,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -190,7 +190,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'unsynced-object-closed',
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
-    seed: 411,
+    seed: 396,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -203,7 +203,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'damaged-copy-used',
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
-    seed: 93,
+    seed: 195,
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);

@@ -42,6 +42,10 @@ import { simulatedBackend } from './store.ts';
 const MAX_ABORTED_TAKEOVER_STEPS = 200;
 const MAX_MERGE_TURNS = 150;
 
+/** A gap inside a segment, or at its end. */
+const JOURNAL_GAP =
+  /(does not parse, but a later frame does|continues from, although the host has not rebooted since)$/;
+
 export class VolumeSimulation {
   readonly disk: StorageBackend;
   process: Process;
@@ -300,7 +304,7 @@ export class VolumeSimulation {
       if (outcome === null) continue;
       const code = outcome.error instanceof ArchipelagoError ? outcome.error.code : null;
       // Until an owner has recorded the loss, a dropped page of its journal looks like damage, and must stop the cycle.
-      const isGap = this.hasDroppedPages && String(outcome.error).endsWith('does not parse, but a later frame does');
+      const isGap = this.hasDroppedPages && JOURNAL_GAP.test(String(outcome.error));
       if (code === 'unavailable') this.overtaken++;
       else if (outcome.error && !isGap && !(code === 'io-error' && this.mayFail)) throw outcome.error;
       this.collected += freed;
