@@ -101,8 +101,7 @@ describe('volume du', { timeout: 240_000 }, () => {
     for (const offset of [0, 100 * MIB, 200 * MIB]) await fill('small', offset, MIB);
     await api('resizeVolume', { name: 'small', body: { size: 128 * MIB, shrink: true } });
     await collect();
-    // The dropped blocks stay allocated while their generation is open.
-    await expectRemovalFrees('small', 3 * MIB);
+    await expectRemovalFrees('small', 2 * MIB);
   });
 
   it('follows a chain of clones through the removal of their ancestors, a revert and a crash', async () => {
