@@ -66,7 +66,7 @@ daemonTest('writes queued at a paused node are dropped once their client is disc
     const late = writeAll(lost, 4).catch(() => 'cut off');
     // A paused node cannot report its clients.
     const sent = await cluster.jsonVia('n2', 'volume', 'disconnect', 'disk', '--client', '127.0.0.1');
-    expect(sent).toEqual({ name: 'disk', disconnected: 0, clients: [] });
+    expect(sent).toEqual({ name: 'disk', disconnected: 0, clients: [], unresponsiveNodes: ['n3'] });
     const successor = await NbdClient.connect(cluster.uri('disk', 'n2'));
     await writeAll(successor, 5);
     cluster.signal('n3', 'SIGCONT');
