@@ -14,7 +14,9 @@ requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
   it('gives correct data or an error while an object or an attribute is damaged, and loses nothing', async () => {
     const ceph = await sharedCeph();
     await expectOutcomes(() => new SweptRados(ceph), {
-      'running: maps/header.1 emptied': 'error',
+      // Volume 1 has had a takeover, so the checkpoint before the GC cycle replaces its log. Volume 3 has not.
+      'running: maps/header.1 emptied': 'no effect',
+      'running: maps/header.3 emptied': 'error',
       'running, then handed over: maps/journal.1.4 cut by a frame': 'error',
       'running, then written to and restarted: attribute epoch of maps/journal.b.ffffffff flipped in the middle':
         'error',
