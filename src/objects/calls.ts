@@ -123,6 +123,8 @@ export interface Commit extends ObjectKey {
   readonly policyRevision?: string;
   /** Sent from feature level 4. It takes effect together with the object. */
   readonly sharing?: SharingChange;
+  /** The object takes the tags of the one that it replaces, if there is one. An owner of version 0.4.0 ignores it. */
+  readonly keepsTags?: true;
   /** Sent from feature level 4. The multipart upload that ends in the same step. Its parts must be unchanged. */
   readonly completes?: UploadCompletion;
 }

@@ -24,6 +24,8 @@ import { committed, refusal } from './results.ts';
 import type { Step } from './step.ts';
 import { mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
 
+type NewRecord = Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'>;
+
 export class ObjectCommits {
   private readonly service: ObjectService;
 
@@ -129,7 +131,7 @@ export class ObjectCommits {
     request: Commit,
     attempt: Attempt | null,
     keys: readonly Uint8Array[],
-    recordOf: (step: Step) => Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'> | Refused,
+    recordOf: (step: Step) => NewRecord | Refused,
   ): Promise<Refused | Committed> {
     const { account, container, name, upload, generation, conditions, inPlace, moved } = request;
     const { writer, needsShare, sharing, policyRevision, completes } = request;
@@ -160,9 +162,9 @@ export class ObjectCommits {
       // Only requests of feature level 4 have an id or pieces.
       const predecessor = source ?? (attempt !== null || hasPieces(record) ? object : null);
       const identity = predecessor && { firstUpload: predecessor.firstUpload ?? predecessor.upload };
+      const described = { ...record, ...metadata };
       const after = {
-        ...record,
-        ...metadata,
+        ...(request.keepsTags && object !== null ? withTagsOf(object, described) : described),
         ...identity,
         upload,
         modifiedAtMs: this.service.clock.wallMs(),
@@ -177,6 +179,10 @@ export class ObjectCommits {
       return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? result;
     });
   }
+}
+
+function withTagsOf(replaced: ObjectRecord, { attributes, ...record }: NewRecord): NewRecord {
+  return { ...record, ...mergeAttributes(attributes, { tags: replaced.attributes?.tags ?? null }) };
 }
 
 function s3FieldsOf({ checksum, attributes }: Pick<ObjectRecord, 'checksum' | 'attributes'>) {
