@@ -9,6 +9,7 @@ import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { HashmapSubject } from './core/hashmaps.ts';
 import type { ObjectKey } from './core/keys.ts';
+import type { LimitRefusal } from './core/limits.ts';
 import type { ListQuery, Subdirectory } from './core/listing.ts';
 import type { LockConfiguration } from './core/locks.ts';
 import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts';
@@ -41,6 +42,9 @@ export type Refusal =
   | 'too-many-headers'
   /** The account or the container would exceed its quota. */
   | 'over-quota'
+  | LimitRefusal
+  /** No open upload has asked for the block, and the user must not charge the account for it. */
+  | 'unrequested-block'
   /** A retention or a legal hold protects the version. */
   | 'locked'
   /** A lock needs a container with object lock and an object that is no manifest. Object lock needs versioning. */

@@ -100,6 +100,7 @@ export {
 export { copyObject } from './operations/copy.ts';
 export { deleteFolder } from './operations/folders.ts';
 export type { Hashmap } from './operations/hashmap-blocks.ts';
+export { type AccountLimits, DEFAULT_ACCOUNT_LIMITS, type LimitRefusal } from './core/limits.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
 export { openLargeObjectAsWriter } from './operations/large/open.ts';
 export { entriesOf, SegmentError } from './operations/large/segments.ts';

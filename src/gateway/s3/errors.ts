@@ -2,6 +2,7 @@
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 import { MAX_NAME_BYTES, ObjectError, type ObjectErrorReason, SegmentError } from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
+import { LIMIT_MESSAGES } from '../object-http/limit-messages.ts';
 import { type XmlTree, xmlResponse } from './xml-output.ts';
 
 /** The status and the default message of each code, in alphabetical order. */
@@ -64,6 +65,7 @@ const CODES = {
   ServiceUnavailable: [503, 'The cluster is unavailable. Send the request again.'],
   SignatureDoesNotMatch: [403, 'The signature does not match. Check the secret key, and what a proxy changes.'],
   SlowDown: [503, 'The account has exceeded its request rate. Send the request again later.'],
+  TooManyBuckets: [400, LIMIT_MESSAGES['container-limit']],
   XAmzContentSHA256Mismatch: [400, 'The body does not match x-amz-content-sha256. Send it again.'],
 } as const satisfies Record<string, readonly [status: number, message: string]>;
 
@@ -93,6 +95,7 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   'bad-part': ['InvalidPart'],
   'bad-range': ['InvalidRange'],
   closed: ['ServiceUnavailable', 'The upload expired before it was committed. Send it again.'],
+  'container-limit': ['TooManyBuckets'],
   'container-name': ['InvalidBucketName'],
   forbidden: ['AccessDenied'],
   'lock-needs-versioning': ['InvalidBucketState'],
@@ -115,11 +118,13 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   'read-only': ['MethodNotAllowed', 'This bucket is read-only.'],
   revoked: ['AccessDenied', 'Access was revoked during the request.'],
   'small-part': ['EntityTooSmall', 'Each part but the last must have at least 5 MiB.'],
+  'snapshot-limit': ['QuotaExceeded', LIMIT_MESSAGES['snapshot-limit']],
   'stale-source': ['ServiceUnavailable', 'The source of the data changed during the request. Send it again.'],
   'too-large': ['EntityTooLarge'],
   'too-many-headers': ['MetadataTooLarge'],
   unauthenticated: ['AccessDenied'],
   unmet: ['PreconditionFailed'],
+  'upload-limit': ['QuotaExceeded', LIMIT_MESSAGES['upload-limit']],
 };
 
 const BAD_SEGMENT: Failure = ['InternalError', 'A segment of this Swift large object is missing, changed or denied.'];

@@ -8,6 +8,7 @@ import {
   SegmentError,
 } from '../../objects/index.ts';
 import { type HttpResponse, text } from '../object-http/exchange.ts';
+import { LIMIT_MESSAGES } from '../object-http/limit-messages.ts';
 import { ACCOUNT_PREFIX } from './parsing.ts';
 
 type Failure = readonly [status: number, message: string];
@@ -32,6 +33,11 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'bad-signature': [401, 'The temporary URL has expired or its signature does not match.'],
   revoked: [401, 'Access was revoked during the request.'],
   forbidden: [403, 'Access to this resource is denied.'],
+  'container-limit': [403, LIMIT_MESSAGES['container-limit']],
+  'upload-limit': [403, LIMIT_MESSAGES['upload-limit']],
+  'hash-limit': [403, LIMIT_MESSAGES['hash-limit']],
+  'snapshot-limit': [403, LIMIT_MESSAGES['snapshot-limit']],
+  'unrequested-block': [403, 'No open upload of this user needs the block. Send the hashmap first.'],
   locked: [403, 'Object lock protects this version until its retention has ended and it has no legal hold.'],
   'no-lock': [400, 'The container does not have object lock.'],
   'lock-on-manifest': [409, 'The container locks new objects, but cannot lock segments. Upload the object whole.'],
