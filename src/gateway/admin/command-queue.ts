@@ -2,17 +2,19 @@
  * Limits the volume commands that a node runs at once. A burst waits here, where no timeout runs, instead of slowing
  * down heartbeats and the steps of commands that have started.
  */
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 
 export const COMMAND_LIMITS = {
   slots: 32,
-  /** A command that takes longer continues without its slot: it may be waiting for a stalled node. */
+  /** If no command of an operation ends for this long, they give up their slots: a node may have stalled. */
   slotMs: 2000,
   queued: 4096,
 };
 
 interface OperationQueue {
   usedSlots: number;
+  /** Counts the commands that have ended while they had a slot. */
+  completed: number;
   /** The functions that start the waiting commands, oldest first. */
   readonly waiting: Set<() => void>;
 }
@@ -34,7 +36,7 @@ export class CommandQueue {
 
   /** Waits for a slot, which `ended` frees. Rejects with `unavailable` if that aborts first, or the queue is full. */
   acquire(operation: string, ended: AbortSignal): Promise<void> {
-    const queue = this.operations.get(operation) ?? { usedSlots: 0, waiting: new Set() };
+    const queue = this.operations.get(operation) ?? { usedSlots: 0, completed: 0, waiting: new Set() };
     this.operations.set(operation, queue);
     return new Promise((resolve, reject) => {
       if (ended.aborted) throw disconnected();
@@ -66,13 +68,23 @@ export class CommandQueue {
   private occupy(queue: OperationQueue, ended: AbortSignal): void {
     const release = () => {
       timer.cancel();
-      ended.removeEventListener('abort', release);
+      ended.removeEventListener('abort', complete);
       queue.usedSlots--;
       this.usedSlots--;
       this.startNext();
     };
-    const timer = this.clock.setTimer(COMMAND_LIMITS.slotMs, release);
-    ended.addEventListener('abort', release);
+    const complete = () => {
+      queue.completed++;
+      release();
+    };
+    // On an overloaded host, each freed slot would slow down all running commands further.
+    const watch = (completedBefore: number): Timer =>
+      this.clock.setTimer(COMMAND_LIMITS.slotMs, () => {
+        if (queue.completed === completedBefore) release();
+        else timer = watch(queue.completed);
+      });
+    let timer = watch(queue.completed);
+    ended.addEventListener('abort', complete);
     queue.usedSlots++;
     this.usedSlots++;
   }

@@ -41,6 +41,18 @@ it('frees the slot of a slow command, once', async () => {
   expect(await statesOf(waiting.slice(-2))).toEqual(['started', 'queued']);
 });
 
+it('keeps the slots of slow commands while others of their operation end', async () => {
+  const { clock, send, running } = busyQueue();
+  const waiting = send('check', 4);
+  for (const { end } of running.slice(0, 2)) {
+    clock.advance(slotMs * 0.75);
+    end();
+  }
+  expect(await statesOf(waiting)).toEqual(['started', 'started', 'queued', 'queued']);
+  clock.advance(2 * slotMs);
+  expect(await statesOf(waiting)).not.toContain('queued');
+});
+
 it('gives a free slot to the operation that has the fewest', async () => {
   const { send, running } = busyQueue();
   const waiting = [...send('check', 1), ...send('info', 3)];
