@@ -51,11 +51,15 @@ daemonTest('an isolated node keeps its guests safe, and executes no abandoned co
   }
 
   // The guest of a restarted node gets time to reconnect.
+  await n1.request('openVolume', { name: 'unused', body: { shared: true, sticky: true } });
+  await NbdClient.connect(cluster.uri('unused', 'n1'));
+  await moveTo('shrunk', 'n2');
   await cluster.kill('n1');
   await cluster.start('n1');
   await cluster.ready();
   const reverting = revert('forwarded').catch((error) => error);
   await revert('owned');
+  await expect(revert('unused')).rejects.toMatchObject({ code: 'in-use', hint: expect.stringContaining('idle guest') });
   await NbdClient.connect(cluster.uri('forwarded', 'n1'));
   expect(await reverting).toMatchObject({ code: 'in-use' });
 });

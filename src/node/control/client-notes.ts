@@ -21,8 +21,11 @@ export class ClientNotes {
   private readonly options: ClientNotesOptions;
   private readonly runs = new CoalescedRuns(() => this.publish());
   private latest: Attachments | null = null;
-  /** Until then, the notes of the previous data process stay, except for volumes that have had a client since. */
-  private grace = { untilMs: 0, returned: new Set<VolumeId>() };
+  /**
+   * `awaited` has the volumes that had a client of the previous data process, and none since. It is null until the
+   * local registry has caught up, and every note counts until then.
+   */
+  private grace: { untilMs: number; awaited: Set<VolumeId> | null } = { untilMs: 0, awaited: new Set() };
   private isStopped = false;
 
   constructor(options: ClientNotesOptions) {
@@ -31,7 +34,7 @@ export class ClientNotes {
 
   /** Must be called before a new data process is activated. */
   processStarted(): void {
-    this.grace = { untilMs: this.options.clock.nowMs() + RECONNECT_MS, returned: new Set() };
+    this.grace = { untilMs: this.options.clock.nowMs() + RECONNECT_MS, awaited: null };
   }
 
   /** Returns an entry for each of the volumes whose clients may still reconnect. */
@@ -41,16 +44,21 @@ export class ClientNotes {
 
   private awaits(id: VolumeId): boolean {
     const { node, registry, clock } = this.options;
-    const { untilMs, returned } = this.grace;
-    return clock.nowMs() < untilMs && !returned.has(id) && registry.clientNodesOf(id).includes(node);
+    const { untilMs, awaited } = this.grace;
+    if (awaited?.has(id) === false || !registry.clientNodesOf(id).includes(node)) return false;
+    // An idle guest reconnects only with its next request. A sticky open declares that the guest is still running.
+    const isSticky = registry.recordById(id)?.hold?.holders.some((holder) => holder.node === node && holder.sticky);
+    return isSticky === true || clock.nowMs() < untilMs;
   }
 
   /** Called for each new client, and with each heartbeat. No client waits for the note. */
   update(attachments: Attachments): void {
     if (this.isStopped) return;
     this.latest = attachments;
-    if (this.options.clock.nowMs() < this.grace.untilMs)
-      for (const id of attachments.ids ?? []) this.grace.returned.add(id);
+    const { node, registry } = this.options;
+    if (registry.node(node)?.livenessEpoch === attachments.livenessEpoch)
+      this.grace.awaited ??= new Set(registry.volumesWithClientsAt(node));
+    for (const id of attachments.ids ?? []) this.grace.awaited?.delete(id);
     this.runs.run().catch((error: unknown) => {
       this.options.log.info({ error: String(error) }, 'the clients of this node are not recorded yet; retrying');
     });

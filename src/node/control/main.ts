@@ -642,7 +642,9 @@ class ControlProcess {
       this.draining.beginStop();
       this.child.channel.notify('avoidIndex', {});
       // Without a response, the previous note stays.
-      this.clientNotes.stop(await this.child.request('attachments', {}, CLIENTS_WITHIN_MS).catch(() => null));
+      const attachments = await this.child.request('attachments', {}, CLIENTS_WITHIN_MS).catch(() => null);
+      this.clientNotes.stop(attachments);
+      this.fanout.reports.beginStop(attachments);
       await this.lastStep(
         this.child.request('stopClients', { keep: this.front.outlives }),
         'NBD clients were disconnected abruptly',

@@ -34,6 +34,7 @@ async function newCluster(level = 4) {
   const raft = { status: () => raftStatus, readBarrier: async () => undefined };
   const calls: { from: string; to: string; method: string }[] = [];
   const faults = { isCut: (_from: string, _to: string) => false, isStalled: (_node: string) => false };
+  const expired = new Set<string>();
   const newNode = (node: string) => {
     const attached: VolumeId[] = [];
     const stats = () => attached.map((id) => ({ id, clients: 1, blocks: null }));
@@ -53,7 +54,7 @@ async function newCluster(level = 4) {
       node,
       clock,
       renewMs: RENEW_MS,
-      registry: { level, node: () => record },
+      registry: { level, node: (name) => (expired.has(name) ? { ...record, alive: false } : record) },
       raft: () => raft,
       links: () => links,
       status,
@@ -99,7 +100,7 @@ async function newCluster(level = 4) {
   const config = { objects: null, nbd: {}, store: { kind: 'file' } };
   const { request } = localAdmin(adminHandlers(access, { config, raft, links } as unknown as AdminOptions));
   return {
-    ...{ clock, nodes, raftStatus, faults, calls, beat, access, request, registry },
+    ...{ clock, nodes, raftStatus, faults, expired, calls, beat, access, request, registry },
     attach: (node: string) => nodes.get(node)!.clients.attach('base'),
     called: () => [...new Set(calls.splice(0).map(({ to }) => to))].sort(),
     dialled: () => calls.filter(({ from, to }) => from !== to && !VOTERS.includes(from) && !VOTERS.includes(to)),
@@ -167,6 +168,23 @@ describe('client counts and in-use checks', () => {
     faults.isStalled = () => false;
     clock.advance(100);
     await refused;
+  });
+
+  test('the last report of a stopped node has the clients that it disconnected, and counts for one term', async () => {
+    const { nodes, beat, expired, faults, raftStatus, registry } = await newCluster();
+    const ids = [registry.byName('disk')!.id];
+    const { fanout, clients } = nodes.get('n200')!;
+    fanout.reports.beginStop({ ...clients.attachments()!, ids });
+    await beat();
+    expired.add('n200').add('n201');
+    faults.isCut = (_, to) => expired.has(to);
+    const lastReports = async () => {
+      const reported = await nodes.get('n100')!.fanout.lastReportedClients(ids);
+      return [reported.get('n200'), reported.get('n201')];
+    };
+    expect(await lastReports()).toEqual([ids, []]);
+    raftStatus.term++;
+    expect(await lastReports()).toEqual([undefined, undefined]);
   });
 
   test('below level 4, every node is called directly', async () => {

@@ -208,7 +208,7 @@ export const SEAL_HISTORIES: readonly History[] = [
     doesNotSeal('revert', 'a revert'),
     (access) => {
       // The seal is for an expired owner that passes the in-use check, and accepts a client right after it.
-      wrap(access.stranded, 'mayBeAt', () => () => false);
+      wrap(access.stranded, 'findAmong', () => async () => undefined);
       return revertVolume(access, 'v', 's');
     },
     (script) => script.settle(script.snapshot('a', 's')),

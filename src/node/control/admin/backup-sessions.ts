@@ -172,7 +172,7 @@ class BackupSessions {
   /** Removes the snapshot of an ended session, unless it is a base. Never rejects. */
   private async release({ id }: VolumeRecord, isCancelled: boolean): Promise<void> {
     const { cluster } = this;
-    await retryCleanup(cluster.clock, RELEASE, async () => {
+    await retryCleanup(cluster, RELEASE, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
       if (record === null) return;

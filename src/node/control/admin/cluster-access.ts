@@ -2,7 +2,15 @@
  * The admin handlers' access to the cluster. Registry changes are proposed on this node. Work on a volume is done by
  * its owner, or by this node if it has none. Reads wait for a quorum, so they are linearizable across nodes.
  */
-import { ArchipelagoError, type Clock, type LivenessEpoch, retryUntil, type VolumeId } from '../../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type LivenessEpoch,
+  type Log,
+  retryUntil,
+  silentLog,
+  type VolumeId,
+} from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import {
   type Command,
@@ -33,6 +41,7 @@ export const RETRY_MS = 50;
 export interface ClusterAccessOptions {
   readonly node: string;
   readonly clock: Clock;
+  readonly log?: Log;
   readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
   readonly registry: Registry;
   readonly links: Pick<ClusterLinks, 'call' | 'memberNames'>;
@@ -46,6 +55,7 @@ export class ClusterAccess {
   /** The name of this node. */
   readonly node: string;
   readonly clock: Clock;
+  readonly log: Log;
   readonly raft: ClusterAccessOptions['raft'];
   readonly registry: Registry;
   readonly retries: RetryQueues;
@@ -56,10 +66,11 @@ export class ClusterAccess {
     this.options = options;
     this.node = options.node;
     this.clock = options.clock;
+    this.log = options.log ?? silentLog;
     this.raft = options.raft;
     this.registry = options.registry;
     this.retries = new RetryQueues(options.clock);
-    this.stranded = new StrandedClients(options.registry);
+    this.stranded = new StrandedClients(options.registry, options.fanout);
   }
 
   propose<Type extends Command['type']>(command: Command & { type: Type }): Promise<CommandValues[Type]> {

@@ -53,7 +53,7 @@ export class ExportSnapshots {
   /** The owner may have taken a snapshot although its response was lost. */
   private removeIfTaken(name: string): void {
     const { cluster } = this;
-    cleanUpInBackground(cluster.clock, async () => {
+    cleanUpInBackground(cluster, async () => {
       await cluster.barrier();
       const record = cluster.registry.byName(name);
       if (record?.kind === 'snapshot' && record.labels[EXPORT_LABEL] === cluster.node && !this.active.has(name))
@@ -83,7 +83,7 @@ export class ExportSnapshots {
   /** Keeps a snapshot that the operator has renamed or protected, and any other volume with its name. Never rejects. */
   private async remove({ id, name }: VolumeRecord, isCancelled = false): Promise<void> {
     const { cluster } = this;
-    await retryCleanup(cluster.clock, REMOVAL, async () => {
+    await retryCleanup(cluster, REMOVAL, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
       if (record === null) return;

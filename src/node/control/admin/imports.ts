@@ -96,7 +96,7 @@ export class Imports {
     const { registry } = cluster;
     if (this.isSweepDue) return;
     this.isSweepDue = true;
-    cleanUpInBackground(cluster.clock, async () => {
+    cleanUpInBackground(cluster, async () => {
       await cluster.barrier();
       this.isSweepDue = false;
       const openIds = new Set(Array.from(this.open.values(), ({ id }) => id));
@@ -110,7 +110,7 @@ export class Imports {
 
   private async removeUnfinished(id: VolumeId, isCancelled: boolean): Promise<void> {
     const { cluster } = this;
-    await retryCleanup(cluster.clock, { timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
+    await retryCleanup(cluster, { timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
       // A `finish` that has timed out may have committed.
       if (cluster.registry.byId(id)?.importer) await cluster.barrier();
       const record = cluster.registry.byId(id);

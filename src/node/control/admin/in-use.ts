@@ -2,8 +2,8 @@
  * The check for attached clients that precedes each command that discards data. It fails closed: a node with a lease
  * must respond, unless its current report has no client of the volume.
  */
-import { ArchipelagoError, pause } from '../../../base/index.ts';
-import type { VolumeRecord } from '../../../registry/index.ts';
+import { ArchipelagoError, pause, type VolumeId } from '../../../base/index.ts';
+import type { NodeRecord, Registry, VolumeRecord } from '../../../registry/index.ts';
 import { refuseClients } from '../../../volume/index.ts';
 import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 import { type FailedNode, requestStats, type StatsResponses } from './volume-stats.ts';
@@ -23,49 +23,69 @@ export async function refuseInUse(
   record: VolumeRecord,
   command: Discard,
 ): Promise<StatsResponses> {
-  const { clock, registry, stranded } = cluster;
-  const { id } = record;
+  const { clock, registry } = cluster;
   const startedMs = clock.nowMs();
   const detachMs = record.kind === 'volume' ? DETACH_MS : 0;
-  const hasLease = (node: string) => registry.node(node)?.alive === true;
-  // A later expiry adds the owner, whether or not it had a client.
-  const recorded = registry.clientNodesOf(id);
-  const before = new Map(cluster.members().map((node) => [node, registry.node(node)]));
-  /** The nodes that had a lease and a client, and whose connection was up but unresponsive. */
-  const stalled = new Set<string>();
-  /** The nodes that had a client, and were down. Their clients need time to reconnect when they are back. */
-  const down = new Set<string>();
+  const forceHint = command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined;
+  const history = new FailureHistory(registry, record.id);
   for (; ; await pause(clock, RETRY_MS)) {
     const elapsedMs = clock.nowMs() - startedMs;
     const timeoutMs = Math.min(Math.max(elapsedMs, CALL_MS.least), CALL_MS.most);
     const stats = await requestStats(cluster, [record], { needsOwners: true, timeoutMs });
     const clients = countClients(record, stats);
     if (clients > 0 && elapsedMs < detachMs) continue;
-    refuseClients(
-      record,
-      clients,
-      command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined,
-    );
-    // A call in flight also fails with `timeout` when its node dies, but at once.
-    const hasWaited = clock.nowMs() - startedMs - elapsedMs >= timeoutMs / 2;
-    for (const { node, error, reported } of stats.failed) {
-      const hasClient = reported?.includes(id) ?? recorded.includes(node);
-      if (error.code === 'timeout' && hasWaited && before.get(node)?.alive && hasClient) stalled.add(node);
-      if (error.code !== 'timeout' && hasClient && command !== 'remove') down.add(node);
-    }
-    const undecided = stats.failed.find(({ node, reported }) => hasLease(node) || reported !== undefined);
+    refuseClients(record, clients, forceHint);
+    history.add(stats.failed, clock.nowMs() - startedMs - elapsedMs >= timeoutMs / 2);
+    const undecided = stats.failed.find(({ node, reported }) => registry.node(node)?.alive || reported !== undefined);
     if (undecided !== undefined) {
       if (elapsedMs < TIMEOUT_MS) continue;
       throw undecidedError(record, undecided);
     }
+    const expired = stats.failed.map(({ node }) => node);
+    const stalled = expired.find((node) => history.stalled.has(node));
+    if (stalled !== undefined) throw unreachableError(record, stalled);
     // A guest that reconnects finds a removed volume missing, but would not notice a revert or a shrink.
-    const mayServe = (node: string) => stalled.has(node) || (command !== 'remove' && stranded.mayBeAt(node, id));
-    const serving = stats.failed.find(({ node }) => mayServe(node));
-    if (serving !== undefined) throw unreachableError(record, serving.node);
-    const restarted = [...down].find((node) => registry.node(node)?.livenessEpoch !== before.get(node)?.livenessEpoch);
+    if (command === 'remove') return stats;
+    const serving = await cluster.stranded.findAmong(expired, record.id);
+    if (serving !== undefined) throw unreachableError(record, serving);
+    const restarted = history.restartedNode();
     if (restarted !== undefined) throw restartedError(record, restarted);
-    const awaitsClient = stats.responses.flat().some((each) => each.id === id && each.awaitsClients);
-    if (!awaitsClient || command === 'remove') return stats;
+    if (!stats.responses.flat().some(({ id, awaitsClients }) => id === record.id && awaitsClients)) return stats;
+    if (elapsedMs >= TIMEOUT_MS || record.hold?.holders.some(({ sticky }) => sticky)) throw awaitedError(record);
+  }
+}
+
+/** What the failed calls of one check have shown of the nodes that had a client. */
+class FailureHistory {
+  /** The nodes that had a lease, and whose connection was up but unresponsive. */
+  readonly stalled = new Set<string>();
+  private readonly down = new Set<string>();
+  private readonly registry: Registry;
+  private readonly id: VolumeId;
+  /** As at the start. A later expiry adds the owner, whether or not it had a client. */
+  private readonly clientNodes: readonly string[];
+  private readonly nodesAtStart: ReadonlyMap<string, NodeRecord>;
+
+  constructor(registry: Registry, id: VolumeId) {
+    this.registry = registry;
+    this.id = id;
+    this.clientNodes = registry.clientNodesOf(id);
+    this.nodesAtStart = new Map(Array.from(registry.nodes(), (node) => [node.name, node]));
+  }
+
+  /** A call in flight also fails with `timeout` when its node dies, but then it has not waited. */
+  add(failed: readonly FailedNode[], hasWaited: boolean): void {
+    for (const { node, error, reported } of failed) {
+      if (!(reported?.includes(this.id) ?? this.clientNodes.includes(node))) continue;
+      if (error.code !== 'timeout') this.down.add(node);
+      else if (hasWaited && this.nodesAtStart.get(node)?.alive) this.stalled.add(node);
+    }
+  }
+
+  /** Returns a node that was down and is back. Its clients need time to reconnect. */
+  restartedNode(): string | undefined {
+    const { registry, nodesAtStart } = this;
+    return [...this.down].find((node) => registry.node(node)?.livenessEpoch !== nodesAtStart.get(node)?.livenessEpoch);
   }
 }
 
@@ -86,6 +106,12 @@ function undecidedError({ kind, name }: VolumeRecord, { node, error }: FailedNod
 function restartedError({ kind, name }: VolumeRecord, node: string): ArchipelagoError {
   return new ArchipelagoError('in-use', `node ${node} has just restarted, and had a client of ${kind} '${name}'`, {
     hint: 'a guest would reconnect: stop the guest, and repeat the command',
+  });
+}
+
+function awaitedError({ kind, name }: VolumeRecord): ArchipelagoError {
+  return new ArchipelagoError('in-use', `a client of ${kind} '${name}' has not reconnected since its node restarted`, {
+    hint: 'an idle guest would reconnect: stop the guest, then run `archipelago volume disconnect`',
   });
 }
 

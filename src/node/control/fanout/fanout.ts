@@ -23,7 +23,7 @@ export class Fanout {
     relay: (request) => this.relay.serve(request),
     report: (report) => this.reports.receive(report),
     reportedStatuses: ({ term }) => this.reports.statuses(term),
-    reportedClients: ({ term, ids }) => this.reports.clients(term, ids),
+    reportedClients: ({ term, ...query }) => this.reports.clients(term, query),
   };
 
   /** Returns the statuses that the leader has. The caller must call the other nodes. */
@@ -37,6 +37,12 @@ export class Fanout {
    */
   reportedClients(ids: readonly VolumeId[]): Promise<Map<string, VolumeId[]>> {
     return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedClients', { term, ids }));
+  }
+
+  /** Like `reportedClients`, but a node that has lost its lease has the clients of its last report. */
+  lastReportedClients(ids: readonly VolumeId[]): Promise<Map<string, VolumeId[]>> {
+    const query = { ids, includesExpired: true } as const;
+    return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedClients', { term, ...query }));
   }
 
   private async fromLeader<Value>(call: (leader: string, term: number) => Promise<[string, Value][]>) {

@@ -76,6 +76,12 @@ export interface NodeReport {
   readonly attachments: Attachments;
 }
 
+export interface ClientsQuery {
+  readonly ids: readonly VolumeId[];
+  /** Also uses the last report of each node that has lost its lease. A leader of version 0.4.0 ignores this. */
+  readonly includesExpired?: true;
+}
+
 const OPTIONS = { timeoutMs: 1000, idempotent: true, level: FANOUT_LEVEL };
 
 export const FANOUT_METHODS = {
@@ -84,5 +90,5 @@ export const FANOUT_METHODS = {
   /** These two fail with `unavailable` unless the node leads in `term` or later. They omit nodes without a report. */
   reportedStatuses: method<{ term: number }, [string, MemberStatus][]>({ ...OPTIONS, replyBytes: 256 << 10 }),
   /** Returns, for each node, those of `ids` that have clients there. */
-  reportedClients: method<{ term: number; ids: readonly VolumeId[] }, [string, VolumeId[]][]>(OPTIONS),
+  reportedClients: method<ClientsQuery & { term: number }, [string, VolumeId[]][]>(OPTIONS),
 };

@@ -6,7 +6,14 @@ import { ArchipelagoError, type Clock, CoalescedRuns, type VolumeId } from '../.
 import type { Registry } from '../../../registry/index.ts';
 import type { Heartbeat } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
-import { type Attachments, FANOUT_LEVEL, MAX_REPORTED_VOLUMES, type MemberStatus, type NodeReport } from './methods.ts';
+import {
+  type Attachments,
+  type ClientsQuery,
+  FANOUT_LEVEL,
+  MAX_REPORTED_VOLUMES,
+  type MemberStatus,
+  type NodeReport,
+} from './methods.ts';
 
 /** A report expires after this many heartbeat intervals. */
 const REPORT_INTERVALS = 2.5;
@@ -29,6 +36,7 @@ export class NodeReports {
   private readonly options: NodeReportsOptions;
   private readonly refreshes: CoalescedRuns;
   private attachments: Attachments | null = null;
+  private idsAtStop: readonly VolumeId[] | null = [];
   /** The leader that has received this node's latest report. */
   private recipient: { readonly leader: string; readonly term: number } | null = null;
   private readonly received = new Map<string, { readonly report: NodeReport; readonly atMs: number }>();
@@ -63,6 +71,11 @@ export class NodeReports {
     await this.options.links().call(recipient.leader, 'report', this.reportOf(attachments, recipient.term));
   }
 
+  /** The clients that a stopping node disconnects stay in its reports, because they wait for its next start. */
+  beginStop(last: Attachments | null): void {
+    this.idsAtStop = (last ?? this.attachments)?.ids ?? null;
+  }
+
   private readonly update = (attachments: Attachments | null): void => {
     if (attachments === null || precedes(attachments, this.attachments)) return;
     this.attachments = attachments;
@@ -70,7 +83,8 @@ export class NodeReports {
   };
 
   private reportOf(attachments: Attachments, term: number): NodeReport {
-    const ids = attachments.ids !== null && attachments.ids.length <= MAX_REPORTED_VOLUMES ? attachments.ids : null;
+    const all = attachments.ids && this.idsAtStop && new Set([...attachments.ids, ...this.idsAtStop]);
+    const ids = all !== null && all.size <= MAX_REPORTED_VOLUMES ? [...all] : null;
     return { node: this.options.node, term, status: this.options.status(), attachments: { ...attachments, ids } };
   }
 
@@ -96,11 +110,24 @@ export class NodeReports {
     ]);
   }
 
-  clients(term: number, ids: readonly VolumeId[]): [string, VolumeId[]][] {
+  clients(term: number, { ids, includesExpired }: ClientsQuery): [string, VolumeId[]][] {
     const wanted = new Set(ids);
-    return this.current(term).flatMap(({ node, attachments }): [string, VolumeId[]][] =>
+    const reports = [...this.current(term), ...(includesExpired ? this.lastOfExpiredNodes() : [])];
+    return reports.flatMap(({ node, attachments }): [string, VolumeId[]][] =>
       attachments.ids === null ? [] : [[node, attachments.ids.filter((id) => wanted.has(id))]],
     );
+  }
+
+  /** A node that lost its lease in an earlier term may have sent a later report to another leader. */
+  private lastOfExpiredNodes(): NodeReport[] {
+    const { raft, registry } = this.options;
+    const { term } = raft().status();
+    return Array.from(this.received.values(), ({ report }) => report).filter((report) => {
+      const record = registry.node(report.node);
+      return (
+        report.term === term && record?.alive === false && record.livenessEpoch === report.attachments.livenessEpoch
+      );
+    });
   }
 
   /** Returns the recent reports of healthy nodes. Any other node may have clients that it could not register. */

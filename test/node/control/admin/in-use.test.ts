@@ -73,11 +73,11 @@ describe.each([3, 4, 5])('at level %i', (level) => {
     expect(registry.byName('disk')).toBeNull();
   });
 
-  test('a node that has returned without clients, or never had one, prevents nothing', async () => {
+  test('a node that has returned without clients, or is known to have had none, prevents nothing', async () => {
     const cluster = await newSlowCluster(level);
     await cluster.attach('n3');
     cluster.lose('n3');
-    cluster.lose('n1');
+    if (level >= 5) cluster.lose('n1');
     await cluster.time.until(cluster.cluster.start('n3'));
     await revert(cluster);
     expect(await cluster.api('volumeInfo', { name: 'disk' })).not.toHaveProperty('unresponsiveNodes');
@@ -110,6 +110,25 @@ test('an expired node that forwarded the I/O of a client prevents a revert and a
   await expectRefusals(cluster);
   await cluster.api('removeVolume', { name: 'disk' });
   await cluster.api('restoreFromTrash', { name: 'disk' });
+  await expectRefusals(cluster);
+});
+
+test.each([3, 4])('at level %i, an expired node without a report may have clients of older volumes', async (level) => {
+  const cluster = await newSlowCluster(level);
+  const { api } = cluster;
+  cluster.lose('n3');
+  await expectRefusals(cluster);
+  if (level >= 4) {
+    await api('removeVolume', { name: 'disk' });
+    await api('restoreFromTrash', { name: 'disk' });
+    await expectRefusals(cluster);
+  }
+  await api('createVolume', { body: { name: 'new', size: 8 * MIB } });
+  await api('resizeVolume', { name: 'new', body: { size: MIB, shrink: true } });
+  await api('disconnectClients', { name: 'disk' });
+  await revert(cluster);
+  await cluster.time.until(cluster.cluster.start('n3'));
+  cluster.lose('n3');
   await expectRefusals(cluster);
 });
 
@@ -189,6 +208,19 @@ test('a restarted node awaits its clients until they are back, or for 20 s', asy
   expect([await awaitedWith([]), await awaitedWith([id(2)]), await awaitedWith([])]).toEqual([[1, 2], [1], [1]]);
   await time.pass(20_000);
   expect([await awaitedWith([]), registry.volumesWithClientsAt('n3')]).toEqual([[], []]);
+});
+
+test('a restarted node awaits the client of a sticky open until a disconnect', async () => {
+  const slow = await newSlowCluster(5);
+  const { registry, clock, commit, time, api } = slow;
+  await api('openVolume', { name: 'disk', body: { shared: true, sticky: true, node: 'n3' } });
+  await note(slow, 'n3', [DISK]);
+  const notes = new ClientNotes({ node: 'n3', registry, clock, log: silentLog, propose: async (each) => commit(each) });
+  notes.processStarted();
+  await time.pass(60_000);
+  expect(notes.awaitedClients([DISK])).toHaveLength(1);
+  await api('disconnectClients', { name: 'disk' });
+  expect(notes.awaitedClients([DISK])).toEqual([]);
 });
 
 test('a removal outwaits an owner without clients that has lost its power', async () => {
