@@ -239,6 +239,10 @@ describe('volume du', { timeout: 240_000 }, () => {
     await fill('origin', 8 * MIB, MIB);
     await snapshot('origin', 'intact');
     await collect();
+    // An owner would append to the journal of an idle volume when a hot region cools.
+    await cluster().terminate('n1');
+    await cluster().start('n1');
+    await cluster().ready();
     const state = async () => [
       await run('find', [join(directory, 'volumes'), join(directory, 'blocks'), '-printf', '%p %s %T@\n']),
       await api('listVolumes'),
