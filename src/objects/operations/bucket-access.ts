@@ -4,6 +4,7 @@ import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import { isPublicPolicy } from '../policy/policy.ts';
+import { checkPrincipals } from '../policy/principals.ts';
 import { putConfiguration } from './configurations.ts';
 import type { ContainerContext } from './containers.ts';
 import { enforce, isVirtual, openOther, withConditionValues } from './context.ts';
@@ -13,7 +14,8 @@ import { ObjectError, unlessRefused } from './types.ts';
 export async function putPolicy(context: ContainerContext, text: string): Promise<void> {
   enforce(context, 'administer', 's3:PutBucketPolicy');
   headersOf(context);
-  parsePolicy(text, context.resource.container);
+  const { account, container } = context.resource;
+  await checkPrincipals(parsePolicy(text, container), account, context.core.authentication);
   await putConfiguration(context, 'policy', text);
 }
 

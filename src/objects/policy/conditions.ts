@@ -1,6 +1,7 @@
 /** The `Condition` element of a statement. */
 import { BlockList, isIP } from 'node:net';
 import { InvalidPolicy, type Json, listOf, membersOf, quote, stringsOf } from './document.ts';
+import { type BucketPermission, PERMISSIONS } from './permissions.ts';
 import type { Matcher } from './wildcards.ts';
 
 const KEY_TYPES = {
@@ -38,11 +39,21 @@ const MAX_VALUE_LENGTH = 2048;
 const MIN_PRIVATE_BITS = { ipv4: 8, ipv6: 32 };
 const OPERATOR = /^(?:String(Not)?(Equals|EqualsIgnoreCase|Like)|(Not)?(IpAddress)|(Bool))(IfExists)?$/;
 
+/** A listing without such a parameter has the empty value, so that `StringEquals` with "" matches it. */
+const isListingKey = (key: ConditionKey) => key === 's3:prefix' || key === 's3:delimiter';
+
+/** Whether a request that needs the permission can have a value for the key. */
+export function isKeyOf(key: ConditionKey, permission: BucketPermission): boolean {
+  if (isListingKey(key)) return permission.startsWith('s3:ListBucket');
+  if (key === 's3:x-amz-acl') return permission.startsWith('s3:Put');
+  return key.startsWith('aws:') || PERMISSIONS[permission].level === 'object';
+}
+
 /** All conditions of a statement must be met. One value of a condition must match, or none if it is negated. */
-export function parseConditions(block: Json, compile: (pattern: string) => Matcher): Condition[] {
+export function parseConditions(block: Json, compile: (pattern: string) => Matcher, isDeny: boolean): Condition[] {
   return [...membersOf(block, 'Condition')].flatMap(([operator, keys]) =>
     [...membersOf(keys, `The condition ${quote(operator)}`)].map(([key, values]) =>
-      parseCondition(operator, parseKey(key), values, compile),
+      parseCondition(operator, parseKey(key), values, compile, isDeny),
     ),
   );
 }
@@ -57,11 +68,18 @@ function parseKey(given: string): ConditionKey {
   return key;
 }
 
-function parseCondition(operator: string, key: ConditionKey, given: Json, compile: (pattern: string) => Matcher) {
+function parseCondition(
+  operator: string,
+  key: ConditionKey,
+  given: Json,
+  compile: (pattern: string) => Matcher,
+  isDeny: boolean,
+) {
+  const isAbsent = (value: string | undefined) => value === undefined || (value === '' && isListingKey(key));
   const element = `The condition on ${quote(key)}`;
   if (operator === 'Null') {
     const wanted = booleansOf(given, element);
-    const isMet = (value: string | undefined) => wanted.includes(String(value === undefined));
+    const isMet = (value: string | undefined) => wanted.includes(String(isAbsent(value)));
     return { key, isMet, limitsNetwork: false };
   }
   const [known, notString, comparison, notAddress, address, , ifExists] = OPERATOR.exec(operator) ?? [];
@@ -77,6 +95,8 @@ function parseCondition(operator: string, key: ConditionKey, given: Json, compil
   return {
     key,
     isMet(value: string | undefined) {
+      // The listing without a prefix has all keys, so `IfExists` can deny it but does not allow it.
+      if (isDeny && ifExists !== undefined && !isNegated && isAbsent(value)) return true;
       return value === undefined ? isMetIfAbsent : matches(value.slice(0, MAX_VALUE_LENGTH)) !== isNegated;
     },
     limitsNetwork: !isMetIfAbsent && ranges?.every(({ bits, family }) => bits >= MIN_PRIVATE_BITS[family]) === true,

@@ -1,5 +1,6 @@
 /** The JSON of a bucket policy, and its limits. */
 import { abbreviate } from '../../base/index.ts';
+import { describeJsonError } from './json-errors.ts';
 
 export const POLICY_LIMITS = {
   bytes: 20 << 10,
@@ -20,10 +21,12 @@ export function parseDocument(text: string): Json {
   if (Buffer.byteLength(text) > POLICY_LIMITS.bytes)
     throw new InvalidPolicy(`A policy must not exceed ${POLICY_LIMITS.bytes} bytes.`);
   try {
+    const document = JSON.parse(text);
     checkStructure(text);
-    return JSON.parse(text);
+    return document;
   } catch (error) {
-    throw error instanceof SyntaxError ? new InvalidPolicy('The policy is not valid JSON.') : error;
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new InvalidPolicy(`The policy is not valid JSON: ${describeJsonError(text)}.`);
   }
 }
 

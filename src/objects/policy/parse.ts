@@ -1,4 +1,5 @@
 /** Parses a bucket policy. Whatever is not implemented is refused, because ignoring it would change the meaning. */
+import { checkApplicable, RESOURCE_PREFIX } from './applicability.ts';
 import { parseConditions } from './conditions.ts';
 import {
   InvalidPolicy,
@@ -15,7 +16,6 @@ import { ANYONE, type Policy, type Statement } from './policy.ts';
 import { compileWildcards, type Matcher } from './wildcards.ts';
 
 const VERSIONS: readonly Json[] = ['2012-10-17', '2008-10-17'];
-const RESOURCE_PREFIX = 'arn:aws:s3:::';
 const NAME = '[A-Za-z0-9][\\w.-]{0,63}';
 const PRINCIPAL = new RegExp(`^(?:(${NAME})|arn:aws:iam::(${NAME}):(?:root|user/(${NAME})))$`);
 const LOWER_CASE_PERMISSIONS = (Object.keys(PERMISSIONS) as BucketPermission[]).map(
@@ -24,9 +24,7 @@ const LOWER_CASE_PERMISSIONS = (Object.keys(PERMISSIONS) as BucketPermission[]).
 
 type Compiler = (pattern: string) => Matcher;
 
-/**
- * Throws `InvalidPolicy`. With `bucket`, each resource must be in that bucket: a mistyped Deny would protect nothing.
- */
+/** Throws `InvalidPolicy`. A new policy has a `bucket`, and each of its statements must be able to match there. */
 export function parsePolicy(text: string, bucket?: string): Policy {
   const document = membersOf(parseDocument(text), 'The policy', ['Version', 'Id', 'Statement']);
   if (document.has('Version') && !VERSIONS.includes(document.get('Version')!))
@@ -60,13 +58,22 @@ function parseStatement(value: Json, compile: Compiler, bucket: string | undefin
   checkLabel(members, 'Sid');
   const [effect, condition] = [members.get('Effect'), members.get('Condition')];
   if (effect !== 'Allow' && effect !== 'Deny') throw new InvalidPolicy('Effect must be Allow or Deny.');
-  return {
+  const principals = new Set(parsePrincipals(members.get('Principal')));
+  const actions = stringsOf(members.get('Action'), 'Action').map((name) => ({
+    name,
+    permissions: parseAction(name, compile),
+  }));
+  const patterns = stringsOf(members.get('Resource'), 'Resource').map((each) => parseResource(each, bucket));
+  const statement: Statement = {
     effect,
-    principals: new Set(parsePrincipals(members.get('Principal'))),
-    permissions: new Set(stringsOf(members.get('Action'), 'Action').flatMap((each) => parseAction(each, compile))),
-    resources: stringsOf(members.get('Resource'), 'Resource').map((each) => compile(parseResource(each, bucket))),
-    conditions: condition === undefined ? [] : parseConditions(condition, compile),
+    principals,
+    permissions: new Set(actions.flatMap(({ permissions }) => permissions)),
+    resources: patterns.map(compile),
+    patterns,
+    conditions: condition === undefined ? [] : parseConditions(condition, compile, effect === 'Deny'),
   };
+  if (bucket !== undefined) checkApplicable(statement, actions, bucket);
+  return statement;
 }
 
 function parsePrincipals(value: Json | undefined): string[] {

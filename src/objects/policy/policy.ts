@@ -12,6 +12,8 @@ export interface Statement {
   readonly permissions: ReadonlySet<BucketPermission>;
   /** They match `BUCKET` or `BUCKET/KEY`. */
   readonly resources: readonly Matcher[];
+  /** The text of each of `resources`. */
+  readonly patterns: readonly string[];
   readonly conditions: readonly Condition[];
 }
 

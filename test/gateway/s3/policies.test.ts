@@ -273,7 +273,7 @@ describe('a Deny', () => {
     await swift(world, 'anna', 'POST bucket', { headers: { 'x-versions-enabled': 'true' } });
     const [old = ''] = await store(world, 'dir/a', 'dir/a', 'free');
     const line = template.replace('OLD', old);
-    await setPolicy(world, deny('*', action, 'bucket/dir/*'), deny('*', action, 'bucket'));
+    await setPolicy(world, deny('*', action, action.includes('Bucket') ? 'bucket' : 'bucket/dir/*'));
     const before = world.table.entries;
     expect(await swiftStatus(world, 'anna', line, more)).toBe(403);
     expect(world.table.entries).toEqual(before);
