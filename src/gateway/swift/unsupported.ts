@@ -48,7 +48,8 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource, w
     (name === null || query.get('delimiter') || query.has('bulk-delete'))
   )
     return ['?version-id', 'versions of anything but one object'];
-  if (name === null) return null;
+  // A client that deletes what it has listed must not get the objects that its filter excludes.
+  if (name === null) return query.get('meta') ? ['?meta', 'filtering by metadata (use HEAD on each object)'] : null;
   if (query.has('hashmap') && !isReading(method) && (method !== 'PUT' || isCopy(method, headers)))
     return ['?hashmap', 'hashmaps in this request (use GET, or PUT without a source)'];
   if (query.has('update') && !isReading(method) && method !== 'POST')

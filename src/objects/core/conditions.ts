@@ -2,7 +2,7 @@
 import type { ObjectRecord } from './records.ts';
 
 export interface Conditions {
-  /** ETags of which the object must have one; `*` matches any. */
+  /** ETags or Merkle hashes, of which the object must have one; `*` matches any. */
   readonly match?: readonly string[];
   readonly noneMatch?: readonly string[];
   readonly modifiedSinceMs?: number;
@@ -12,16 +12,26 @@ export interface Conditions {
   readonly deleteAt?: number;
 }
 
+/** An object's record, or an opened object that has one. */
+interface Validators
+  extends Pick<ObjectRecord, 'etag' | 'modifiedAtMs'>,
+    Partial<Pick<ObjectRecord, 'deleteAt' | 'slo' | 'merkle'>> {
+  readonly record?: Pick<ObjectRecord, 'merkle'>;
+}
+
 /**
  * Returns `unmet` if a precondition fails, and `known` if the client already has this version. A write is refused in
  * both cases.
  */
 export function evaluateConditions(
   { match, noneMatch, modifiedSinceMs, unmodifiedSinceMs, deleteAt }: Conditions,
-  object: (Pick<ObjectRecord, 'etag' | 'modifiedAtMs'> & Partial<Pick<ObjectRecord, 'deleteAt' | 'slo'>>) | null,
+  object: Validators | null,
 ): 'met' | 'unmet' | 'known' {
+  // Pithos clients name a version by its `X-Object-Hash`.
+  const merkle = object?.merkle ?? object?.record?.merkle;
   const isNamed = (tags: readonly string[]) =>
-    object !== null && tags.some((tag) => tag === '*' || tag === object.etag || tag === object.slo?.etag);
+    object !== null &&
+    tags.some((tag) => tag === '*' || tag === object.etag || tag === object.slo?.etag || tag === merkle);
   // HTTP dates have a resolution of one second.
   const modifiedAtMs = object === null ? null : Math.floor(object.modifiedAtMs / 1000) * 1000;
   if (match !== undefined && !isNamed(match)) return 'unmet';

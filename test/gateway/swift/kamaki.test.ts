@@ -274,3 +274,29 @@ describe('a move', () => {
     expect([await anna.read('demo/box/a'), await anna.read('demo/box/b')]).toEqual(['a', 'b']);
   });
 });
+
+describe('a Pithos client', () => {
+  it('names a version by its X-Object-Hash in conditions', async () => {
+    const { anna } = await newPithos();
+    const path = 'demo/box/a';
+    const currentHash = async () => String((await anna.request('HEAD', path)).headers['x-object-hash']);
+    const statusOf = async (method: string, headers: Record<string, string>) =>
+      (await anna.request(method, path, headers)).status;
+    await anna.request('PUT', path, {}, 'first');
+    const stale = { 'if-match': await currentHash() };
+    expect(await anna.upload(path, TEXT, stale)).toBe(201);
+    expect(await anna.upload(path, Buffer.from('lost update'), stale)).toBe(412);
+    expect(await statusOf('GET', { 'if-none-match': await currentHash() })).toBe(304);
+    for (const [method, status] of Object.entries({ GET: 200, POST: 202, DELETE: 204 })) {
+      expect(await statusOf(method, stale), method).toBe(412);
+      expect(await statusOf(method, { 'if-match': `"${await currentHash()}"` }), method).toBe(status);
+    }
+  });
+
+  it('gets no unfiltered listing for a filter by metadata', async () => {
+    const { anna } = await newPithos();
+    for (const query of ['meta=colour', 'meta=colour&shared'])
+      expect(await anna.read(`demo/box?${query}`)).toContain('?meta: this server does not support');
+    expect((await anna.request('GET', 'demo/box?meta=')).status).toBe(204);
+  });
+});
