@@ -73,6 +73,16 @@ export function corsHeaders(rule: CorsRule, { origin, headers }: CorsRequest): H
   };
 }
 
+const COMMON_HEADERS = { 'x-content-type-options': 'nosniff' };
+const CACHEABLE_HEADERS = { ...COMMON_HEADERS, vary: 'Origin' };
+
+/**
+ * Returns the headers for browsers that every response has. A browser caches what `<img>` has loaded without an origin.
+ * Without `Vary` it would return that to `fetch`, which needs the CORS headers. The rules may be set only later.
+ */
+export const browserHeaders = (method: string): HttpResponse['headers'] =>
+  method === 'GET' || method === 'HEAD' ? CACHEABLE_HEADERS : COMMON_HEADERS;
+
 /** A response that allows nothing needs `Vary` too, or a cache would serve it to an allowed origin. */
 export function withCors(response: HttpResponse, allowed: HttpResponse['headers'] = {}): HttpResponse {
   const { vary } = response.headers;

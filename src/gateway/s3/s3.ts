@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
-import { withCors } from '../object-http/cors.ts';
+import { browserHeaders, withCors } from '../object-http/cors.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { authenticate } from './auth/authenticate.ts';
@@ -90,7 +90,7 @@ export class S3 implements http.ProtocolHandler {
       user: identity ? `${identity.account}:${identity.user}` : null,
       ...response,
       requestId,
-      headers: { 'x-content-type-options': 'nosniff', ...response.headers, 'x-amz-request-id': requestId },
+      headers: { ...browserHeaders(received.method), ...response.headers, 'x-amz-request-id': requestId },
     };
   }
 

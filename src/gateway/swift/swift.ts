@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
+import { browserHeaders } from '../object-http/cors.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { handleAstakos, isAstakosPath } from './astakos.ts';
@@ -65,7 +66,7 @@ export class Swift implements http.ProtocolHandler {
       ...response,
       requestId: id,
       user: client.user,
-      headers: { 'x-content-type-options': 'nosniff', ...response.headers, ...ids },
+      headers: { ...browserHeaders(request.method), ...response.headers, ...ids },
     };
   }
 

@@ -73,7 +73,7 @@ describe('CORS', () => {
     await putCors(anna);
     const url = await getSignedUrl(anna, new s3.GetObjectCommand({ Bucket, Key: 'missing' }));
     const configuration = vi.spyOn(objects, 'configuration');
-    expect([await crossOrigin(url, 'GET', {}), configuration.mock.calls]).toEqual([{ status: 404 }, []]);
+    expect([await crossOrigin(url, 'GET', {}), configuration.mock.calls]).toEqual([{ status: 404, vary }, []]);
     const allowed = { 'allow-origin': '*', 'allow-methods': 'GET', 'expose-headers': 'ETag', vary };
     expect(await crossOrigin(url, 'GET', { origin: APP })).toEqual({ status: 404, ...allowed });
     for (const denied of [`${endpoint}/bucket/a`, url.replace('/missing', '/other')])

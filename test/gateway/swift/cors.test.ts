@@ -57,7 +57,7 @@ describe('CORS over Swift', () => {
   it('costs a request without an origin no lookup', async () => {
     const { owner, objects } = await newSession(BOX);
     const look = vi.spyOn(objects, 'look');
-    expect((await owner('HEAD', '/box')).headers.vary).toBeUndefined();
+    expect((await owner('HEAD', '/box')).headers.vary).toBe('Origin');
     expect(look).toHaveBeenCalledTimes(1);
   });
 });
