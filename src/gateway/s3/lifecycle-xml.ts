@@ -28,7 +28,7 @@ export function parseLifecycle(configuration: XmlElement, newId: () => string): 
 }
 
 function parseRule(rule: XmlElement, newId: () => string): LifecycleRule {
-  withoutText(rule).only('ID', 'Status', 'Prefix', 'Filter', ...ACTIONS, ...TRANSITIONS);
+  rule.only('ID', 'Status', 'Prefix', 'Filter', ...ACTIONS, ...TRANSITIONS);
   const transitions = TRANSITIONS.flatMap((name) => rule.all(name));
   // An invalid request is reported before an unsupported one.
   for (const transition of transitions) dateOf(transition);
@@ -60,15 +60,12 @@ function parseSelection(rule: XmlElement): Pick<LifecycleRule, 'filter' | 'hasBa
     return { filter: parseConditions(rule), hasBarePrefix: true };
   }
   if (filter === undefined) return { filter: {} };
-  if (withoutText(filter.only('And', ...CONDITIONS)).children.length > 1)
+  if (filter.only('And', ...CONDITIONS).children.length > 1)
     throw malformed('A Filter with several conditions must have them in And.');
-  return { filter: parseConditions(withoutText(filter.optional('And')?.only(...CONDITIONS) ?? filter)) };
-}
-
-/** `<Filter>logs/</Filter>` would otherwise select every object. */
-function withoutText(element: XmlElement): XmlElement {
-  if (element.text.trim() !== '') throw malformed(`${element.name} must have elements, and no text.`);
-  return element;
+  const and = filter.optional('And')?.only(...CONDITIONS);
+  if (and?.children.length === 0)
+    throw malformed('And must have a condition. To select every object, use an empty Filter.');
+  return { filter: parseConditions(and ?? filter) };
 }
 
 function parseConditions(parent: XmlElement): LifecycleFilter {

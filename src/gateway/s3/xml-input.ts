@@ -12,6 +12,16 @@ const MAX_DEPTH = 8;
 /** Parsing blocks the event loop. The completion of 10,000 parts with checksums has 40,001 elements. */
 const MAX_ELEMENTS = 50_000;
 
+/** SDKs of 2021 name a root element after its type in the API model. */
+const ROOT_ALIASES = new Map([
+  ['BucketLifecycleConfiguration', 'LifecycleConfiguration'],
+  ['CompletedMultipartUpload', 'CompleteMultipartUpload'],
+  ['ObjectLockLegalHold', 'LegalHold'],
+  ['ObjectLockRetention', 'Retention'],
+]);
+/** The attributes that serializers add, and that carry no data of the request. */
+const NEUTRAL_ATTRIBUTE = /^_?xmlns(:|$)|^xml:(space|lang)$|:(type|schemaLocation|noNamespaceSchemaLocation)$/;
+
 export class XmlElement {
   /** Without a namespace prefix. */
   readonly name: string;
@@ -50,10 +60,11 @@ export class XmlElement {
     return this.required(name).only().text;
   }
 
-  /** Fails if the element has other children: ignoring one would change the meaning of the request. */
+  /** Fails if the element has other children, or text in their place: ignoring either would change the request. */
   only(...names: readonly string[]): this {
     const other = this.children.find((child) => !names.includes(child.name));
     if (other !== undefined) throw malformed(`${this.name} must not have the element ${abbreviate(other.name, 64)}.`);
+    if (names.length > 0 && this.text.trim() !== '') throw malformed(`${this.name} must have elements, and no text.`);
     return this;
   }
 }
@@ -70,6 +81,7 @@ export async function readXml(
 
 const TEXT = '#text';
 const CDATA = '#cdata';
+const ATTRIBUTES = ':@';
 type ParsedNode = Readonly<Record<string, readonly ParsedNode[] | string>>;
 
 const parser = new XMLParser({
@@ -77,7 +89,8 @@ const parser = new XMLParser({
   trimValues: false,
   parseTagValue: false,
   processEntities: false,
-  removeNSPrefix: true,
+  ignoreAttributes: false,
+  attributeNamePrefix: '@',
   ignoreDeclaration: true,
   ignorePiTags: true,
   cdataPropName: CDATA,
@@ -95,7 +108,10 @@ export function parseXml(document: Buffer, root: string, maxElements = MAX_ELEME
 
 function parseNodes(xml: string): readonly ParsedNode[] {
   const validation = XMLValidator.validate(xml);
-  if (validation !== true) throw malformed(`The XML is not well-formed: ${abbreviate(validation.err.msg, 200)}`);
+  if (validation !== true)
+    throw malformed(
+      `The XML is not well-formed in line ${validation.err.line}: ${abbreviate(validation.err.msg, 200)}`,
+    );
   try {
     return parser.parse(xml) as readonly ParsedNode[];
   } catch (error) {
@@ -111,9 +127,23 @@ function elementOf(name: string, nodes: readonly ParsedNode[], depth: number): X
     for (const [tag, content] of Object.entries(node)) {
       if (typeof content === 'string') text += resolveReferences(content);
       else if (tag === CDATA) text += content[0]?.[TEXT] ?? '';
-      else children.push(elementOf(tag, content, depth + 1));
+      else if (tag !== ATTRIBUTES) {
+        const local = tag.slice(tag.indexOf(':') + 1);
+        checkAttributes(local, node);
+        children.push(elementOf(depth === 0 ? (ROOT_ALIASES.get(local) ?? local) : local, content, depth + 1));
+      }
     }
   return new XmlElement(name, text, children);
+}
+
+/** Without its attribute, `<Filter Prefix="tmp/"/>` would select every object. A grantee's only repeats its content. */
+function checkAttributes(element: string, node: ParsedNode): void {
+  if (node[ATTRIBUTES] === undefined || element === 'Grantee') return;
+  const name = Object.keys(node[ATTRIBUTES])
+    .map((key) => key.slice(1))
+    .find((each) => !NEUTRAL_ATTRIBUTE.test(each));
+  if (name !== undefined)
+    throw malformed(`${abbreviate(element, 64)} must not have the attribute ${abbreviate(name, 64)}. Use an element.`);
 }
 
 const ENTITIES = new Map(Object.entries({ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }));
