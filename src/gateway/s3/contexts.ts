@@ -2,9 +2,9 @@
 
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
-import { decodeName, split } from '../object-http/exchange.ts';
 import { S3Error } from './errors.ts';
 import { type Access, headerOf, type S3Request } from './request.ts';
+import { splitCopySource } from './target.ts';
 
 const COPY_SOURCE = 'x-amz-copy-source';
 const EXPECTED_OWNER = 'x-amz-expected-bucket-owner';
@@ -68,6 +68,6 @@ function valuesOf(request: S3Request, access: Access): core.ConditionValues {
     if (key === 's3:x-amz-acl' && request.query.has('uploadId')) return null;
     if (key !== 's3:x-amz-copy-source' || !('header' in access && access.header === COPY_SOURCE)) return values(key);
     // One source has many spellings, and a Deny must match all of them.
-    return decodeName(split(headerOf(request, COPY_SOURCE) ?? '', '?')[0])?.replace(/^\//, '');
+    return splitCopySource(headerOf(request, COPY_SOURCE)).path ?? undefined;
   };
 }

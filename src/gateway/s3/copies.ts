@@ -10,7 +10,7 @@ import { expirationHeaders } from './expiration.ts';
 import { attributesOf, parseMetadata } from './metadata.ts';
 import { checksumType, writeConditions } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
-import { decode } from './target.ts';
+import { splitCopySource } from './target.ts';
 import { newVersionHeaders, parseVersionId } from './versions.ts';
 import { isoSeconds, xmlResponse } from './xml-output.ts';
 
@@ -34,8 +34,9 @@ export interface CopySource {
 
 /** Parses `x-amz-copy-source`, which is `[/]BUCKET/KEY[?versionId=ID]`, and the conditions on it. */
 export async function copySourceOf(request: S3Request): Promise<CopySource> {
-  const [path, query] = split(headerOf(request, 'x-amz-copy-source') ?? '', '?');
-  const [container, name] = split(decode(path).replace(/^\//, ''), '/');
+  const { path, query } = splitCopySource(headerOf(request, 'x-amz-copy-source'));
+  if (path === null) throw new S3Error('InvalidURI');
+  const [container, name] = split(path, '/');
   if (!container || !name || query?.startsWith('versionId=') === false)
     throw new S3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY[?versionId=ID], percent-encoded.');
   const account = await accountOf(request, container);

@@ -5,6 +5,7 @@
 import { abbreviate } from '../../base/index.ts';
 import { V2_PARAMETERS } from './auth/signature-v2.ts';
 import { BODY_HEADERS } from './body/body.ts';
+import { isSubresource } from './download-parameters.ts';
 import { S3Error } from './errors.ts';
 import { headerOf, type Route, type S3Request } from './request.ts';
 
@@ -22,6 +23,7 @@ const KNOWN_HEADERS = new Set(
     'api-version',
     'bucket-object-lock-enabled',
     'bypass-governance-retention',
+    'cf-id',
     'checksum-algorithm',
     'checksum-mode',
     'checksum-type',
@@ -66,6 +68,12 @@ const KNOWN_HEADERS = new Set(
 /** The headers that are implemented for one value, which is the default. */
 const DEFAULT_VALUES = new Map([['x-amz-storage-class', 'STANDARD']]);
 
+/** The only unimplemented headers that ask a download for something: decryption, or the rights of a session. */
+const REFUSED_IN_DOWNLOADS = /^x-amz-(server-side-encryption|security-token$|s3session-token$)/;
+
+const isDownload = ({ level, method, subresource }: Route) =>
+  level === 'object' && subresource === undefined && (method === 'GET' || method === 'HEAD');
+
 export function refuseUnsupported(request: S3Request, route: Route): void {
   for (const [name, value] of request.query)
     if (!isKnownParameter(route, name, value)) throw notImplemented(`the parameter ${name} for ${route.operation}`);
@@ -75,23 +83,23 @@ export function refuseUnsupported(request: S3Request, route: Route): void {
   const isChange = request.method !== 'GET' && request.method !== 'HEAD';
   if (isChange && !route.isConditional && (request.headers['if-match'] ?? request.headers['if-none-match']))
     throw notImplemented(`conditions for ${route.operation}`);
-  refuseUnsupportedHeaders(request);
+  refuseUnsupportedHeaders(request, isDownload(route));
 }
 
-export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers'>): void {
+export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers'>, inDownload = false): void {
   for (const name in request.headers) {
     if (!name.startsWith('x-amz-') || KNOWN_HEADERS.has(name) || name.startsWith('x-amz-meta-')) continue;
+    if (inDownload && !REFUSED_IN_DOWNLOADS.test(name)) continue;
     const value = headerOf(request, name);
     if (value !== '' && value !== DEFAULT_VALUES.get(name)) throw notImplemented(`${name}: ${value}`);
   }
 }
 
-function isKnownParameter({ level, method, subresource, parameters }: Route, name: string, value: string): boolean {
+function isKnownParameter(route: Route, name: string, value: string): boolean {
+  const { subresource, parameters } = route;
   if (parameters === 'any' || name === subresource || parameters?.includes(name)) return true;
   if (COMMON_PARAMETERS.has(name) || /^x-amz-/i.test(name)) return true;
-  // Web pages add parameters such as `?v=2` to the URL of an object. A subresource has no value.
-  const isDownload = level === 'object' && subresource === undefined && (method === 'GET' || method === 'HEAD');
-  return isDownload && value !== '' && name !== 'uploadId';
+  return isDownload(route) && !isSubresource(name, value);
 }
 
 export const notImplemented = (what: string): S3Error =>

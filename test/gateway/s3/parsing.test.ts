@@ -78,7 +78,7 @@ describe('an XML document', () => {
 });
 
 describe('a URL', () => {
-  const target = (url: string, host = 'gateway') => parseTarget({ url, headers: { host } }, 's3.test');
+  const target = (url: string, host = 'gateway') => parseTarget({ method: 'GET', url, headers: { host } }, 's3.test');
 
   it('is decoded exactly once, with the bucket in its path or its host', () => {
     fc.assert(

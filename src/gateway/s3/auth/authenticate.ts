@@ -28,11 +28,11 @@ export async function authenticate(
   domain: string | null,
 ): Promise<Authenticated> {
   const { method, headers, rawHeaders } = request;
-  const { query } = target;
+  const { query, repeated } = target;
   const allHeaders = withQueryHeaders(headers, query);
   const locations = locationsOf(request, target, domain);
   const bucket = target.isVirtualHost ? target.bucket : null;
-  const signed = { method, headers, rawHeaders, allHeaders, query, locations, bucket };
+  const signed = { method, headers, rawHeaders, allHeaders, query, repeated, locations, bucket };
   const signature = signatureOf(signed, core.clock.wallMs());
   const signer =
     signature && accepted(await core.authentication.identifySigner(signature.accessKey, signature.isSignedWith));

@@ -1,4 +1,5 @@
 /** The canonical form of a path and a query, in which every byte but `A-Z a-z 0-9 - . _ ~` is percent-encoded. */
+import type { Parameter, Target } from '../target.ts';
 
 const UNRESERVED = /^[\w.~-]*$/;
 
@@ -16,10 +17,11 @@ export function canonicalPaths(rawPath: string): string[] {
   return canonical === rawPath ? [rawPath] : [rawPath, canonical];
 }
 
-export function canonicalQuery(query: ReadonlyMap<string, string>): string {
+export function canonicalQuery({ query, repeated }: Pick<Target, 'query' | 'repeated'>): string {
   if (query.size === 0) return '';
-  return Array.from(query, ([name, value]) => [encode(name), encode(value)] as const)
-    .sort(byName)
+  return [...query, ...repeated]
+    .map(([name, value]) => [encode(name), encode(value)] as const)
+    .sort((left, right) => byName(left, right) || compare(left[1], right[1]))
     .map(([name, value]) => `${name}=${value}`)
     .join('&');
 }
@@ -27,5 +29,6 @@ export function canonicalQuery(query: ReadonlyMap<string, string>): string {
 const encode = (text: string) =>
   UNRESERVED.test(text) ? text : encodeURIComponent(text).replace(/[!'()*]/g, escapeByte);
 
-export const byName = ([left]: readonly [string, string], [right]: readonly [string, string]): number =>
-  left < right ? -1 : left > right ? 1 : 0;
+const compare = (left: string, right: string) => (left < right ? -1 : left > right ? 1 : 0);
+
+export const byName = ([left]: Parameter, [right]: Parameter): number => compare(left, right);

@@ -6,6 +6,7 @@ import { byName, canonicalPaths } from './canonical.ts';
 import {
   AMZ_PREFIX,
   bytesOf,
+  CDN_REQUEST_ID,
   checkExpiry,
   checkRequestTime,
   encodingsOf,
@@ -72,7 +73,7 @@ function signatureTest(request: SignedRequest, dates: readonly string[], signatu
 function canonicalHeaders(request: SignedRequest): string {
   const { headers, allHeaders } = request;
   return Object.keys(allHeaders)
-    .filter((name) => name.startsWith(AMZ_PREFIX))
+    .filter((name) => name.startsWith(AMZ_PREFIX) && name !== CDN_REQUEST_ID)
     .sort()
     .map((name) => `${name}:${name in headers ? signedValue(request, name) : allHeaders[name]}\n`)
     .join('');

@@ -6,6 +6,7 @@ import { S3Error } from '../errors.ts';
 import { canonicalPaths, canonicalQuery } from './canonical.ts';
 import {
   AMZ_PREFIX,
+  CDN_REQUEST_ID,
   checkExpiry,
   checkRequestTime,
   encodingsOf,
@@ -132,7 +133,7 @@ function signatureTest(request: SignedRequest, fields: Fields): Signature['isSig
   const { scope, timestamp, signedHeaders, signature, payload } = fields;
   const names = signedHeaders.split(';');
   refuseUnsignedHeaders(request, new Set(names), names.length);
-  const query = canonicalQuery(request.query);
+  const query = canonicalQuery(request);
   return (secretKey) => {
     const key = signingKey(secretKey, scope);
     for (const { host, path: rawPath } of request.locations) {
@@ -158,7 +159,8 @@ function refuseUnsignedHeaders({ headers }: SignedRequest, signed: ReadonlySet<s
   const refuse = (name: string) => new S3Error('AccessDenied', `The header ${name} is not signed. Sign or omit it.`);
   if (!signed.has('host')) throw refuse('host');
   for (const name in headers)
-    if (name.startsWith(AMZ_PREFIX) && name !== CONTENT_SHA256 && !signed.has(name)) throw refuse(name);
+    if (name.startsWith(AMZ_PREFIX) && name !== CONTENT_SHA256 && name !== CDN_REQUEST_ID && !signed.has(name))
+      throw refuse(name);
 }
 
 /**

@@ -6,6 +6,8 @@ import type { Target } from '../target.ts';
 import type { ChunkSignatures } from './signature-v4.ts';
 
 export const AMZ_PREFIX = 'x-amz-';
+/** CloudFront adds its request id after the client has signed. It requests nothing. */
+export const CDN_REQUEST_ID = 'x-amz-cf-id';
 export const MAX_SKEW_MS = 15 * 60_000;
 export const MAX_URL_SECONDS = 7 * 24 * 3600;
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
@@ -15,6 +17,7 @@ export interface SignedRequest extends Pick<HttpRequest, 'method' | 'headers' | 
   /** The host and the path that the client may have used, the most likely pair first. Paths are not decoded. */
   readonly locations: readonly { readonly host: string; readonly path: string }[];
   readonly query: Target['query'];
+  readonly repeated: Target['repeated'];
   /** `headers`, and the parameters that count as headers. */
   readonly allHeaders: HttpRequest['headers'];
   /** The bucket of a virtual host. */
