@@ -14,6 +14,7 @@ import {
 } from '../base/index.ts';
 import type { MutualTlsFiles } from '../gateway/sockets/certificates.ts';
 import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
+import type { AccountLimits } from '../objects/index.ts';
 import { describeIssue } from './config-errors.ts';
 
 /** The minimum number of renewals per lease, so that two may be lost. */
@@ -124,6 +125,9 @@ const domain = z
     'must be a host name such as s3.example.org, without a scheme or a port',
   );
 
+const accountLimit = (initial: number, records: string) =>
+  z.int().min(1).max(1_000_000_000).default(initial).describe(`The most ${records} of one account`);
+
 const objectsSchema = z.strictObject({
   listen: hostAndPort.optional().describe('HOST:PORT of the object gateway (S3 and Swift). Disabled when absent'),
   cert: path.optional().describe('The TLS certificate chain, in PEM'),
@@ -152,6 +156,22 @@ const objectsSchema = z.strictObject({
     .max(1_000_000)
     .optional()
     .describe("The rate limit for each account's requests to this node, over all processes. No limit when absent"),
+  accountContainers: accountLimit(10_000, 'containers and buckets'),
+  accountOpenUploads: accountLimit(100_000, 'open multipart and hashmap uploads'),
+  accountPostedHashes: accountLimit(1_000_000, 'blocks in the open hashmap uploads'),
+  accountSnapshotCopies: accountLimit(10_000, 'snapshot copies among the objects'),
+  idleUploadDays: z
+    .int()
+    .min(1)
+    .max(36_500)
+    .default(7)
+    .describe('A multipart upload is aborted after this many days without a part, unless a lifecycle rule applies'),
+  documentMemoryBytes: z
+    .int()
+    .min(16 << 20)
+    .max(2 ** 36)
+    .default(192 << 20)
+    .describe('The memory of each gateway process for XML bodies, manifests and hashmaps. An account may use half'),
   accessLog: path.optional().describe('File to which the gateway appends one JSON line per request. Off when absent'),
 });
 
@@ -330,9 +350,12 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
         domain: string | null;
         processes: number;
         accountRequestsPerSecond: number | null;
+        documentMemoryBytes: number;
         accessLog: string | null;
       })
     | null;
+  /** They apply while this node owns the object index, even if it runs no gateway. */
+  accountLimits: AccountLimits;
   bootstrap: NodeFile['bootstrap'] | null;
   join: NodeFile['join'] | null;
 }
@@ -413,7 +436,15 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       domain: given.objects.domain?.toLowerCase() ?? null,
       processes: given.objects.processes,
       accountRequestsPerSecond: given.objects.accountRequestsPerSecond ?? null,
+      documentMemoryBytes: given.objects.documentMemoryBytes,
       accessLog: given.objects.accessLog === undefined ? null : absolute(given.objects.accessLog),
+    },
+    accountLimits: {
+      containers: given.objects.accountContainers,
+      openUploads: given.objects.accountOpenUploads,
+      postedHashes: given.objects.accountPostedHashes,
+      hiddenSnapshots: given.objects.accountSnapshotCopies,
+      idleUploadDays: given.objects.idleUploadDays,
     },
     lease: derivedLease(given.lease),
     bootstrap: given.bootstrap ?? null,

@@ -23,6 +23,7 @@ import type { PieceMapCalls } from './index/piece-maps.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
 import type { LifecycleSubject } from './lifecycle/rules.ts';
 import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion } from './multipart/calls.ts';
+import { REPEATABLE_PENDING_CALLS } from './pending/calls.ts';
 import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
 
@@ -155,6 +156,8 @@ export interface NewContent extends PieceContent<NewPiece> {
 export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo' | 'checksum' | 'attributes'> {
   /** The account's posted bytes that this object takes. They must not count twice until they are released. */
   readonly takenPostedBytes?: number;
+  /** Sent from feature level 5. The tag of the pending upload that ends in the same step. */
+  readonly pending?: string | undefined;
   /** See `ObjectRecord.partCount`. */
   readonly partCount?: number;
   readonly headers: Headers;
@@ -524,6 +527,7 @@ const REPEATABLE = [
   ...REPEATABLE_SHARE_CALLS,
   ...REPEATABLE_MULTIPART_CALLS,
   ...REPEATABLE_BUCKET_CALLS,
+  ...REPEATABLE_PENDING_CALLS,
   'findHashes',
   'reserveBlocks',
   'takeBlocks',

@@ -36,6 +36,9 @@ const accounts = recordCodec<AccountRecord>(
     lastVersion: { id: 9, type: 'double' },
     postedBytes: { id: 20, type: 'double' },
     tenancy: { id: 21, type: 'double' },
+    openUploads: { id: 22, type: 'double' },
+    postedHashes: { id: 23, type: 'double' },
+    hiddenSnapshots: { id: 24, type: 'double' },
     partBytes: { id: 35, type: 'double' },
   },
   { messages: { Quota: { fields: QUOTA_FIELDS } } },
@@ -50,6 +53,7 @@ const containers = recordCodec<ContainerRecord>(
     headers: headers(5),
     ...VERSION_COUNTS,
     versioning: { id: 8, type: 'string' },
+    postedBytes: { id: 20, type: 'double' },
     hasShares: { id: 30, type: 'bool' },
     lock: { id: 50, type: 'Lock' },
     partBytes: { id: 35, type: 'double' },
@@ -74,6 +78,9 @@ const tenureLists = recordCodec<{ readonly tenures: readonly Tenure[] }>(
   { tenures: { id: 1, type: 'Tenure', rule: 'repeated' } },
   { messages: { Tenure: { fields: TENURE_FIELDS } } },
 );
+const references = recordCodec<{ readonly account: string }>('snapshot reference', {
+  account: { id: 1, type: 'string' },
+});
 const receipts = recordCodec<{ readonly json: string }>('operation receipt', { json: { id: 1, type: 'string' } });
 
 export function accountOf(entry: TableEntry | null): AccountRecord | null {
@@ -93,6 +100,9 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
     ...(stored.lastVersion && { lastVersion: stored.lastVersion }),
     ...(postedBytes && { postedBytes }),
     ...(tenancy && { tenancy }),
+    ...(stored.openUploads && { openUploads: stored.openUploads }),
+    ...(stored.postedHashes && { postedHashes: stored.postedHashes }),
+    ...(stored.hiddenSnapshots && { hiddenSnapshots: stored.hiddenSnapshots }),
     ...(stored.partBytes && { partBytes: stored.partBytes }),
   };
 }
@@ -113,6 +123,7 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...(stored.lock && { lock: lockOf(stored.lock) }),
     ...(stored.uploads && { uploads: stored.uploads }),
     ...(stored.partBytes && { partBytes: stored.partBytes }),
+    ...(stored.postedBytes && { postedBytes: stored.postedBytes }),
     ...(stored.hasClaim && { hasClaim: true }),
     ...(Object.keys(stored.configurations!).length > 0 && { configurations: stored.configurations! }),
   };
@@ -167,6 +178,15 @@ export const containerEntry = (key: Uint8Array, record: ContainerRecord): TableE
 
 export function diskEntry(key: Uint8Array, { size, blockBytes, blocks, segmentsTag }: StoredDisk): TableEntry {
   return { key, value: disks.encode({ size, blockBytes, ...(segmentsTag && { segmentsTag }) }), blocks };
+}
+
+/** `account` counts the hidden snapshot. A bare entry belongs to a snapshot that no account counts. */
+export function snapshotReferenceEntry(key: Uint8Array, account: string): TableEntry {
+  return { key, value: references.encode({ account }), blocks: NO_BLOCKS };
+}
+
+export function snapshotReferenceOf(entry: TableEntry | null): { readonly account: string | null } {
+  return { account: (entry && references.decode(entry.value).account) || null };
 }
 
 /** Returns an entry whose key is all of its information. Its value is only a version byte. */

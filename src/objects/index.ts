@@ -27,6 +27,7 @@ export { MerkleHash } from './core/hashes.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';
 export { HEADER_LIMITS, swiftHeadersProblem } from './core/headers.ts';
 export type { ObjectKey } from './core/keys.ts';
+export type { AccountLimits, LimitRefusal } from './core/limits.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
 export { type LockConfiguration, MAX_RETENTION } from './core/locks.ts';
 export {
@@ -100,7 +101,6 @@ export {
 export { copyObject } from './operations/copy.ts';
 export { deleteFolder } from './operations/folders.ts';
 export type { Hashmap } from './operations/hashmap-blocks.ts';
-export { type AccountLimits, DEFAULT_ACCOUNT_LIMITS, type LimitRefusal } from './core/limits.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
 export { openLargeObjectAsWriter } from './operations/large/open.ts';
 export { entriesOf, SegmentError } from './operations/large/segments.ts';
@@ -138,6 +138,8 @@ export {
   updateObject,
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
+export { abortHashmaps, abortOwnHashmap, listHashmaps } from './operations/pending-uploads.ts';
+export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export { countRequest } from './operations/rate-limit.ts';
 export * from './operations/sharing.ts';

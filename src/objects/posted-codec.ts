@@ -10,8 +10,12 @@ export interface PostedRecord {
   readonly block: ObjectName | null;
   /** The length of the block's data, or an upper bound. */
   readonly bytes: number;
-  /** Whether `bytes` are part of the account's `postedBytes`: no object has taken the block yet. */
+  /** Whether `bytes` are part of the `postedBytes` of the user's own account. */
   readonly isCounted: boolean;
+  /** From feature level 5: the tag of the pending upload that pays for the block instead. */
+  readonly payer?: string | undefined;
+  /** From feature level 5: whether the entry is one of the account's `postedHashes`. */
+  readonly isLimited?: boolean;
   /** The tags of the uploads that have got a 409 and need the block. */
   readonly uploads: readonly string[];
   /** Wall-clock time. A wrong clock makes a client post a block again, and loses nothing. */
@@ -23,6 +27,8 @@ const posted = recordCodec<Omit<PostedRecord, 'block'>>('posted block', {
   isCounted: { id: 2, type: 'bool' },
   uploads: { id: 3, type: 'string', rule: 'repeated' },
   expiresAtMs: { id: 4, type: 'double' },
+  payer: { id: 5, type: 'string' },
+  isLimited: { id: 6, type: 'bool' },
 });
 
 export function postedEntry(key: Uint8Array, { block, ...fields }: PostedRecord): TableEntry {
@@ -31,10 +37,10 @@ export function postedEntry(key: Uint8Array, { block, ...fields }: PostedRecord)
 
 export function postedOf(entry: TableEntry | null): PostedRecord | null {
   if (entry === null) return null;
-  const { bytes, isCounted, uploads, expiresAtMs } = posted.decode(entry.value);
+  const { bytes, isCounted, uploads, expiresAtMs, payer, isLimited } = posted.decode(entry.value);
   const [run] = entry.blocks;
   const block = run === undefined ? null : { generation: run.generation, index: run.first };
-  return { block, bytes, isCounted, uploads, expiresAtMs };
+  return { block, bytes, isCounted, uploads, expiresAtMs, ...(payer && { payer }), ...(isLimited && { isLimited }) };
 }
 
 export const countedBytes = (record: PostedRecord | null): number => (record?.isCounted ? record.bytes : 0);

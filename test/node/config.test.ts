@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { loadConfig, parseConfig } from '../../src/node/config.ts';
+import { DEFAULT_ACCOUNT_LIMITS } from '../../src/objects/core/limits.ts';
 import { renderConfiguration } from './config-table.ts';
 
 const FILE = '/etc/archipelago/n1/node.toml';
@@ -25,6 +26,7 @@ describe('node.toml', () => {
   it('has defaults for all but the required keys', () => {
     expect(read(TOP + STORE)).toEqual({
       file: FILE,
+      accountLimits: DEFAULT_ACCOUNT_LIMITS,
       name: 'n1',
       voter: true,
       replaceVoterAfterMs: 60_000,

@@ -1,5 +1,6 @@
 /** Request bodies that are read into memory, such as XML and policies. */
 import { hash } from 'node:crypto';
+import { ArchipelagoError } from '../../base/index.ts';
 import { S3Error } from './errors.ts';
 import { headerOf, type S3Request } from './request.ts';
 
@@ -8,16 +9,34 @@ export async function readDocument(request: S3Request, maxBytes: number): Promis
   const tooLong = () => new S3Error('MaxMessageLengthExceeded', `The body must not exceed ${maxBytes} bytes.`);
   const md5 = declaredMd5(request);
   if ((request.body.length ?? 0) > maxBytes) throw tooLong();
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of request.body.chunks) {
-    bytes += chunk.byteLength;
-    if (bytes > maxBytes) throw tooLong();
-    chunks.push(chunk);
+  return withDocumentMemory(request, maxBytes, async () => {
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of request.body.chunks) {
+      bytes += chunk.byteLength;
+      if (bytes > maxBytes) throw tooLong();
+      chunks.push(chunk);
+    }
+    const document = Buffer.concat(chunks);
+    if (md5 !== undefined && md5 !== hash('md5', document)) throw new S3Error('BadDigest');
+    return document;
+  });
+}
+
+/** Counts the request's document as being in memory during `work`. All anonymous clients together have one share. */
+export async function withDocumentMemory<Result>(
+  { core, identity, body }: S3Request,
+  maxBytes: number,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  let release: () => void;
+  try {
+    release = core.data.manifests.reserve(identity?.account ?? '/', body.length ?? maxBytes);
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError)) throw error;
+    throw new S3Error('SlowDown', 'Too many requests with large documents are in flight. Send the request again.');
   }
-  const document = Buffer.concat(chunks);
-  if (md5 !== undefined && md5 !== hash('md5', document)) throw new S3Error('BadDigest');
-  return document;
+  return work().finally(release);
 }
 
 /** Whether the request changes something and has a body, although its operation reads none. */

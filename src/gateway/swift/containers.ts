@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
-import { BLOCK_HASH } from './hashmaps.ts';
+import { BLOCK_HASH, listHashmaps } from './hashmaps.ts';
 import { formatContainers, formatObjects, listResponse, objectQueryOf } from './listing.ts';
 import { parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
@@ -75,6 +75,7 @@ async function parseDeduplication({ headers }: SwiftRequest, context: core.Reque
 const postStatus = ({ query }: SwiftRequest): number => (query.has('update') ? 202 : 204);
 
 async function readContainer(request: SwiftRequest, context: core.ContainerContext): Promise<HttpResponse> {
+  if (request.query.has('hashmap')) return listHashmaps(request, context);
   const { objects, bytes, record, list } = await core.getContainer(context);
   const headers = {
     ...record?.headers,

@@ -3,7 +3,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { withBlanks } from '../object-http/blanks.ts';
-import { conditionsOf, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
+import { conditionsOf, firstHeader, type HttpResponse, json as jsonResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
 import { FORMS, formOf } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
@@ -91,6 +91,8 @@ export async function putHashmap(
     longHashmaps.push(account);
     isLong = true;
   };
+  const length = Number(firstHeader(headers, 'content-length') ?? SHORT_HASHMAP_BYTES);
+  const release = context.core.data.manifests.reserve(account, Math.min(length, SHORT_HASHMAP_BYTES));
   try {
     return await core.putHashmap(context, {
       ...metadata,
@@ -100,6 +102,7 @@ export async function putHashmap(
       progress: () => request.keepAlive?.(context.core.clock.nowMs()),
     });
   } finally {
+    release();
     if (isLong) longHashmaps.splice(longHashmaps.indexOf(account), 1);
   }
 }
@@ -145,14 +148,26 @@ export async function handleBlockUpload(
   request: SwiftRequest,
   objectCore: core.ObjectCore,
   identity: core.Identity,
+  mustBeRequested: boolean,
 ): Promise<HttpResponse> {
   const { headers, body } = request;
   const changing = Object.keys(headers).find((name) => /^x-(remove-)?(container|versions|history)-/.test(name));
   if (changing !== undefined) return text(400, `${changing}: an upload of blocks cannot also change the container.`);
   const length = headers['transfer-encoding'] === undefined ? Number(firstHeader(headers, 'content-length')) : null;
-  const hashes = await core.postBlocks(objectCore, identity, body!, length);
+  const hashes = await core.postBlocks(objectCore, identity, body!, length, mustBeRequested);
   if (formOf(request) === 'json') return hashList(202, hashes);
   return { status: 202, headers: { 'content-type': FORMS.plain }, body: hashes.map((hash) => `${hash}\n`).join('') };
+}
+
+/** Lists a page of the container's open uploads by hashmap. */
+export async function listHashmaps({ query }: SwiftRequest, context: core.ContainerContext): Promise<HttpResponse> {
+  const uploads = await core.listHashmaps(context, query.get('marker') ?? '');
+  return jsonResponse(
+    uploads.map(({ name, writer, bytes, chargedBytes, expiresAtMs, marker }) => {
+      const expires = new Date(expiresAtMs).toISOString();
+      return { name, user: writer, bytes, charged_bytes: chargedBytes, expires, marker };
+    }),
+  );
 }
 
 export function hashList(status: number, hashes: readonly string[]): HttpResponse {

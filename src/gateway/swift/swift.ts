@@ -10,7 +10,7 @@ import { handleAstakos, isAstakosPath } from './astakos.ts';
 import { handleBulkDelete, handleFolderDelete, isFolderDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
 import { handleCrossOrigin } from './cors.ts';
-import { handleBlockUpload, isBlockUpload } from './hashmaps.ts';
+import { withHashmapUploads } from './hashmap-uploads.ts';
 import { infoOf } from './info.ts';
 import { handleObject, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isCopy, isReading, type SwiftRequest } from './parsing.ts';
@@ -140,7 +140,7 @@ export class Swift implements http.ProtocolHandler {
   }
 
   private async handleStorage(request: SwiftRequest, prefixed: core.Resource, client: Client): Promise<HttpResponse> {
-    const { method, headers } = request;
+    const { headers } = request;
     const token = firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
     const hasPrefix = prefixed.account.startsWith(ACCOUNT_PREFIX);
     const identity = await this.identify(token, client);
@@ -148,10 +148,17 @@ export class Swift implements http.ProtocolHandler {
       return unauthorized(prefixed.account, 'X-Auth-Token is missing, invalid or expired. Authenticate at /auth/v1.0.');
     if (!hasPrefix) throw new core.ObjectError('forbidden');
     const resource = { ...prefixed, account: prefixed.account.slice(ACCOUNT_PREFIX.length) };
-    if (identity !== null && resource.container !== null && resource.name === null && isBlockUpload(request)) {
-      await core.countRequest(this.core, identity.account);
-      return handleBlockUpload(request, this.core, identity);
-    }
+    const serve = () => this.handleResource(request, resource, token, identity);
+    return withHashmapUploads(request, { core: this.core, identity, resource }, serve);
+  }
+
+  private async handleResource(
+    request: SwiftRequest,
+    resource: core.Resource,
+    token: string | undefined,
+    identity: core.Identity | null,
+  ): Promise<HttpResponse> {
+    const { method, headers } = request;
     const ignoresSignature = method !== 'COPY' && core.isVirtual(this.core, resource);
     const isSignedWith = ignoresSignature ? null : signatureTest(request, resource);
     const context = await core.openRequest(

@@ -103,6 +103,7 @@ class IndexServices {
       node: config.name,
       livenessEpoch: () => this.livenessEpoch,
       level: () => this.level,
+      limits: config.accountLimits,
       lease: () => this.lease.current,
       registry,
       records,

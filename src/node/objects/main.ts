@@ -119,9 +119,11 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const objects = config.objects!;
   if (objects.accountRequestsPerSecond !== null)
     rateLimiter = new RateLimiter((budget) => send('takeRequests', { budget }), systemClock);
-  const core = { authentication, rateLimiter, index, data, virtual, clock: systemClock };
+  data.manifests.limitBytes = objects.documentMemoryBytes;
+  const level = () => send('level', {});
+  const core = { authentication, rateLimiter, index, data, virtual, level, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
-  const isUpgraded = async () => (await send('level', {})) >= RECEIPTS_LEVEL;
+  const isUpgraded = async () => (await level()) >= RECEIPTS_LEVEL;
   const handler = eitherProtocol(new S3(core, config.objects!), new Swift(core, VERSION, isUpgraded));
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);

@@ -10,6 +10,7 @@
  *     e ACCOUNT 0 CONTAINER 0 NAME 0 ID 0 NUMBER   a part of a multipart upload; from feature level 4
  *     f ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload that has ended; from feature level 4
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
+ *     i ACCOUNT 0 CONTAINER 0 DIGESTS          an upload by hashmap, see `pending/records.ts`; from feature level 5
  *     j                                        the progress of the lifecycle walk; from feature level 4
  *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy; from feature level 4
  *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4

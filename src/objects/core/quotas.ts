@@ -17,7 +17,7 @@ export type QuotaChange = { readonly [Limit in keyof Quota]?: number | null };
 
 export function usageOf(record: AccountRecord | ContainerRecord | null): Usage {
   if (record === null) return { bytes: 0, objects: 0 };
-  const { bytes, objects, versionBytes = 0, versions = 0, postedBytes = 0 } = record as Partial<AccountRecord> & Usage;
+  const { bytes, objects, versionBytes = 0, versions = 0, postedBytes = 0 } = record;
   return { bytes: bytes + versionBytes + postedBytes + (record.partBytes ?? 0), objects: objects + versions };
 }
 

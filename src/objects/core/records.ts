@@ -16,8 +16,10 @@ interface Counts {
   /** The versions that are not current objects, with delete markers. Absent counts are 0. */
   readonly versions?: number;
   readonly versionBytes?: number;
-  /** The bytes in the parts of unfinished multipart uploads. */
+  /** The charges of unfinished multipart uploads. See `uploadCharge`. */
   readonly partBytes?: number;
+  /** The charges of pending uploads, and for an account also the posted blocks that no upload has asked for. */
+  readonly postedBytes?: number;
 }
 
 /** An absent field sets no limit. */
@@ -32,8 +34,12 @@ export interface AccountRecord extends Counts {
   readonly quota?: Quota;
   /** The last version number that was issued. */
   readonly lastVersion?: number;
-  /** The bytes of the posted blocks that no object has taken yet. Absent for 0. */
-  readonly postedBytes?: number;
+  /** Multipart and pending uploads. This and the next two counts omit records from before feature level 5. */
+  readonly openUploads?: number;
+  /** The entries of the account's users for posted blocks that no object has taken yet. */
+  readonly postedHashes?: number;
+  /** Those of objects, old versions and tombstones. */
+  readonly hiddenSnapshots?: number;
   /** How often the account has lost its users together with its data. Absent for 0. */
   readonly tenancy?: number;
   readonly headers: Headers;

@@ -1,13 +1,15 @@
-/** Bounds the static manifests that a gateway holds in memory. A download holds its manifest until it ends. */
+/**
+ * Bounds the documents that a gateway holds in memory: static manifests, hashmaps and the XML of S3 requests. A download
+ * holds its manifest until it ends.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 
-const TOTAL_BYTES = 192 << 20;
-/** Enough for one object with the deepest nesting of the largest manifests. */
-const ACCOUNT_BYTES = 96 << 20;
-/** Smaller manifests are not counted. The connection limit bounds their sum. */
+/** Smaller documents are not counted. The connection limit bounds their sum. */
 const UNCOUNTED_BYTES = 32 << 10;
 
 export class ManifestMemory {
+  /** An account may use half. The default is enough for the deepest nesting of the largest manifests. */
+  limitBytes = 192 << 20;
   private totalBytes = 0;
   private readonly accountBytes = new Map<string, number>();
 
@@ -17,9 +19,12 @@ export class ManifestMemory {
    */
   reserve(account: string, bytes: number): () => void {
     if (bytes <= UNCOUNTED_BYTES) return () => undefined;
-    if (this.totalBytes + bytes > TOTAL_BYTES || (this.accountBytes.get(account) ?? 0) + bytes > ACCOUNT_BYTES)
-      throw new ArchipelagoError('unavailable', `too many large manifests are in use for account ${account}`, {
-        hint: 'try again',
+    if (
+      this.totalBytes + bytes > this.limitBytes ||
+      (this.accountBytes.get(account) ?? 0) + bytes > this.limitBytes / 2
+    )
+      throw new ArchipelagoError('unavailable', `too many large documents are in memory for account ${account}`, {
+        hint: 'try again, or raise objects.documentMemoryBytes',
       });
     this.charge(account, bytes);
     return () => this.charge(account, -bytes);

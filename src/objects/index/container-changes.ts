@@ -12,6 +12,7 @@ import { UploadsRemain } from '../multipart/upload-steps.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { exceedsGroupLimits } from '../sharing/grants.ts';
 import { indexGroups } from '../sharing/share-steps.ts';
+import { enforceLimit } from './account-counts.ts';
 import { readAccount } from './replace-object.ts';
 import type { Step } from './step.ts';
 
@@ -86,7 +87,7 @@ export function removeContainer(
   const before = containerOf(step.get(key));
   if (before === null) return { refused: 'no-container' };
   if (before.objects > 0 || before.versions) return { refused: 'not-empty' };
-  if (before.uploads) throw new UploadsRemain();
+  if (before.uploads || before.postedBytes) throw new UploadsRemain();
   step.remove(key);
   releaseBucket(step, { account, container }, before);
   countContainer(step, clock, account, -1);
@@ -97,4 +98,5 @@ function countContainer(step: Step, clock: Clock, account: string, change: 1 | -
   const before = readAccount(step, account, clock);
   assert(before.containers + change >= 0, 'the account counts its container');
   step.put(accountEntry(accountKey(account), { ...before, containers: before.containers + change }));
+  enforceLimit(step, account, 'containers');
 }

@@ -8,6 +8,7 @@ import { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
 import { type IndexCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import type { AccountLimits } from '../core/limits.ts';
 import type { ClosedIndex } from '../repair/rewrite.ts';
 import { OwnedIndex } from './owned-index.ts';
 
@@ -17,6 +18,7 @@ export type IndexContext = Pick<
 > & {
   /** Returns the registry's records, with all changes from before the call. Without it, no hashmap is removed. */
   readonly records?: () => Promise<readonly VolumeRecord[]>;
+  readonly limits?: AccountLimits;
 };
 
 interface Ownership extends OwnedIndex {

@@ -14,6 +14,8 @@ import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
 import { lifecycleSubject } from '../lifecycle/rules.ts';
 import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
+import { completePending } from '../pending/pending-steps.ts';
+import { keyOfTag } from '../pending/records.ts';
 import { changeSharing, isWritableByShare } from '../sharing/share-steps.ts';
 import { unexpired } from './expiry.ts';
 import { newPieceKeys } from './hash-index.ts';
@@ -36,6 +38,7 @@ export class ObjectCommits {
   upload(request: Request<'commit'>, attempt: Attempt | null): Promise<Refused | Committed> {
     const { account, pieces, list, etag, contentType, headers, deleteAt, merkle, slo, partCount } = request;
     const keys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
+    if (request.pending !== undefined) keys.push(keyOfTag(request.pending));
     return this.commitObject(request, attempt, keys, (step) => {
       const content = this.acceptContent(step, request);
       if ('refused' in content) return content;
@@ -128,7 +131,7 @@ export class ObjectCommits {
 
   /** The step of every request that creates an object. `keys` are those that `recordOf` reads. */
   private commitObject(
-    request: Commit,
+    request: Commit & Pick<Request<'commit'>, 'pending'>,
     attempt: Attempt | null,
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => NewRecord | Refused,
@@ -172,6 +175,7 @@ export class ObjectCommits {
       };
       const stored = replaceObject(this.service, step, state, after)!;
       if (completed) endUpload(step, this.service.clock, completed, stored);
+      if (request.pending !== undefined) completePending(step, request.pending);
       if (after.attributes?.isPublic) claimBucket(step, key);
       if (moved) replaceObject(this.service, step, readObject(step, moved, this.service.clock), null);
       const lifecycle = lifecycleSubject(state.container, name, stored);

@@ -43,6 +43,7 @@ import { UploadCleanup } from '../multipart/upload-cleanup.ts';
 import { listPartContents, listParts, listUploads } from '../multipart/upload-listing.ts';
 import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
+import { PendingIndex } from '../pending/pending-index.ts';
 import { ShareIndex } from '../sharing/share-index.ts';
 import { changeAttributes } from './attribute-changes.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
@@ -96,6 +97,7 @@ export class ObjectService implements ObjectCalls {
   readonly posted: PostedBlocks;
   readonly commits = new ObjectCommits(this);
   readonly multipart = new MultipartIndex(this);
+  readonly pending = new PendingIndex(this);
   readonly uploadCleanup = new UploadCleanup(this);
   private readonly claims: HashClaims;
   private readonly indexClock: IndexClock;
@@ -114,7 +116,7 @@ export class ObjectService implements ObjectCalls {
     this.hashmaps = new StoredHashmaps(table, this.steps);
     this.lists = new PieceLists(table, this.steps, this.hashes);
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
-    this.posted = new PostedBlocks(options, this.steps, this.hashes);
+    this.posted = new PostedBlocks(options, this.steps, this.hashes, this.pending);
     this.shares = new ShareIndex(options, this.steps);
     this.buckets = new BucketIndex(table, this.steps);
     this.recordedMs = this.indexClock.beganMs;
@@ -176,6 +178,10 @@ export class ObjectService implements ObjectCalls {
   takeBlocks = (request: Request<'takeBlocks'>) => this.posted.take(request);
   forgetPosted = (request: Request<'forgetPosted'>) => this.posted.forget(request);
   endTenancy = (request: Request<'endTenancy'>) => this.posted.endTenancy(request);
+  mayAwaitBlocks = (request: Request<'mayAwaitBlocks'>) => this.posted.mayAwait(request);
+  admitPending = (request: Request<'admitPending'>) => this.pending.admit(request);
+  abortPending = (request: Request<'abortPending'>) => this.pending.abort(request);
+  listPending = (request: Request<'listPending'>) => this.pending.list(request);
   hashmapPage = (request: Request<'hashmapPage'>) => this.hashmaps.page(request);
   storeHashmapPage = (request: Request<'storeHashmapPage'>) => this.hashmaps.store(request);
   convertObject = (request: Request<'convertObject'>): Promise<Refused | null> => convertObject(this, request);

@@ -64,6 +64,8 @@ export class OwnedIndex {
       table: space.table,
       admit: space.admit,
       isUpgraded,
+      level: context.level,
+      limits: context.limits,
       expectsIds: true,
       clock,
       epoch,

@@ -3,37 +3,67 @@
  * has found. Each entry refers to its own block, so the upload does not depend on any object.
  *
  * An entry outlives the commit that takes it, because another upload of the same user may need the block too.
+ *
+ * A block has at most one payer: the pending upload that has asked for it, or else the user's own account.
  */
 import { assert, type Clock, type Generation } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import type { Attempt, Refused, Request } from '../calls.ts';
 import { accountEntry, accountOf } from '../codec.ts';
-import { accountKey, hashKey, POSTED, parsePostedKey, postedKey, postedKeysOf, prefixEnd } from '../core/keys.ts';
+import {
+  accountKey,
+  hashKey,
+  type ObjectKey,
+  POSTED,
+  parsePostedKey,
+  placeOf,
+  postedKey,
+  postedKeysOf,
+  prefixEnd,
+} from '../core/keys.ts';
 import { BLOCK_BYTES, type HeldBlock, holderOf, keyOfHolder, type NewPiece, PAGE_PIECES } from '../core/pieces.ts';
+import type { PendingCalls } from '../pending/calls.ts';
+import { adoptCharge, chooseCharge, hasPayer, NO_CHARGE, payerKeys } from '../pending/payers.ts';
+import type { PendingIndex } from '../pending/pending-index.ts';
+import {
+  addReceived,
+  endPending,
+  hasRoom,
+  keysOfTags,
+  POSTED_MS,
+  readPending,
+  setPending,
+} from '../pending/pending-steps.ts';
+import {
+  chargeOf,
+  hasRecord,
+  keyOfTag,
+  PENDING,
+  pendingInAccount,
+  pendingKey,
+  pendingOf,
+  tagOf,
+  type Uploader,
+} from '../pending/records.ts';
 import { hashOf } from '../piece-codec.ts';
 import { countedBytes, type PostedRecord, postedEntry, postedOf } from '../posted-codec.ts';
+import { enforceLimit } from './account-counts.ts';
 import { type HashIndex, newPieceKeys } from './hash-index.ts';
 import { enforceAccountQuota } from './quotas.ts';
 import { readAccount } from './replace-object.ts';
-import { entryPages } from './scans.ts';
+import { refusal } from './results.ts';
+import { entryPages, firstEntry } from './scans.ts';
 import type { Step, Steps } from './step.ts';
 import { TOMBSTONE_MS } from './tombstones.ts';
 
-/** How long a block waits for an object. */
-export const POSTED_MS = 24 * 3_600_000;
+export { POSTED_MS, type Uploader };
+
 /** Entries are not ordered by time, so each pass scans all of them. */
 const SCAN_EVERY_MS = 10 * 60_000;
 /** With more uploads that wait for one block, the entry forgets the oldest. */
 const MAX_UPLOADS = 64;
 const NO_RECORD: PostedRecord = { block: null, bytes: BLOCK_BYTES, isCounted: false, uploads: [], expiresAtMs: 0 };
-
-/** The owner of posted blocks. */
-export interface Uploader {
-  readonly account: string;
-  /** Identifies the user and the user's key, so that a later user with the same name is another uploader. */
-  readonly user: string;
-}
 
 /** The blocks with one hash that an uploader may use. */
 export interface UsableBlocks {
@@ -42,6 +72,8 @@ export interface UsableBlocks {
   readonly indexed: HeldBlock | null;
   /** The bytes with which the posted block counts towards the account's quota. */
   readonly countedBytes: number;
+  /** The bytes for which another upload to the target's account pays. */
+  readonly paidBytes?: number;
   /** Whether the uploader has an entry, with or without a block. */
   readonly hasEntry: boolean;
 }
@@ -50,28 +82,33 @@ interface UploadPage {
   readonly uploader: Uploader;
   /** A tag that is the same for all requests that upload to one name. */
   readonly upload: string;
+  /** Sent from feature level 5. The tag of the pending upload, which takes the place of `upload`. */
+  readonly pending?: string | undefined;
 }
 
 /** Sent from feature level 4. A request has at most `PAGE_PIECES` hashes. All are idempotent. */
-export interface PostedCalls {
+export interface PostedCalls extends PendingCalls {
   /** `piece` has a block and a hash. */
   postBlock(request: {
     readonly uploader: Uploader;
     readonly generation: Generation;
     readonly piece: NewPiece;
+    /** The user must not charge the account for a block that no 409 has asked for. */
+    readonly mustBeRequested?: boolean;
   }): Promise<Refused | null>;
   /** Only an uploader who may read the whole account uses its hash index. */
   findHashes(request: {
     readonly uploader: Uploader;
     readonly usesIndex: boolean;
+    readonly target?: ObjectKey;
     readonly hashes: readonly string[];
   }): Promise<UsableBlocks[]>;
   /** Keeps the blocks for an upload that lacks others, and returns the hashes for which the uploader has no block. */
   reserveBlocks(
     request: UploadPage & { readonly blocks: readonly { readonly sha256: string; readonly found: HeldBlock | null }[] },
-  ): Promise<string[]>;
-  /** Follows the commit of an upload. If it is lost, the entries expire. */
-  takeBlocks(request: UploadPage & { readonly hashes: readonly string[] }): Promise<null>;
+  ): Promise<Refused | string[]>;
+  /** Follows the commit or the refusal of an upload. If it is lost, the entries expire. */
+  takeBlocks(request: UploadPage & { readonly hashes: readonly string[]; readonly isRefused?: boolean }): Promise<null>;
   /** Drops a damaged block. */
   forgetPosted(request: {
     readonly uploader: Uploader;
@@ -87,44 +124,87 @@ export class PostedBlocks {
   private readonly clock: Clock;
   private readonly steps: Steps;
   private readonly hashes: HashIndex;
-  /** The key at which the current pass continues. */
-  private cursor: Uint8Array = POSTED;
+  private readonly pending: PendingIndex;
+  /** The key at which the current pass continues. A pass covers the pending uploads, then the entries. */
+  private cursor: Uint8Array = PENDING;
   private nextScanMs = 0;
 
-  constructor({ table, clock }: { table: Table; clock: Clock }, steps: Steps, hashes: HashIndex) {
+  constructor(
+    { table, clock }: { table: Table; clock: Clock },
+    steps: Steps,
+    hashes: HashIndex,
+    pending: PendingIndex,
+  ) {
+    this.pending = pending;
     this.table = table;
     this.clock = clock;
     this.steps = steps;
     this.hashes = hashes;
   }
 
-  post({ uploader, generation, piece }: Request<'postBlock'>, attempt: Attempt | null): Promise<Refused | null> {
+  async post(request: Request<'postBlock'>, attempt: Attempt | null): Promise<Refused | null> {
+    const { uploader, generation, piece, mustBeRequested } = request;
     assert(piece.block !== null && piece.sha256 !== null, 'a posted block has data and a hash');
     const { account } = uploader;
     const key = postedKey(uploader, piece.sha256);
-    const keys = [key, accountKey(account), ...newPieceKeys(account, [piece])];
-    return this.steps.run<Refused | null>(attempt, keys, (step) => {
-      if (!step.isOpen(generation)) return { refused: 'closed' };
+    const keys = [
+      key,
+      accountKey(account),
+      ...newPieceKeys(account, [piece]),
+      ...payerKeys([await this.table.get(key)]),
+    ];
+    // A refusal would undo the step, but `ended` must stay.
+    const result = await this.steps.run<Refused | 'ended' | null>(attempt, keys, (step) => {
+      if (!step.isOpen(generation)) return refusal('closed');
       const resolved = this.hashes.resolve(step, [piece], generation);
       if ('refused' in resolved) return resolved;
+      const before = postedOf(step.get(key)) ?? NO_RECORD;
+      const charge = chooseCharge(step, before, piece.length);
+      if ('refused' in charge) return charge;
+      if (charge.payer !== undefined && !this.continuePending(step, charge.payer)) return 'ended';
+      // An upload of feature level 4 has no record, and pays with the user's account.
+      const isRequested = !charge.isCounted || !before.uploads.every(hasRecord) || before.block !== null;
+      if (mustBeRequested && !isRequested) return refusal('unrequested-block');
       step.grow(piece.length);
-      this.change(step, key, (before) => ({
+      this.change(step, key, () => ({
         ...before,
         // A concurrent upload may have verified the present block already.
         block: before.block ?? resolved[0]!.block,
         bytes: piece.length,
-        isCounted: true,
-        expiresAtMs: this.clock.wallMs() + POSTED_MS,
+        ...charge,
+        expiresAtMs: this.clock.wallMs() + (charge.isCounted || before.uploads.length > 0 ? POSTED_MS : TOMBSTONE_MS),
       }));
-      enforceAccountQuota(step, account, readAccount(step, account, this.clock));
+      if (charge.isCounted) enforceAccountQuota(step, account, readAccount(step, account, this.clock));
+      enforceLimit(step, account, 'postedHashes');
       return null;
     });
+    return result === 'ended' ? refusal('over-quota') : result;
   }
 
-  async find({ uploader, usesIndex, hashes }: Request<'findHashes'>): Promise<UsableBlocks[]> {
+  /** Ends an upload as soon as its whole object no longer fits, before its blocks take the room of other uploads. */
+  private continuePending(step: Step, tag: string): boolean {
+    const [key, upload] = [keyOfTag(tag), readPending(step, tag)!];
+    const fits = hasRoom(step, key, upload.bytes - upload.freedBytes);
+    if (fits) setPending(step, key, { ...upload, expiresAtMs: this.clock.wallMs() + POSTED_MS });
+    else endPending(step, this.clock, key, 'over-quota');
+    return fits;
+  }
+
+  async mayAwait({ uploader }: Request<'mayAwaitBlocks'>): Promise<boolean> {
+    return (await firstEntry(this.table, postedKey(uploader, ''))) !== null;
+  }
+
+  async find({ uploader, usesIndex, target, hashes }: Request<'findHashes'>): Promise<UsableBlocks[]> {
     assert(hashes.length <= PAGE_PIECES, 'a page of hashes is within its limit');
     const { table } = this;
     const tenancy = accountOf(await table.get(accountKey(uploader.account)))?.tenancy;
+    const ownUpload = target && pendingKey(target, uploader);
+    const isOtherPayer = async (tag: string) => {
+      const key = keyOfTag(tag);
+      if (ownUpload === undefined || key.equals(ownUpload) || placeOf(key).account !== target?.account) return false;
+      const upload = pendingOf(await table.get(key));
+      return chargeOf(upload) > 0 && tagOf(key, upload!) === tag;
+    };
     const found = hashes.map(async (sha256): Promise<UsableBlocks> => {
       const [ownKey, indexKey] = [postedKey(uploader, sha256), hashKey(sha256, uploader.account)];
       const own = postedOf(await table.get(ownKey));
@@ -133,20 +213,21 @@ export class PostedBlocks {
         posted: own?.block ? { block: own.block, holder: holderOf(ownKey) } : null,
         indexed: indexed && indexed.tenancy === tenancy ? { block: indexed.block, holder: holderOf(indexKey) } : null,
         countedBytes: countedBytes(own),
+        ...(own?.payer && (await isOtherPayer(own.payer)) && { paidBytes: own.bytes }),
         hasEntry: own !== null,
       };
     });
     return Promise.all(found);
   }
 
-  reserve({ uploader, upload, blocks }: Request<'reserveBlocks'>): Promise<string[]> {
+  reserve({ uploader, upload, pending, blocks }: Request<'reserveBlocks'>): Promise<Refused | string[]> {
     assert(blocks.length <= PAGE_PIECES, 'a page of hashes is within its limit');
-    const keys = [
-      accountKey(uploader.account),
-      ...blocks.map(({ sha256 }) => postedKey(uploader, sha256)),
-      ...[...new Set(blocks.flatMap(({ found }) => found?.holder ?? []))].map(keyOfHolder),
-    ];
-    return this.steps.run(null, keys, (step) => {
+    const tag = pending ?? upload;
+    const entryKeys = blocks.map(({ sha256 }) => postedKey(uploader, sha256));
+    const holders = [...new Set(blocks.flatMap(({ found }) => found?.holder ?? []))].map(keyOfHolder);
+    const keys = [accountKey(uploader.account), ...entryKeys, ...holders, ...keysOfTags([tag])];
+    return this.steps.run<Refused | string[]>(null, keys, (step) => {
+      step.need(payerKeys(entryKeys.map((key) => step.get(key))));
       step.grow();
       const missing: string[] = [];
       for (const { sha256, found } of blocks) {
@@ -155,27 +236,29 @@ export class PostedBlocks {
           ...before,
           block: before.block ?? held,
           // Otherwise repeated requests could keep the data of deleted objects outside the quota.
-          isCounted: before.isCounted || (before.block !== null && held === null),
-          uploads: [...before.uploads.filter((each) => each !== upload), upload].slice(-MAX_UPLOADS),
+          ...(before.block !== null && (held === null || hasPayer(before)) && adoptCharge(step, before, pending)),
+          uploads: [...otherUploads(before, upload, pending), tag].slice(-MAX_UPLOADS),
           expiresAtMs: this.clock.wallMs() + POSTED_MS,
         }));
         if (!after?.block) missing.push(sha256);
       }
+      enforceLimit(step, uploader.account, 'postedHashes');
       return missing;
     });
   }
 
-  take({ uploader, upload, hashes }: Request<'takeBlocks'>): Promise<null> {
+  take({ uploader, upload, pending, hashes, isRefused }: Request<'takeBlocks'>): Promise<null> {
     assert(hashes.length <= PAGE_PIECES, 'a page of hashes is within its limit');
     const keys = hashes.map((sha256) => postedKey(uploader, sha256));
-    return this.steps.run(null, [accountKey(uploader.account), ...keys], (step) => {
+    return this.steps.run(null, [accountKey(uploader.account), ...keys, ...keysOfTags([pending ?? upload])], (step) => {
+      step.need(payerKeys(keys.map((key) => step.get(key))));
       for (const key of keys)
         this.change(step, key, (before) => {
-          const uploads = before.uploads.filter((each) => each !== upload);
-          if (uploads.length > 0) return { ...before, isCounted: false, uploads };
-          // A tombstone would keep the block just as long.
-          const expiresAtMs = this.clock.wallMs() + TOMBSTONE_MS;
-          return before.block && { ...before, isCounted: false, uploads, expiresAtMs };
+          const uploads = otherUploads(before, upload, pending);
+          if (uploads.length > 0) return { ...before, ...(!isRefused && NO_CHARGE), uploads };
+          // A tombstone would keep the block just as long. Refusals must not extend that time.
+          const expiresAtMs = Math.min(this.clock.wallMs() + TOMBSTONE_MS, isRefused ? before.expiresAtMs : Infinity);
+          return before.block && { ...before, ...NO_CHARGE, uploads, expiresAtMs };
         });
       return null;
     });
@@ -185,7 +268,7 @@ export class PostedBlocks {
     const key = postedKey(uploader, sha256);
     return this.steps.run(null, [key, accountKey(uploader.account)], (step) => {
       if (this.hashes.isHeld(step, { block, holder: holderOf(key) }))
-        this.change(step, key, (before) => ({ ...before, block: null, isCounted: false }));
+        this.change(step, key, (before) => ({ ...before, block: null, ...NO_CHARGE }));
       return null;
     });
   }
@@ -197,6 +280,7 @@ export class PostedBlocks {
       if (before !== null) step.put(accountEntry(key, { ...before, tenancy: (before.tenancy ?? 0) + 1 }));
     });
     for await (const entries of entryPages(this.table, postedKeysOf(account))) await this.drop(entries, () => true);
+    await this.pending.abortAll(pendingInAccount(account));
     return null;
   }
 
@@ -204,43 +288,97 @@ export class PostedBlocks {
   async dropExpired(limit: number): Promise<boolean> {
     const { table, clock } = this;
     if (clock.nowMs() < this.nextScanMs) return false;
-    const { entries, next } = await table.scan({ from: this.cursor, to: prefixEnd(POSTED), limit });
-    await this.drop(entries, ({ expiresAtMs }) => expiresAtMs <= clock.wallMs());
-    this.cursor = next ?? POSTED;
-    if (next === null) this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
-    return next !== null;
+    const isPending = this.cursor[0] === PENDING[0];
+    const to = prefixEnd(isPending ? PENDING : POSTED);
+    const { entries, next } = await table.scan({ from: this.cursor, to, limit });
+    if (isPending) await Promise.all(entries.map((entry) => this.pending.review(entry)));
+    else {
+      await this.detachEnded(entries, TOMBSTONE_MS);
+      await this.drop(entries, ({ expiresAtMs }) => expiresAtMs <= clock.wallMs());
+    }
+    this.cursor = next ?? (isPending ? POSTED : PENDING);
+    if (next !== null) return true;
+    if (isPending) return this.dropExpired(limit);
+    this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
+    return false;
   }
 
-  /** Removes the entries that an object has taken, and that no upload waits for. */
+  /** Removes the entries that have no payer, and that no upload waits for. */
   async dropTaken(): Promise<void> {
-    for await (const entries of entryPages(this.table, POSTED))
+    for await (const entries of entryPages(this.table, PENDING))
+      await Promise.all(entries.map((entry) => this.pending.review(entry)));
+    for await (const entries of entryPages(this.table, POSTED)) {
+      await this.detachEnded(entries, 0);
       await this.drop(entries, ({ isCounted, uploads }) => !isCounted && uploads.length === 0);
+    }
   }
 
-  private async drop(scanned: readonly TableEntry[], isDue: (record: PostedRecord) => boolean): Promise<void> {
-    const keys = scanned.flatMap((entry) => (isDue(postedOf(entry)!) ? [entry.key] : []));
-    if (keys.length === 0) return;
+  /**
+   * Passes the blocks of uploads that have ended to another upload that waits for them, or removes them. The client of
+   * a superseded upload may still be running, so its entries stay for `graceMs` after their last use.
+   */
+  private detachEnded(scanned: readonly TableEntry[], graceMs: number): Promise<void> {
+    const attached = scanned.filter((entry) => postedOf(entry)!.uploads.some(hasRecord));
+    return this.changeEach(attached, (record, step) => {
+      const open = record.uploads.findLast((tag) => readPending(step, tag)?.state === 'open');
+      if (open !== undefined) {
+        const hasLostPayer = record.payer !== undefined && readPending(step, record.payer)?.state !== 'open';
+        return hasLostPayer ? { ...record, payer: open } : record;
+      }
+      const isInGrace = graceMs > 0 && record.expiresAtMs - POSTED_MS + graceMs > this.clock.wallMs();
+      const mayBeNeeded = (tag: string) => !hasRecord(tag) || (isInGrace && readPending(step, tag) === null);
+      return record.isCounted || record.uploads.length === 0 || record.uploads.some(mayBeNeeded) ? record : null;
+    });
+  }
+
+  private drop(scanned: readonly TableEntry[], isDue: (record: PostedRecord) => boolean): Promise<void> {
+    const due = scanned.filter((entry) => isDue(postedOf(entry)!));
+    return this.changeEach(due, (record) => (isDue(record) ? null : record));
+  }
+
+  /** Applies `update` in one step to the entries that still exist. */
+  private async changeEach(
+    scanned: readonly TableEntry[],
+    update: (record: PostedRecord, step: Step) => PostedRecord | null,
+  ): Promise<void> {
+    if (scanned.length === 0) return;
+    const keys = scanned.map(({ key }) => key);
     const accounts = [...new Set(keys.map((key) => parsePostedKey(key).account))].map(accountKey);
-    await this.steps.run(null, [...keys, ...accounts], (step) => {
+    await this.steps.run(null, [...keys, ...accounts, ...payerKeys(scanned)], (step) => {
+      step.need(payerKeys(keys.map((key) => step.get(key))));
       for (const key of keys) {
-        const record = postedOf(step.get(key));
-        if (record !== null && isDue(record)) this.change(step, key, () => null);
+        const before = postedOf(step.get(key));
+        const after = before && update(before, step);
+        if (after !== before) this.change(step, key, () => after);
       }
     });
   }
 
-  /** The one place where an entry changes, together with the count of its account. Null removes the entry. */
+  /** The one place where an entry changes, together with its payer and its account. Null removes the entry. */
   private change(step: Step, key: Uint8Array, update: (before: PostedRecord) => PostedRecord | null) {
     const before = postedOf(step.get(key));
     const after = update(before ?? NO_RECORD);
-    if (after !== null) step.put(postedEntry(key, after));
+    const isLimited = step.countsRecords && after !== null && (after.isCounted || after.uploads.length > 0);
+    if (after !== null) step.put(postedEntry(key, { ...after, isLimited }));
     else if (before !== null) step.remove(key);
+    if (before?.payer !== after?.payer || before?.bytes !== after?.bytes) {
+      if (before !== null) addReceived(step, before.payer, -before.bytes);
+      if (after !== null) addReceived(step, after.payer, after.bytes);
+    }
     const addedBytes = countedBytes(after) - countedBytes(before);
-    if (addedBytes === 0) return after;
+    const addedHashes = Number(isLimited) - Number(before?.isLimited ?? false);
+    if (addedBytes === 0 && addedHashes === 0) return after;
     const { account } = parsePostedKey(key);
     const record = readAccount(step, account, this.clock);
     const postedBytes = Math.max(0, (record.postedBytes ?? 0) + addedBytes);
-    step.put(accountEntry(accountKey(account), { ...record, postedBytes }));
+    const postedHashes = Math.max(0, (record.postedHashes ?? 0) + addedHashes);
+    step.put(accountEntry(accountKey(account), { ...record, postedBytes, postedHashes }));
     return after;
   }
+}
+
+/** Returns the entry's tags without those of the user's uploads to one name. */
+function otherUploads({ uploads }: PostedRecord, upload: string, pending: string | undefined): string[] {
+  const prefix = pending && `${keyOfTag(pending)}\0`;
+  return uploads.filter((tag) => tag !== upload && !(prefix && tag.startsWith(prefix)));
 }

@@ -31,7 +31,10 @@ function enforce(step: Step, key: Uint8Array, decode: typeof accountOf | typeof 
     const record = decode(step.get(key));
     const { bytes, objects } = usageOf(record);
     // A concurrent commit may have taken the same posted blocks.
-    const takenBytes = Math.min(step.takenPostedBytes, (record as AccountRecord | null)?.postedBytes ?? 0);
-    return exceedsQuota(quota, usageOf(decode(step.original(key))), { bytes: bytes - takenBytes, objects });
+    const takenBytes = Math.min(step.takenPostedBytes, record?.postedBytes ?? 0);
+    // Posted blocks give no right to exceed a quota that has been lowered since.
+    const before = usageOf(decode(step.original(key)));
+    const settled = { ...before, bytes: before.bytes - takenBytes - step.releasedBytes };
+    return exceedsQuota(quota, settled, { bytes: bytes - takenBytes, objects });
   });
 }

@@ -1,7 +1,7 @@
 /** The one place where an object's record changes, together with all records that depend on it. */
 
 import { assert, type Clock } from '../../base/index.ts';
-import { accountEntry, accountOf, bareEntry, containerEntry, containerOf } from '../codec.ts';
+import { accountEntry, accountOf, bareEntry, containerEntry, containerOf, snapshotReferenceEntry } from '../codec.ts';
 import { updateCounts } from '../core/changes.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, snapshotKey } from '../core/keys.ts';
 import { isLocked } from '../core/locks.ts';
@@ -9,6 +9,7 @@ import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/recor
 import { isKept, nextNumber } from '../core/versions.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
 import { endSharingOfObject } from '../sharing/share-steps.ts';
+import { addToCount, enforceLimit } from './account-counts.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
 import { lockNewVersion } from './locks.ts';
 import { OldVersions } from './old-versions.ts';
@@ -83,13 +84,20 @@ export function replaceObject(
   setCurrent(clock, step, state, stored);
   if (stored !== null) {
     lists.hold(step, key.account, stored);
-    if (stored.snapshot !== null) step.put(bareEntry(snapshotKey(stored.snapshot.id)));
+    if (stored.snapshot !== null) referToSnapshot(step, key.account, snapshotKey(stored.snapshot.id));
     enforceAccountQuota(step, key.account, readAccount(step, key.account, clock));
     enforceContainerQuota(step, key.account, key.container, container);
   }
   if (container.versioning !== undefined) return keepVersions(parts, step, state, stored);
   if (before !== null) bury(parts, step, key, before);
   return stored;
+}
+
+/** Each object has its own hidden snapshot, which counts until the object's tombstone is purged. */
+function referToSnapshot(step: Step, account: string, key: Uint8Array): void {
+  step.put(step.countsRecords ? snapshotReferenceEntry(key, account) : bareEntry(key));
+  addToCount(step, account, 'hiddenSnapshots', Number(step.countsRecords));
+  enforceLimit(step, account, 'hiddenSnapshots');
 }
 
 function keepVersions(parts: ReplacementParts, step: Step, state: ObjectState, stored: ObjectRecord | null) {

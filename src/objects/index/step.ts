@@ -7,6 +7,7 @@
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
 import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
 import type { Attempt, Refusal } from '../calls.ts';
+import { ACCOUNT_LIMITS_LEVEL, type AccountLimits, DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
 import type { Receipts } from './receipts.ts';
 
 /** A step whose keys keep changing under concurrent requests fails after this many runs. */
@@ -21,6 +22,9 @@ export interface StepOptions {
   readonly epoch: number;
   /** Whether this node has applied feature level 4. The default is false. */
   readonly isUpgraded?: () => boolean;
+  /** The feature level that this node has applied, for the features after level 4. */
+  readonly level?: () => number;
+  readonly limits?: AccountLimits | undefined;
 }
 
 /** Ends one run of a step. */
@@ -38,6 +42,11 @@ export class Step {
   hasChanged = false;
   /** See `UploadCommit.takenPostedBytes`. */
   takenPostedBytes = 0;
+  /** The charge of the pending upload that this step has completed. */
+  releasedBytes = 0;
+  /** Whether new records enter the counts of `account-counts.ts`. */
+  readonly countsRecords: boolean;
+  readonly limits: AccountLimits;
   readonly isOpen: StepOptions['isOpen'];
   readonly isUpgraded: boolean;
   readonly epoch: number;
@@ -48,12 +57,14 @@ export class Step {
   private newDataBytes: number | null = null;
 
   constructor(
-    { isOpen, admit, isUpgraded, epoch }: StepOptions,
+    { isOpen, admit, isUpgraded, level, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
     keys: readonly Uint8Array[],
     found: readonly (TableEntry | null)[],
   ) {
     this.isOpen = isOpen;
     this.isUpgraded = isUpgraded?.() ?? false;
+    this.countsRecords = (level?.() ?? 0) >= ACCOUNT_LIMITS_LEVEL;
+    this.limits = limits;
     this.epoch = epoch;
     this.admit = admit;
     for (const [place, key] of keys.entries()) this.read.set(toByteString(key), found[place] ?? null);

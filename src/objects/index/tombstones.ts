@@ -1,6 +1,8 @@
 /** Tombstones keep the data of replaced and deleted objects for downloads in flight, until they are purged. */
 import type { TableEntry } from '../../mapper/index.ts';
+import { snapshotReferenceOf } from '../codec.ts';
 import {
+  accountKey,
   diskKey,
   type ObjectKey,
   parseTombstoneKey,
@@ -12,6 +14,7 @@ import {
 import { hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { isMd5, tombstoneEntry, tombstoneOf } from '../object-codec.ts';
+import { addToCount } from './account-counts.ts';
 import { type IndexClock, isAfter } from './index-clock.ts';
 import type { ObjectServiceOptions } from './object-service.ts';
 import { contentKeys, type PieceLists } from './piece-lists.ts';
@@ -90,7 +93,12 @@ export class Tombstones {
       ...snapshots.map(snapshotKey),
     ];
     const keys = purged.flatMap((each) => [each.key, ...contentKeys(each.place.account, each)]);
-    await this.steps.run(null, [...keys, ...dependents], (step) => {
+    const accounts = purged.flatMap(({ place, snapshot }) => (snapshot === null ? [] : [accountKey(place.account)]));
+    await this.steps.run(null, [...keys, ...dependents, ...accounts], (step) => {
+      for (const id of snapshots) {
+        const { account } = snapshotReferenceOf(step.get(snapshotKey(id)));
+        if (account !== null) addToCount(step, account, 'hiddenSnapshots', -1);
+      }
       for (const { key, place } of purged) {
         const tombstone = tombstoneOf(step.get(key));
         if (tombstone === null) continue;

@@ -1,8 +1,10 @@
 /** The index owner's side of multipart uploads. A completion is an ordinary commit; see `checkCompletion`. */
 import { ArchipelagoError, assert } from '../../base/index.ts';
+import type { TableEntry } from '../../mapper/index.ts';
 import type { Attempt, Refused, Request } from '../calls.ts';
 import { containerOf } from '../codec.ts';
 import { containerKey, listKey, type ObjectKey } from '../core/keys.ts';
+import { enforceLimit } from '../index/account-counts.ts';
 import { newPieceKeys } from '../index/hash-index.ts';
 import type { ObjectService } from '../index/object-service.ts';
 import { enforceAccountQuota, enforceContainerQuota } from '../index/quotas.ts';
@@ -11,6 +13,7 @@ import { refusal } from '../index/results.ts';
 import { entryPages } from '../index/scans.ts';
 import type { Step } from '../index/step.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
+import { pendingIn } from '../pending/records.ts';
 import type { MultipartCalls } from './calls.ts';
 import { MULTIPART_LIMITS, parseUploadKey, partKey, uploadEntry, uploadKey, uploadOf, uploadsOf } from './records.ts';
 import { checkCompletion, countUploads, endUpload, readCompleted, UploadsRemain, uploadKeys } from './upload-steps.ts';
@@ -30,12 +33,21 @@ export class MultipartIndex {
   create({ settings, ...key }: Request<'createUpload'>, attempt: Attempt | null): Promise<Refused | null> {
     const { steps, clock } = this.service;
     return steps.run(attempt, uploadKeys(key), (step) => {
-      if (step.get(containerKey(key.account, key.container)) === null) return refusal('no-container');
+      const container = containerOf(step.get(containerKey(key.account, key.container)));
+      if (container === null) return refusal('no-container');
       if (step.get(uploadKey(key)) !== null) return null;
+      // Unlike the account's count, this one includes the uploads from before feature level 5.
+      if ((container.uploads ?? 0) >= step.limits.openUploads) return refusal('upload-limit');
       const now = clock.wallMs();
+      const empty = { settings, createdAtMs: now, touchedAtMs: now, bytes: 0, revision: 0 };
+      const record = step.countsRecords
+        ? { ...empty, metadataBytes: sizeOf(uploadEntry(uploadKey(key), empty)) }
+        : empty;
       step.grow();
-      step.put(uploadEntry(uploadKey(key), { settings, createdAtMs: now, touchedAtMs: now, bytes: 0, revision: 0 }));
-      countUploads(step, clock, key, { uploads: 1, bytes: 0 });
+      step.put(uploadEntry(uploadKey(key), record));
+      countUploads(step, clock, key, null, record);
+      this.enforceQuotas(step, key);
+      enforceLimit(step, key.account, 'openUploads');
       return null;
     });
   }
@@ -63,17 +75,19 @@ export class MultipartIndex {
       const before = objectOf(step.get(key));
       const modifiedAtMs = clock.wallMs();
       step.grow(request.isCopy ? 0 : content.size);
-      step.put(
-        objectEntry(key, { ...content, ...NO_METADATA, upload, etag, modifiedAtMs, ...(checksum && { checksum }) }),
-      );
+      const fields = { ...NO_METADATA, upload, etag, modifiedAtMs, ...(checksum && { checksum }) };
+      const entry = objectEntry(key, { ...content, ...fields });
+      const addedBytes = sizeOf(entry) - sizeOf(step.get(key));
+      step.put(entry);
       lists.hold(step, account, content);
       // No client can read or clone a part, so it needs no tombstone.
       if (before !== null) lists.release(step, account, before);
       const bytes = content.size - (before?.size ?? 0);
       const revision = record.revision + (before === null ? 0 : 1);
-      const after = { ...record, bytes: record.bytes + bytes, revision, touchedAtMs: modifiedAtMs };
+      const metadata = record.metadataBytes !== undefined && { metadataBytes: record.metadataBytes + addedBytes };
+      const after = { ...record, ...metadata, bytes: record.bytes + bytes, revision, touchedAtMs: modifiedAtMs };
       step.put(uploadEntry(uploadKey(request), after));
-      countUploads(step, clock, request, { uploads: 0, bytes });
+      countUploads(step, clock, request, record, after);
       this.enforceQuotas(step, { account, container });
       return { modifiedAtMs };
     });
@@ -104,7 +118,8 @@ export class MultipartIndex {
         if (!(error instanceof UploadsRemain)) throw error;
       }
       const { value: entries } = await entryPages(this.service.options.table, uploadsOf(account, container)).next();
-      if (entries === undefined) emptyScans++;
+      const hadPending = await this.service.pending.abortAll(pendingIn({ account, container }));
+      if (entries === undefined) emptyScans += Number(!hadPending);
       else await Promise.all(entries.map(({ key }: { key: Uint8Array }) => this.abort(parseUploadKey(key), null)));
     }
     throw new ArchipelagoError('corrupt', `container ${account}/${container} counts uploads that it does not have`, {
@@ -112,3 +127,5 @@ export class MultipartIndex {
     });
   }
 }
+
+const sizeOf = (entry: TableEntry | null): number => (entry ? entry.key.byteLength + entry.value.byteLength : 0);

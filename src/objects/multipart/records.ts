@@ -40,7 +40,16 @@ export interface UploadRecord {
   readonly bytes: number;
   /** Increases whenever a part is replaced. */
   readonly revision: number;
+  /**
+   * The size of the records of the upload and its parts. Absent for an upload from before feature level 5, which is not
+   * one of the account's `openUploads`.
+   */
+  readonly metadataBytes?: number;
 }
+
+/** It is not the sum, so that an object which fits a quota exactly can still be uploaded in parts. */
+export const uploadCharge = (upload: UploadRecord | null): number =>
+  Math.max(upload?.bytes ?? 0, upload?.metadataBytes ?? 0);
 
 export type CompletedUpload = Committed & Pick<ObjectRecord, 'checksum'>;
 
@@ -59,6 +68,7 @@ const uploads = recordCodec<Omit<UploadRecord, 'settings'> & { readonly settings
   touchedAtMs: { id: 3, type: 'double' },
   bytes: { id: 4, type: 'double' },
   revision: { id: 5, type: 'double' },
+  metadataBytes: { id: 6, type: 'double' },
 });
 const endedUploads = recordCodec<Omit<EndedUpload, 'result'> & { readonly result: string }>('ended upload', {
   endedAtMs: { id: 1, type: 'double' },
@@ -91,8 +101,15 @@ function keyOf(kind: Uint8Array, key: UploadKey, rest: string): Uint8Array {
 
 export function uploadOf(entry: TableEntry | null): UploadRecord | null {
   if (entry === null) return null;
-  const { settings, createdAtMs, touchedAtMs, bytes, revision } = uploads.decode(entry.value);
-  return { settings: parseJson(settings) as UploadSettings, createdAtMs, touchedAtMs, bytes, revision };
+  const { settings, createdAtMs, touchedAtMs, bytes, revision, metadataBytes } = uploads.decode(entry.value);
+  return {
+    settings: parseJson(settings) as UploadSettings,
+    createdAtMs,
+    touchedAtMs,
+    bytes,
+    revision,
+    ...(metadataBytes && { metadataBytes }),
+  };
 }
 
 export function uploadEntry(key: Uint8Array, record: UploadRecord): TableEntry {

@@ -1,16 +1,22 @@
 /** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
+import { ArchipelagoError } from '../../base/index.ts';
 import type { TableEntry } from '../../mapper/index.ts';
-import { prefixEnd } from '../core/keys.ts';
+import { readConfiguration } from '../buckets/bucket-steps.ts';
+import { configurationKey, type ObjectKey, prefixEnd } from '../core/keys.ts';
+import { DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
 import type { ObjectService } from '../index/object-service.ts';
 import { contentKeys } from '../index/piece-lists.ts';
 import { entryPages } from '../index/scans.ts';
+import type { Step } from '../index/step.ts';
 import { TOMBSTONE_MS } from '../index/tombstones.ts';
+import { decodeLifecycle, uploadExpiry } from '../lifecycle/rules.ts';
 import { objectOf } from '../object-codec.ts';
 import { ENDED_UPLOADS, endedOf, parseUploadKey, partsOf, UPLOADS, uploadOf } from './records.ts';
 import { endUpload, uploadKeys } from './upload-steps.ts';
 
-/** An upload that receives no part for this long is aborted. */
-export const ABANDONED_MS = 7 * 24 * 3_600_000;
+const DAY_MS = 24 * 3_600_000;
+/** The default of `AccountLimits.idleUploadDays`. */
+export const ABANDONED_MS = DEFAULT_ACCOUNT_LIMITS.idleUploadDays * DAY_MS;
 /** Uploads are not ordered by time, so each pass scans all of them. */
 const SCAN_EVERY_MS = 10 * 60_000;
 /** Such a step changes no more entries of the hash index than a page of a piece list does. */
@@ -48,13 +54,14 @@ export class UploadCleanup {
   }
 
   private async abortIfAbandoned(scanned: TableEntry): Promise<void> {
-    const { steps, clock } = this.service;
+    const { steps, clock, options } = this.service;
+    const idleMs = options.limits === undefined ? ABANDONED_MS : options.limits.idleUploadDays * DAY_MS;
     const isAbandoned = (entry: TableEntry | null) =>
-      entry !== null && clock.wallMs() - uploadOf(entry)!.touchedAtMs >= ABANDONED_MS;
+      entry !== null && clock.wallMs() - uploadOf(entry)!.touchedAtMs >= idleMs;
     if (!isAbandoned(scanned)) return;
     const key = parseUploadKey(scanned.key);
-    await steps.run(null, uploadKeys(key), (step) => {
-      if (isAbandoned(step.get(scanned.key))) endUpload(step, clock, key, null);
+    await steps.run(null, [...uploadKeys(key), configurationKey('lifecycle', key)], (step) => {
+      if (isAbandoned(step.get(scanned.key)) && !hasAbortRule(step, key)) endUpload(step, clock, key, null);
     });
   }
 
@@ -76,5 +83,17 @@ export class UploadCleanup {
     const { result, endedAtMs } = endedOf(ended)!;
     if (result === null || clock.wallMs() - endedAtMs >= TOMBSTONE_MS)
       await steps.run(null, [ended.key], (step) => step.remove(ended.key));
+  }
+}
+
+/** Whether a lifecycle rule sets the time at which the upload is aborted. */
+function hasAbortRule(step: Step, { name, ...container }: ObjectKey): boolean {
+  try {
+    const stored = readConfiguration(step, { ...container, kind: 'lifecycle' });
+    return stored !== null && uploadExpiry(decodeLifecycle(stored.text), name, 0) !== null;
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError)) throw error;
+    // Rules that cannot be read may allow more time. The lifecycle walk reports them.
+    return true;
   }
 }

@@ -4,11 +4,22 @@ import type { Refused } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
 import { accountKey, containerKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { addToCount } from '../index/account-counts.ts';
 import { readAccount } from '../index/replace-object.ts';
 import { committed, refusal } from '../index/results.ts';
 import type { Step } from '../index/step.ts';
 import type { UploadCompletion } from './calls.ts';
-import { type CompletedUpload, endedEntry, endedKey, endedOf, type UploadKey, uploadKey, uploadOf } from './records.ts';
+import {
+  type CompletedUpload,
+  endedEntry,
+  endedKey,
+  endedOf,
+  type UploadKey,
+  type UploadRecord,
+  uploadCharge,
+  uploadKey,
+  uploadOf,
+} from './records.ts';
 
 /** Ends the step that would remove a container with unfinished uploads. Unlike a refusal, it leaves no receipt. */
 export class UploadsRemain extends Error {}
@@ -50,15 +61,26 @@ export function endUpload(step: Step, clock: Clock, key: UploadKey, object: Obje
   const result = object && { ...committed(object), ...(object.checksum && { checksum: object.checksum }) };
   step.remove(uploadKey(key));
   step.put(endedEntry(endedKey(key), { endedAtMs: clock.wallMs(), containerCreatedAtMs, result }));
-  countUploads(step, clock, key, { uploads: -1, bytes: -upload.bytes });
+  countUploads(step, clock, key, upload, null);
   return true;
 }
 
 /** A damaged count must not keep an upload from ending. A repair corrects it. */
-export function countUploads(step: Step, clock: Clock, key: UploadKey, change: { uploads: number; bytes: number }) {
+export function countUploads(
+  step: Step,
+  clock: Clock,
+  key: UploadKey,
+  before: UploadRecord | null,
+  after: UploadRecord | null,
+) {
+  const change = {
+    uploads: Number(after !== null) - Number(before !== null),
+    bytes: uploadCharge(after) - uploadCharge(before),
+  };
   const add = (count: number | undefined, more: number) => Math.max(0, (count ?? 0) + more);
   const account = readAccount(step, key.account, clock);
   step.put(accountEntry(accountKey(key.account), { ...account, partBytes: add(account.partBytes, change.bytes) }));
+  if ((before ?? after)?.metadataBytes) addToCount(step, key.account, 'openUploads', change.uploads);
   const container = containerOf(step.get(containerKey(key.account, key.container)));
   if (container === null) return;
   const counts = { uploads: add(container.uploads, change.uploads), partBytes: add(container.partBytes, change.bytes) };

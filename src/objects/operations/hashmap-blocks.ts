@@ -21,7 +21,7 @@ import { checksumsIfIntact } from '../data/block-inspection.ts';
 import type { Uploader } from '../index/posted-blocks.ts';
 import { type RequestContext, verdictOf } from './context.ts';
 import type { ObjectContext } from './objects.ts';
-import { ObjectError } from './types.ts';
+import { ObjectError, unlessRefused } from './types.ts';
 
 /** The blocks that one request reads concurrently. */
 const VERIFIED_AT_ONCE = 4;
@@ -58,6 +58,8 @@ export const uploaderOf = ({ account, user, keyId }: Identity): Uploader => ({ a
 export class HashmapBlocks {
   /** See `UploadCommit.takenPostedBytes`. */
   takenPostedBytes = 0;
+  /** The tag of the pending upload, once that is admitted. */
+  pending: string | undefined;
   private readonly context: ObjectContext;
   private readonly hashmap: Hashmap;
   private readonly progress: () => void;
@@ -80,16 +82,22 @@ export class HashmapBlocks {
     }
   }
 
+  /** The number of entries that `reserve` would add. */
+  get newHashes(): number {
+    return this.sources.size - this.entries.length;
+  }
+
   /** Reads no data. Returns whether each hash has a block. */
   async find(): Promise<boolean> {
     const { core, principal, resource } = this.context;
     const { uploader } = this.page;
     const usesIndex = principal.identity?.isMember === false;
     for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
-      const found = await core.index.findHashes({ uploader, usesIndex, hashes });
-      for (const [place, { posted, indexed, countedBytes, hasEntry }] of found.entries()) {
+      const found = await core.index.findHashes({ uploader, usesIndex, target: resource, hashes });
+      for (const [place, { posted, indexed, countedBytes, paidBytes = 0, hasEntry }] of found.entries()) {
         Object.assign(this.sources.get(hashes[place]!)!, { posted, readable: indexed === null ? [] : [indexed] });
         if (uploader.account === resource.account) this.takenPostedBytes += countedBytes;
+        this.takenPostedBytes += paidBytes;
         if (hasEntry) this.entries.push(hashes[place]!);
       }
     }
@@ -116,13 +124,14 @@ export class HashmapBlocks {
     const missing: string[] = [];
     for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
       const blocks = hashes.map((sha256) => ({ sha256, found: this.sources.get(sha256)!.readable[0] ?? null }));
-      missing.push(...(await this.context.core.index.reserveBlocks({ ...this.page, blocks })));
+      const request = { ...this.page, pending: this.pending, blocks };
+      missing.push(...unlessRefused(await this.context.core.index.reserveBlocks(request)));
     }
     return missing;
   }
 
-  /** Must follow the commit. */
-  async take(): Promise<void> {
+  /** Must follow the commit, or its refusal. */
+  async take(isRefused: boolean): Promise<void> {
     const progress = () => {
       try {
         this.progress();
@@ -131,7 +140,7 @@ export class HashmapBlocks {
       }
     };
     for (const hashes of pagesOf(this.entries, progress))
-      await this.context.core.index.takeBlocks({ ...this.page, hashes });
+      await this.context.core.index.takeBlocks({ ...this.page, pending: this.pending, hashes, isRefused });
   }
 
   /** Yields the verified pieces. After a damaged block it verifies the rest, so that one response names all of them. */

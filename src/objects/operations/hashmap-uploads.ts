@@ -9,7 +9,7 @@ import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import { confirmAuthorized, type ObjectCore, openOther, requireUpgrade } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
-import { checkQuota } from './quotas.ts';
+import { admitHashmap, hasPendingUploads } from './pending-uploads.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
@@ -47,22 +47,32 @@ export async function putHashmap(
     await confirmAuthorized(opened);
     const context = attempt === 0 ? opened : await openOther(opened, 'write', resource);
     const blocks = new HashmapBlocks(context, hashmap, progress);
-    const isComplete = await blocks.find();
-    await checkQuota(context, hashmap.bytes - blocks.takenPostedBytes);
-    const result = isComplete ? await assemble(opened, blocks, { ...fields, etag }) : null;
-    if (result === null) {
-      const missing = await blocks.reserve();
-      if (missing.length > 0) return { missing };
-    } else if (!('refused' in result && result.refused === 'stale-source')) {
-      const committed = unlessRefused(result);
-      // The object is stored, whatever happens here. Entries that stay behind expire.
-      await blocks.take().catch((error: unknown) => {
-        if (!(error instanceof ArchipelagoError)) throw error;
-      });
-      return { ...committed, merkle };
+    try {
+      const isComplete = await blocks.find();
+      const newHashes = isComplete ? 0 : blocks.newHashes;
+      blocks.pending = await admitHashmap(context, blocks, { bytes: hashmap.bytes, merkle, newHashes });
+      const result = isComplete ? await assemble(opened, blocks, { ...fields, etag }) : null;
+      if (result === null) {
+        const missing = await blocks.reserve();
+        if (missing.length > 0) return { missing };
+      } else if (!('refused' in result && result.refused === 'stale-source')) {
+        const committed = unlessRefused(result);
+        await release(blocks, false);
+        return { ...committed, merkle };
+      }
+    } catch (error) {
+      if (error instanceof ObjectError && error.reason === 'over-quota') await release(blocks, true);
+      throw error;
     }
   }
   throw new ObjectError('stale-source');
+}
+
+/** The outcome of the upload stands, whatever happens here. Entries that stay behind expire. */
+async function release(blocks: HashmapBlocks, isRefused: boolean): Promise<void> {
+  await blocks.take(isRefused).catch((error: unknown) => {
+    if (!(error instanceof ArchipelagoError)) throw error;
+  });
 }
 
 /** Returns null if a block is damaged. */
@@ -78,8 +88,8 @@ async function assemble(
       blocks.pieces(),
       async (content) => {
         await confirmAuthorized(context);
-        const { takenPostedBytes } = blocks;
-        return core.index.commit({ ...resource, ...content, ...fields, takenPostedBytes, ...writerOf(context) });
+        const charges = { takenPostedBytes: blocks.takenPostedBytes, pending: blocks.pending };
+        return core.index.commit({ ...resource, ...content, ...fields, ...charges, ...writerOf(context) });
       },
       targetOf(context),
     );
@@ -104,22 +114,25 @@ function merkleOf({ hashes }: Hashmap): string {
 }
 
 /**
- * Stores the blocks of a body for the user's later hashmaps, and returns their hashes. Every user may do that,
- * and they go to the user's own account.
+ * Stores the blocks of a body for the user's later hashmaps, and returns their hashes. A block that no 409 has asked
+ * for is charged to the user's own account, or refused with `mustBeRequested`.
  */
 export async function postBlocks(
   core: ObjectCore,
   identity: Identity,
   body: AsyncIterable<Uint8Array>,
   length: number | null,
+  mustBeRequested: boolean,
 ): Promise<string[]> {
   const uploader = uploaderOf(identity);
   await requireUpgrade(core);
   if ((length ?? 0) > MAX_HASHES * BLOCK_BYTES) throw new ObjectError('too-many-blocks');
+  if (mustBeRequested && (await hasPendingUploads(core)) && !(await core.index.mayAwaitBlocks({ uploader })))
+    throw new ObjectError('unrequested-block');
   const hashes: string[] = [];
   const result = await core.data.writeBlocks(body, length, uploader.account, async (piece, generation) => {
     if (hashes.push(piece.sha256!) > MAX_HASHES) throw new ObjectError('too-many-blocks');
-    return piece.block === null ? null : core.index.postBlock({ uploader, generation, piece });
+    return piece.block === null ? null : core.index.postBlock({ uploader, generation, piece, mustBeRequested });
   });
   unlessRefused(result);
   return hashes;

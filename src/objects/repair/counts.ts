@@ -7,6 +7,7 @@ import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { accountEntry, containerEntry } from '../codec.ts';
 import { usesLock } from '../core/locks.ts';
 import { bucketFieldsOf } from './buckets.ts';
+import { Charges, type ChargeTotals, describeWrongCharge } from './charges.ts';
 import type { Findings } from './findings.ts';
 import { END_OF_KEYS, type IndexRecord, type Kind, pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
@@ -19,6 +20,7 @@ interface Totals extends VersionTotals {
   objects: number;
   bytes: number;
   uploads: number;
+  openUploads: number;
   partBytes: number;
 }
 
@@ -33,6 +35,7 @@ const emptyTotals = (key: ByteString): Totals => ({
   versions: 0,
   versionBytes: 0,
   uploads: 0,
+  openUploads: 0,
   partBytes: 0,
   lastVersion: 0,
   isVersioned: false,
@@ -51,20 +54,20 @@ export class CountsStep implements RebuildStep {
   /** Old versions and multipart uploads sort after the objects, so they are read separately. */
   private readonly later: AsyncGenerator<Totals, void>;
   private nextLater: IteratorResult<Totals, void> | null = null;
-  /** By account key. Posted blocks sort before objects, so the sums are complete before an account is compared. */
-  private readonly postedBytes = new Map<ByteString, number>();
+  private readonly charges: Charges;
 
   constructor({ records, findings }: StepContext) {
     this.findings = findings;
     this.records = records;
+    this.charges = new Charges(records);
     this.later = sumTotals([versionTotals(records), uploadTotals(records)]);
     this.containers = new Merge(records.all('c'), (totals, stored) => this.compareContainer(totals, stored));
-    this.accounts = new Merge(records.all('a'), async (totals, stored) => this.compareAccount(totals, stored));
+    this.accounts = new Merge(records.all('a'), (totals, stored) => this.compareAccount(totals, stored));
   }
 
-  visit({ kind, names, value }: IndexRecord): void {
-    if (kind === 'n' && value.isCounted)
-      this.postedBytes.set(`a${names[0]}`, (this.postedBytes.get(`a${names[0]}`) ?? 0) + value.bytes);
+  visit(record: IndexRecord): void {
+    const { kind, names, value } = record;
+    this.charges.visit(record);
     if (kind !== 'o') return;
     const key = `c${names[0]}\0${names[1]}`;
     if (this.counted.at(-1)?.key !== key) this.counted.push(emptyTotals(key));
@@ -108,6 +111,7 @@ export class CountsStep implements RebuildStep {
       ...(totals.hasLocks && { lock: {} }),
     };
     const bucket = stored === null && (await bucketFieldsOf(this.records, key.slice(1).split('\0')));
+    const { postedBytes } = await this.charges.of(key);
     // Without headers a container has no ACLs, so only a surviving policy admits other accounts.
     const record = {
       ...(stored ?? { headers: {}, createdAtMs: oldestMs, modifiedAtMs: oldestMs, ...versioning, ...bucket }),
@@ -117,14 +121,12 @@ export class CountsStep implements RebuildStep {
       versionBytes,
       uploads,
       partBytes,
+      postedBytes,
     };
     if (stored === null) this.findings.loseAccessRules(key);
-    if (stored === null || describe(stored) !== describe(record)) {
-      this.findings.put(
-        containerEntry(toBytes(key), record),
-        `container ${pathOf(key)} ${disagreement(record, stored)}`,
-      );
-    }
+    const problem = disagreement(record, stored);
+    if (problem !== null)
+      this.findings.put(containerEntry(toBytes(key), record), `container ${pathOf(key)} ${problem}`);
     const accountKey = `a${key.slice(1, key.indexOf('\0'))}`;
     if (this.account?.key !== accountKey) {
       if (this.account !== null) await this.accounts.advance(this.account);
@@ -133,29 +135,15 @@ export class CountsStep implements RebuildStep {
     add(this.account, { ...totals, containers: 1, oldestMs: record.createdAtMs });
   }
 
-  private compareAccount(
-    { key, containers, objects, bytes, versions, versionBytes, partBytes, lastVersion, oldestMs }: Totals,
-    stored: RecordOf<'a'>['value'] | null,
-  ): void {
-    const postedBytes = this.postedBytes.get(key) ?? 0;
-    const isPostedRight = (stored?.postedBytes ?? 0) === postedBytes;
-    const counts = {
-      containers,
-      objects,
-      bytes,
-      versions,
-      versionBytes,
-      partBytes,
-      ...(!isPostedRight && { postedBytes }),
-    };
+  private async compareAccount(totals: Totals, stored: RecordOf<'a'>['value'] | null): Promise<void> {
+    const { key, containers, objects, bytes, versions, versionBytes, partBytes, lastVersion, oldestMs } = totals;
+    const charges = await this.charges.of(key);
+    const openUploads = charges.openUploads + totals.openUploads;
+    const counts = { containers, objects, bytes, versions, versionBytes, partBytes, ...charges, openUploads };
     const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs, lastVersion }), ...counts };
-    if (stored !== null && describe(stored) === describe(record)) {
-      const problem = `counts ${stored.postedBytes ?? 0} bytes of posted blocks, but has ${postedBytes}`;
-      if (!isPostedRight) this.findings.put(accountEntry(toBytes(key), record), `account ${pathOf(key)} ${problem}`);
-      return;
-    }
     if (stored === null) this.findings.loseAccessRules(key);
-    this.findings.put(accountEntry(toBytes(key), record), `account ${pathOf(key)} ${disagreement(record, stored)}`);
+    const problem = disagreement(record, stored);
+    if (problem !== null) this.findings.put(accountEntry(toBytes(key), record), `account ${pathOf(key)} ${problem}`);
   }
 }
 
@@ -176,7 +164,16 @@ async function* sumTotals(sources: readonly AsyncGenerator<Subtotals, void>[]): 
 }
 
 function add(totals: Totals, more: Omit<Subtotals, 'key'>): void {
-  for (const count of ['containers', 'objects', 'bytes', 'versions', 'versionBytes', 'uploads', 'partBytes'] as const)
+  for (const count of [
+    'containers',
+    'objects',
+    'bytes',
+    'versions',
+    'versionBytes',
+    'uploads',
+    'openUploads',
+    'partBytes',
+  ] as const)
     totals[count] += more[count] ?? 0;
   totals.oldestMs = Math.min(totals.oldestMs, more.oldestMs);
   totals.lastVersion = Math.max(totals.lastVersion, more.lastVersion ?? 0);
@@ -184,7 +181,7 @@ function add(totals: Totals, more: Omit<Subtotals, 'key'>): void {
   totals.hasLocks ||= more.hasLocks === true;
 }
 
-type Counts = Pick<Totals, 'objects' | 'bytes'> & Partial<Totals>;
+type Counts = Pick<Totals, 'objects' | 'bytes'> & Partial<Totals & ChargeTotals>;
 
 function describe({
   containers,
@@ -206,8 +203,10 @@ function describe({
     .join(', ');
 }
 
-function disagreement(actual: Counts, stored: Counts | null): string {
-  return stored === null ? 'has no record' : `counts ${describe(stored)}, but has ${describe(actual)}`;
+function disagreement(actual: Counts, stored: Counts | null): string | null {
+  if (stored === null) return 'has no record';
+  if (describe(stored) !== describe(actual)) return `counts ${describe(stored)}, but has ${describe(actual)}`;
+  return describeWrongCharge(actual, stored);
 }
 
 /** Pairs stored records with totals that arrive in key order. A record without totals is compared with zero. */

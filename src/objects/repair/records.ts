@@ -6,11 +6,12 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
 import { claimantOf, configurationOf } from '../buckets/records.ts';
-import { accountOf, containerOf, diskOf, receiptOf, tenuresOf } from '../codec.ts';
+import { accountOf, containerOf, diskOf, receiptOf, snapshotReferenceOf, tenuresOf } from '../codec.ts';
 import { hashmapPageOf } from '../index/stored-hashmaps.ts';
 import { progressOf } from '../lifecycle/progress.ts';
 import { endedOf, uploadOf } from '../multipart/records.ts';
 import { objectOf, tombstoneOf } from '../object-codec.ts';
+import { pendingOf } from '../pending/records.ts';
 import { hashOf, listOrPageOf } from '../piece-codec.ts';
 import { postedOf } from '../posted-codec.ts';
 import { linkOf, shareRecordOf, tallyOf } from '../sharing/records.ts';
@@ -26,6 +27,7 @@ export const KINDS = {
   f: { title: 'ended multipart uploads', parts: 4, decode: endedOf },
   g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
   h: { title: 'block hashes', parts: 2, decode: hashOf },
+  i: { title: 'pending uploads', parts: 3, decode: pendingOf },
   j: { title: 'lifecycle progress', parts: 1, decode: progressOf },
   k: { title: 'bucket configurations', parts: 3, decode: configurationOf },
   l: { title: 'piece lists', parts: 2, decode: listOrPageOf },
@@ -35,7 +37,7 @@ export const KINDS = {
   p: { title: 'shares', parts: 3, decode: shareRecordOf },
   q: { title: 'index clock', parts: 1, decode: tenuresOf },
   r: { title: 'receipts', parts: 1, decode: receiptOf },
-  s: { title: 'snapshot references', parts: 1, decode: () => true },
+  s: { title: 'snapshot references', parts: 1, decode: snapshotReferenceOf },
   t: { title: 'unused piece lists', parts: 1, decode: () => true },
   u: { title: 'multipart uploads', parts: 4, decode: uploadOf },
   v: { title: 'old versions', parts: 4, decode: (entry: TableEntry) => oldVersionOf(entry) ?? historyOf(entry) },

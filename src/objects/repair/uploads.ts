@@ -1,6 +1,6 @@
 /** Rebuilds what derives from the parts of multipart uploads: the size of each upload, and its share of the counts. */
 import { type ByteString, toBytes } from '../../mapper/index.ts';
-import { endedEntry, uploadEntry } from '../multipart/records.ts';
+import { endedEntry, uploadCharge, uploadEntry } from '../multipart/records.ts';
 import { pathOf, type RecordOf, type SurvivingRecords } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
@@ -8,6 +8,8 @@ export interface UploadTotals {
   /** The key of the container. */
   readonly key: ByteString;
   uploads: number;
+  /** The uploads that the account counts. */
+  openUploads: number;
   partBytes: number;
   /** The best estimate of the container's creation time. */
   oldestMs: number;
@@ -64,9 +66,10 @@ export async function* uploadTotals(records: SurvivingRecords): AsyncGenerator<U
       yield totals;
       totals = null;
     }
-    totals ??= { key, uploads: 0, partBytes: 0, oldestMs: value.createdAtMs };
+    totals ??= { key, uploads: 0, openUploads: 0, partBytes: 0, oldestMs: value.createdAtMs };
     totals.uploads++;
-    totals.partBytes += await partBytesOf(records, upload);
+    if (value.metadataBytes) totals.openUploads++;
+    totals.partBytes += uploadCharge({ ...value, bytes: await partBytesOf(records, upload) });
     totals.oldestMs = Math.min(totals.oldestMs, value.createdAtMs);
   }
   if (totals !== null) yield totals;

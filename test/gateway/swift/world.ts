@@ -81,6 +81,9 @@ export interface WorldParts {
   readonly isOpen: ObjectServiceOptions['isOpen'];
   readonly uploadBytes: number;
   readonly isUpgraded: () => Promise<boolean>;
+  /** Applies while `isUpgraded` is true. The default is 5. */
+  readonly level: () => number;
+  readonly limits: ObjectServiceOptions['limits'];
 }
 
 let lastGeneration = 0;
@@ -97,7 +100,9 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
   } = parts;
   // The owner has the level that the gateway saw last.
   let isUpgraded = parts.isUpgraded === undefined;
-  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, isUpgraded: () => isUpgraded });
+  const level = () => (isUpgraded ? (parts.level?.() ?? 5) : 3);
+  const rules = { isUpgraded: () => isUpgraded, level, limits: parts.limits };
+  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, ...rules });
   const data = new ObjectData({
     blockStore,
     index: objects,
@@ -112,6 +117,7 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     index: objects,
     data,
     virtual: parts.reader ?? reader,
+    level: async () => level(),
     clock,
   };
   return { core, swift: new Swift(core, '1.2.3'), table, objects, blockStore };

@@ -115,7 +115,7 @@ export class Gateway {
     });
     const authentication = new Authentication(USERS, clock);
     const virtual = new SnapshotObjects({ blockStore, pageCache, call: ask });
-    const core = { authentication, index: objectCalls(this.ask), data, virtual, clock };
+    const core = { authentication, index: objectCalls(this.ask), data, virtual, clock, level: () => ask('level', {}) };
     this.data = data;
     this.disks = new DiskLayouts({ blockStore, core, files: this.ask });
     this.swift = new Swift(core, VERSION);

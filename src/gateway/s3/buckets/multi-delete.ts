@@ -2,6 +2,7 @@
 import { forEachBounded } from '../../../base/index.ts';
 import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
+import { withDocumentMemory } from '../documents.ts';
 import { S3Error, toS3Error } from '../errors.ts';
 import { parseConditions } from '../etags.ts';
 import { removeObject } from '../objects.ts';
@@ -13,7 +14,7 @@ import { type XmlTree, xmlResponse } from '../xml-output.ts';
 
 const MAX_KEYS = 1000;
 const MAX_DOCUMENT_BYTES = 2 << 20;
-/** The document is parsed before any key is authorized, so a stranger must not make that expensive. */
+/** Parsing blocks the event loop, and precedes the authorization of each key. */
 const MAX_ELEMENTS = 7 * MAX_KEYS;
 /** The deletions in flight share their journal syncs. */
 const KEYS_AT_ONCE = 64;
@@ -36,10 +37,15 @@ export const MULTI_DELETE_ROUTES = bucketRoutes([
 ]);
 
 async function deleteObjects(request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
-  const { deletions, isQuiet } = parseDelete(await readXml(request, 'Delete', MAX_DOCUMENT_BYTES, MAX_ELEMENTS));
-  await core.confirmAuthorized(context);
+  await core.enforcePossibleWrite(context, ['s3:DeleteObject', 's3:DeleteObjectVersion']);
   if (context.found.container === null && !core.isVirtual(context.core, context.resource))
     throw new S3Error('NoSuchBucket');
+  const { deletions, isQuiet } = parseDelete(await readXml(request, 'Delete', MAX_DOCUMENT_BYTES, MAX_ELEMENTS));
+  return withDocumentMemory(request, MAX_DOCUMENT_BYTES, () => deleteAll(request, context, deletions, isQuiet));
+}
+
+async function deleteAll(request: S3Request, context: core.ContainerContext, deletions: Deletion[], isQuiet: boolean) {
+  await core.confirmAuthorized(context);
   // Indexed like the request. `XmlTree` omits the gaps.
   const [deleted, errors]: [XmlTree[], XmlTree[]] = [[], []];
   let firstCause: HttpResponse['error'];

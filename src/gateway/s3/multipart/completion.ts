@@ -1,6 +1,7 @@
 /** CompleteMultipartUpload. */
 import * as core from '../../../objects/index.ts';
 import { type HttpResponse, split } from '../../object-http/exchange.ts';
+import { withDocumentMemory } from '../documents.ts';
 import { S3Error } from '../errors.ts';
 import { etagOf } from '../etags.ts';
 import { expirationHeaders } from '../expiration.ts';
@@ -27,7 +28,9 @@ export async function completeUpload(request: S3Request, context: core.ObjectCon
     return objectChecksum(request, parts, stored, settings);
   };
   return respondEventually(request, async () => {
-    const completed = await core.completeUpload(context, uploadIdOf(request), { parts, conditions, review });
+    const completed = await withDocumentMemory(request, MAX_DOCUMENT_BYTES, () =>
+      core.completeUpload(context, uploadIdOf(request), { parts, conditions, review }),
+    );
     const result = {
       Location: request.origin + split(request.url, '?')[0],
       Bucket: context.resource.container,
