@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
-# With --long it also installs Kubernetes (600 MB), which only `npm run test:long` uses. That needs micromamba.
+# With --long it also installs Kubernetes and S3 applications, which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
 
 case "$*" in
   '') micromamba= ;;
-  --long) micromamba=$(command -v micromamba) || { echo "--long needs micromamba on the PATH, to install Kubernetes from conda-forge" >&2 && exit 1; } ;;
+  --long) micromamba=$(command -v micromamba) || { echo "--long needs micromamba on the PATH, to install programs from conda-forge" >&2 && exit 1; } ;;
   *) echo "usage: $0 [--long]" >&2 && exit 2 ;;
 esac
 
@@ -32,6 +32,7 @@ packages=(
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
 )
+if [ -n "$micromamba" ]; then packages+=(pgbackrest); fi
 
 sudo=()
 if [ "$(id -u)" -ne 0 ]; then sudo=(sudo); fi
@@ -61,6 +62,15 @@ if [ -n "$micromamba" ] && [ ! -d "$kubernetes" ]; then
   "${sudo[@]}" rm -rf "$kubernetes.new"
   "${sudo[@]}" "$micromamba" create --yes --prefix "$kubernetes.new" --override-channels -c conda-forge kubernetes-{server,node,client}=1.34
   "${sudo[@]}" mv "$kubernetes.new" "$kubernetes"
+fi
+
+# The programs of test/e2e/s3-applications.test.ts. Debian's PostgreSQL would start a server, and Debian 12's pgBackRest
+# supports no version after 15. These programs contain their prefix, so a file marks the complete installation.
+applications=/var/cache/archipelago-hosts/s3-applications
+if [ -n "$micromamba" ] && [ ! -e "$applications/complete" ]; then
+  "${sudo[@]}" rm -rf "$applications"
+  "${sudo[@]}" "$micromamba" create --yes --prefix "$applications" --override-channels -c conda-forge s5cmd=2 pyarrow postgresql=15
+  "${sudo[@]}" touch "$applications/complete"
 fi
 
 # What the Linux guests of tests boot from (chaos/process/qemu/linux.ts). The directory gets its name only when it is complete.

@@ -8,8 +8,11 @@ import { GUEST_PACKAGES } from '../../chaos/process/qemu/linux.ts';
 /** The command that installs all of them. */
 const INSTALL_COMMAND = 'npm run setup:host';
 
-/** conda-forge's Kubernetes. Only the long tier needs it, so the command installs it with `--long`. */
+/** Programs from conda-forge. */
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
+export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
+/** Only the long tier needs these, so the command installs them with `--long`. */
+const LONG_TOOLS = ['kubernetes-packages', 'pgbackrest', 's3-applications'];
 
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
@@ -20,6 +23,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
   'host-packages': ['test', '-d', '/var/cache/archipelago-hosts/packages'],
   'kubernetes-packages': ['test', '-x', `${KUBERNETES_PACKAGES}/bin/kubelet`],
+  's3-applications': ['test', '-e', `${S3_APPLICATIONS}/complete`],
   // The client is useless without its daemon.
   docker: ['docker', 'version'],
   // Only root can create the namespaces.
@@ -35,7 +39,7 @@ export function requireTools(tools: readonly string[]): (name: string, body: () 
   if (missing.length === 0) return (name, body) => describe(name, body);
   const reason =
     `needs ${missing.join(', ')}: ` +
-    `${INSTALL_COMMAND}${missing.includes('kubernetes-packages') ? ' -- --long' : ''}`;
+    `${INSTALL_COMMAND}${missing.some((tool) => LONG_TOOLS.includes(tool)) ? ' -- --long' : ''}`;
   if (process.env['CI']) throw new Error(reason);
   return (name, body) => describe.skip(`${name} [${reason}]`, body);
 }
