@@ -19,6 +19,19 @@ const indexCheckView = (z: Zod) =>
     ownerOnly: z.array(z.string()).describe('the first 500 accounts and containers whose metadata and ACLs are lost'),
     ownerOnlyCount: z.number(),
     doubt: z.string().nullable().describe('why a recovery marked the index as doubtful; a repair removes the mark'),
+    suspectManifests: z
+      .array(
+        z.object({
+          path: z.string().describe('ACCOUNT/CONTAINER/NAME'),
+          version: z.string().nullable().describe('null for the current object'),
+          segments: z.string().describe('CONTAINER/PREFIX'),
+          writer: z.string().nullable().describe('ACCOUNT:USER; null for an anonymous client'),
+          writerRemoved: z.boolean(),
+        }),
+      )
+      .optional()
+      .describe('from a check that finds any: the first 500 dynamic manifests whose writers may not read the segments'),
+    suspectManifestCount: z.number().optional(),
   });
 
 export const objectIndexOperations = {

@@ -26,6 +26,7 @@ export async function checkIndex(
   context: CheckContext,
   record: VolumeRecord,
   progress: SurveyOptions['progress'],
+  roles?: SurveyOptions['roles'],
 ): Promise<IndexReport> {
   const { blockStore: store, clock } = context;
   for (let attempt = 1; ; attempt++) {
@@ -40,6 +41,7 @@ export async function checkIndex(
         generation: UNUSED_GENERATION,
         collectsChanges: false,
         progress,
+        roles,
         ...confirm,
       });
       return findings.report(doubtOf(record));

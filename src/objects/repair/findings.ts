@@ -16,6 +16,19 @@ export interface LostRange {
   readonly to: string | null;
 }
 
+/** A dynamic manifest that reaches objects which its writer may not read. */
+interface SuspectManifest {
+  /** `ACCOUNT/CONTAINER/NAME`. */
+  readonly path: string;
+  /** Null for the current object. */
+  readonly version: string | null;
+  /** `CONTAINER/PREFIX`, percent-encoded. */
+  readonly segments: string;
+  /** `ACCOUNT:USER`, or null for an anonymous client. */
+  readonly writer: string | null;
+  readonly writerRemoved: boolean;
+}
+
 /** The result of a check or a repair. It is sent as JSON. */
 export interface IndexReport {
   /** No damage was found. */
@@ -37,6 +50,9 @@ export interface IndexReport {
   readonly ownerOnlyCount: number;
   /** The reason why a recovery marked the index as doubtful, or null. */
   readonly doubt: string | null;
+  /** The first ones, and the number of all. Only a check that has found some has these. */
+  readonly suspectManifests?: SuspectManifest[];
+  readonly suspectManifestCount?: number;
 }
 
 export class Findings {
@@ -53,6 +69,8 @@ export class Findings {
   private lostRecords = 0;
   private readonly ownerOnly: string[] = [];
   private ownerOnlyCount = 0;
+  private readonly suspects: SuspectManifest[] = [];
+  private suspectCount = 0;
 
   /** Only a repair collects the changes, so that the memory of a check does not grow with the damage. */
   constructor(collectsChanges: boolean) {
@@ -103,6 +121,10 @@ export class Findings {
     if (this.ownerOnlyCount++ < MAX_LISTED) this.ownerOnly.push(pathOf(key));
   }
 
+  suspectManifest(manifest: SuspectManifest): void {
+    if (this.suspectCount++ < MAX_LISTED) this.suspects.push(manifest);
+  }
+
   report(doubt: string | null): IndexReport {
     const { pages, objects, problems, problemCount, lostRecords, journalLost, ownerOnly, ownerOnlyCount } = this;
     const lost = [...this.ranges.flatMap(({ from, to }) => splitByKind(from, to ?? END_OF_KEYS)), ...this.records];
@@ -119,6 +141,7 @@ export class Findings {
       ownerOnly,
       ownerOnlyCount,
       doubt,
+      ...(this.suspectCount > 0 && { suspectManifests: this.suspects, suspectManifestCount: this.suspectCount }),
     };
   }
 }

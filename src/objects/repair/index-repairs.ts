@@ -4,6 +4,7 @@ import { DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
 import type { IndexContext, IndexOwner } from '../index/index-owner.ts';
 import { checkIndex } from './check.ts';
 import type { IndexReport } from './findings.ts';
+import type { UserRoles } from './manifests.ts';
 import { rewriteIndex } from './rewrite.ts';
 import type { IndexProgress } from './survey.ts';
 
@@ -29,8 +30,8 @@ export class IndexRepairs {
   }
 
   /** Changes nothing, and works at every node. */
-  check(record: VolumeRecord, monitor?: RepairMonitor): Promise<IndexReport> {
-    return this.run(monitor, () => checkIndex(this.context, record, this.reporter(monitor)));
+  check(record: VolumeRecord, monitor?: RepairMonitor, roles?: UserRoles): Promise<IndexReport> {
+    return this.run(monitor, () => checkIndex(this.context, record, this.reporter(monitor), roles));
   }
 
   /** Fails with `stale-epoch` if the index is damaged and another node owns it. A sound index stays in service. */

@@ -28,9 +28,12 @@ export function indexHandlers(cluster: ClusterAccess) {
     return startJob('objects-check', null, async (job) => {
       const record = await findIndex();
       if (record === null) return NO_INDEX_REPORT;
+      const users = cluster.registry.users();
+      const roles = Object.fromEntries(users.map(({ account, name, role }) => [`${account}:${name}`, role]));
+      const request = { record, roles };
       return runTask(job, {
         clock: cluster.clock,
-        start: (task) => cluster.atNode(cluster.node, 'checkIndex', { record, ...task }),
+        start: (task) => cluster.atNode(cluster.node, 'checkIndex', { ...request, ...task }),
         status: (query) => cluster.atNode(cluster.node, 'task', query),
         isHarmless: true,
       });

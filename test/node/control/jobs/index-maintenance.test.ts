@@ -24,7 +24,13 @@ async function withOwner(name: string, level: number) {
   const access = fakeClusterAccess({
     node: 'here',
     clock: cluster.clock,
-    registry: { table: () => cluster.record, level, nodes: () => [], onChange: () => undefined } as unknown as Registry,
+    registry: {
+      table: () => cluster.record,
+      level,
+      nodes: () => [],
+      users: () => [],
+      onChange: () => undefined,
+    } as unknown as Registry,
     propose: () => Promise.reject(new Error('only the owner proposes')),
     members: () => ['here', name],
     methods: (node) => ({

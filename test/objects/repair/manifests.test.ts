@@ -1,0 +1,51 @@
+/** A check lists the dynamic manifests that reach more than their writers may read. */
+import { expect, it } from 'vitest';
+import { describeSuspects } from '../../../src/gateway/cli/suspect-manifests.ts';
+import { CONTAINER } from '../owner-cluster.ts';
+import { DamagedIndex } from './damaged-index.ts';
+
+const ROLES = { 'demo:anna': 'owner', 'demo:carl': 'member', 'other:bob': 'owner', 'ops:root': 'operator' } as const;
+
+it('lists them in current and old versions, without calling the index damaged', async () => {
+  const { node, cluster } = await DamagedIndex.create(0);
+  const parts = { account: 'demo', container: 'pärts' };
+  const text = JSON.stringify({
+    Statement: {
+      Effect: 'Allow',
+      Principal: { AWS: 'other' },
+      Action: 's3:*',
+      Resource: ['arn:aws:s3:::pärts', 'arn:aws:s3:::pärts/allowed/*'],
+    },
+  });
+  const grants = [{ access: 'read', text: 'other' }] as const;
+  await node.owner.handle('changeContainer', { ...CONTAINER, headers: {}, mayCreate: false, isVersioning: true });
+  await node.owner.handle('changeContainer', {
+    ...parts,
+    headers: { 'x-container-read': 'demo:carl' },
+    mayCreate: true,
+  });
+  await node.owner.handle('changeConfiguration', { ...parts, kind: 'policy', text });
+  await node.owner.handle('changeSharing', { ...parts, name: 'shared', grants, conditions: {} });
+  const store = async (name: string, prefix: string, writer?: string) => {
+    const headers = { 'x-object-manifest': `p%C3%A4rts/${prefix}` };
+    const request = await node.upload(name, { headers, ...(writer && { writer }) });
+    const attempt = { id: `${await node.owner.handle('stamp', {})}${request.upload}`, isRetry: false };
+    await node.owner.handle('once', { attempt, name: 'commit', request });
+  };
+  for (const writer of [...Object.keys(ROLES), 'demo:gone']) await store(writer, 'private/', writer);
+  await store('anonymous', 'private/');
+  for (const prefix of ['private/', 'shared/', 'allowed/']) await store('replaced', prefix, 'other:bob');
+
+  const report = await node.repairs.check(cluster.record, undefined, ROLES);
+  expect(report).toMatchObject({
+    ok: true,
+    suspectManifestCount: 4,
+    suspectManifests: [
+      { path: 'demo/box/anonymous', writer: null },
+      { path: 'demo/box/demo:gone', writerRemoved: true },
+      { path: 'demo/box/other:bob', version: null, writerRemoved: false },
+      { path: 'demo/box/replaced', version: expect.stringMatching(/^\d+$/), segments: 'p%C3%A4rts/private/' },
+    ],
+  });
+  expect(describeSuspects(report)).toMatch(/Found 4 manifests.*demo:gone \(removed\)/s);
+});
