@@ -5,7 +5,7 @@
 import { ArchipelagoError } from '../base/index.ts';
 import type { ByteString } from '../mapper/index.ts';
 import { LISTED_AT_ONCE, type ListedContainer, type ListedObject, type PackedList } from './calls.ts';
-import { listedContainer } from './codec.ts';
+import { containerOf, listedContainer } from './codec.ts';
 import type { ListQuery, Subdirectory } from './core/listing.ts';
 import { listedObject } from './object-codec.ts';
 
@@ -57,6 +57,15 @@ export async function listInParts(
 
 export const containersIn = (list: PackedList): (ListedContainer | Subdirectory)[] => unpack(list, listedContainer);
 export const objectsIn = (list: PackedList): (ListedObject | Subdirectory)[] => unpack(list, listedObject);
+
+/** For a listing of containers without a delimiter. */
+export function containerRecordsIn(list: PackedList) {
+  const rows = unpack(list, (name, bytes, start, end) => {
+    const entry = { key: Uint8Array.of(), value: bytes.subarray(start, end), blocks: [] };
+    return { name, record: containerOf(entry)! };
+  });
+  return rows.filter((row) => 'name' in row);
+}
 
 function unpack<Row>(
   { names, lengths, records }: PackedList,

@@ -5,7 +5,7 @@ import { readDocument } from './documents.ts';
 import { S3Error } from './errors.ts';
 import { aclInDocument, aclInHeaders, isPublicObject, renderAcl } from './grants.ts';
 import { bucketRoutes, empty, objectRoutes, type S3Request } from './request.ts';
-import { selectVersion, updateAttributes, versionHeaders } from './versions.ts';
+import { selectVersion, updateVersion, versionHeaders } from './versions.ts';
 import { parseXml } from './xml-input.ts';
 import { xmlResponse } from './xml-output.ts';
 
@@ -41,28 +41,33 @@ export const ACL_ROUTES = [
 ];
 
 async function getBucketAcl(_request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
-  return xmlResponse(ROOT, renderAcl(core.getBucketAcl(context), context.resource.account));
+  const canned = core.getBucketAcl(context);
+  const acl = canned === 'private' && core.hasPublicObjects(context.found.container) ? 'indirect' : canned;
+  return xmlResponse(ROOT, renderAcl(acl, context.resource.account));
 }
 
 async function putBucketAcl(request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
-  await core.putBucketAcl(context, await readAcl(request, context));
+  const acl = await readAcl(request, context);
+  if (acl !== 'indirect') await core.putBucketAcl(context, acl);
+  else if (!core.hasPublicObjects(context.found.container)) await core.putBucketAcl(context, 'private');
   return empty(200);
 }
 
 async function getObjectAcl(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
   const context = await selectVersion(request, opened);
-  const { record } = await core.getOwnContent(context);
-  const acl = record?.attributes?.isPublic ? 'public-read' : 'private';
-  return xmlResponse(ROOT, renderAcl(acl, context.resource.account), versionHeaders(context, record));
+  const access = await core.getObjectAccess(context);
+  const acl = renderAcl(access === 'public' ? 'public-read' : access, context.resource.account);
+  return xmlResponse(ROOT, acl, versionHeaders(context, context.found.object ?? undefined));
 }
 
 async function putObjectAcl(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
   const acl = await readAcl(request, opened);
-  const context = core.withConditionValues(opened, { 's3:x-amz-acl': acl });
-  return empty(200, await updateAttributes(request, context, { isPublic: isPublicObject(acl) || null }));
+  const context = core.withConditionValues(opened, { 's3:x-amz-acl': acl === 'indirect' ? 'private' : acl });
+  const access = acl === 'indirect' ? acl : isPublicObject(acl) ? 'public' : 'private';
+  return empty(200, await updateVersion(request, context, (version) => core.setObjectAccess(context, version, access)));
 }
 
-async function readAcl(request: S3Request, context: core.RequestContext): Promise<core.CannedAcl> {
+async function readAcl(request: S3Request, context: core.RequestContext): Promise<core.CannedAcl | 'indirect'> {
   const { account } = context.resource;
   const inHeaders = aclInHeaders(request, account);
   const document = await readDocument(request, MAX_ACL_BYTES);

@@ -9,6 +9,11 @@ import type { XmlTree } from './xml-output.ts';
 
 const ALL_USERS = 'http://acs.amazonaws.com/groups/global/AllUsers';
 const AUTHENTICATED_USERS = 'http://acs.amazonaws.com/groups/global/AuthenticatedUsers';
+/**
+ * Marks a grant to all users that stands for a public link or a container ACL. Clients send an ACL back, or copy it to
+ * another object, and that must not open an object by its name.
+ */
+const INDIRECT = 'urn:archipelago:public-by-link-or-container';
 const PERMISSIONS = ['FULL_CONTROL', 'READ', 'READ_ACP', 'WRITE', 'WRITE_ACP'];
 const GRANT_HEADERS = PERMISSIONS.map((each) => [`x-amz-grant-${each.toLowerCase().replace('_', '-')}`, each] as const);
 
@@ -55,7 +60,7 @@ function parseGrantee(text: string, permission: string): Grant {
   return { type, grantee: value.trim().replace(/^"(.*)"$/, '$1'), permission };
 }
 
-export function aclInDocument(document: XmlElement, owner: string): CannedAcl {
+export function aclInDocument(document: XmlElement, owner: string): CannedAcl | 'indirect' {
   if ((document.only('Owner', 'AccessControlList').optional('Owner')?.textOf('ID') ?? owner) !== owner)
     throw new S3Error('AccessDenied', 'An ACL cannot change the owner.');
   const grants = (document.optional('AccessControlList')?.only('Grant').children ?? []).map((grant) => {
@@ -66,7 +71,9 @@ export function aclInDocument(document: XmlElement, owner: string): CannedAcl {
     if (!PERMISSIONS.includes(permission)) throw malformed(`Permission must be one of ${PERMISSIONS.join(', ')}.`);
     return { type: name.name.toLowerCase(), grantee: name.only().text, permission };
   });
-  return cannedAclOf(grants, owner);
+  const unmarked = grants.filter(({ grantee }) => grantee !== INDIRECT);
+  const acl = cannedAclOf(unmarked, owner);
+  return acl === 'public-read' && unmarked.length < grants.length ? 'indirect' : acl;
 }
 
 /** The owner always has full control, so its grants change nothing. */
@@ -87,10 +94,11 @@ export function isPublicObject(acl: CannedAcl | undefined): boolean {
   return acl === 'public-read' || acl === 'public-read-write';
 }
 
-export function renderAcl(acl: CannedAcl, owner: string): XmlTree {
+export function renderAcl(acl: CannedAcl | 'indirect', owner: string): XmlTree {
   const tag = (type: string) => `Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="${type}"`;
   const user = { ID: owner, DisplayName: owner };
-  const groups = GRANTS[acl].map(({ grantee, permission }) => ({
+  const grants = acl === 'indirect' ? [...GRANTS['public-read'], toGroup(INDIRECT, 'READ')] : GRANTS[acl];
+  const groups = grants.map(({ grantee, permission }) => ({
     [tag('Group')]: { URI: grantee },
     Permission: permission,
   }));

@@ -28,13 +28,21 @@ export async function selectVersion(request: S3Request, context: core.ObjectCont
 }
 
 /** Changes the attributes of the version that the request names. Returns the headers of the response. */
-export async function updateAttributes(request: S3Request, context: core.ObjectContext, change: core.AttributeChange) {
+export function updateAttributes(request: S3Request, context: core.ObjectContext, change: core.AttributeChange) {
+  return updateVersion(request, context, (version) =>
+    core.changeAttributes(context, version, change, requestsBypass(request)),
+  );
+}
+
+export async function updateVersion(
+  request: S3Request,
+  context: core.ObjectContext,
+  change: (version: core.VersionId | undefined) => Promise<core.Committed>,
+) {
   const version = versionIdOf(request);
-  const changed = await core
-    .changeAttributes(context, version, change, requestsBypass(request))
-    .catch((error: unknown) => {
-      throw version !== undefined && isRefusal(error, 'no-object') ? new S3Error('NoSuchVersion') : error;
-    });
+  const changed = await change(version).catch((error: unknown) => {
+    throw version !== undefined && isRefusal(error, 'no-object') ? new S3Error('NoSuchVersion') : error;
+  });
   return versionHeaders(context, changed);
 }
 

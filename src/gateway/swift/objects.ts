@@ -24,8 +24,10 @@ export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY', 'MOVE'];
 /** A body of this size is in flight before the server could refuse it. */
 const SMALL_UPLOAD_BYTES = 64 << 10;
 
-export async function handleObject(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+export async function handleObject(request: SwiftRequest, opened: core.ObjectContext): Promise<HttpResponse> {
   const { method, headers, query } = request;
+  const keepsTags = isTrue(firstHeader(headers, 'x-object-keep-tags'));
+  const context = keepsTags ? { ...opened, keepsTags } : opened;
   if (isReading(method) && query.has('hashmap')) return hashmapResponse(request, context);
   if (isReading(method)) return download(request, context);
   if (isCopy(method, headers)) return copy(request, context).catch((error) => invalidSegmentsResponse(request, error));

@@ -7,7 +7,7 @@ import { BLOCK_HASH } from './hashmaps.ts';
 import { formatContainers, formatObjects, formatSharers, listResponse, objectQueryOf } from './listing.ts';
 import { parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, isTrue, type SwiftRequest } from './parsing.ts';
-import { LINK_PREFIX, linkUrl } from './public-links.ts';
+import { linkUrl } from './public-links.ts';
 import { empty } from './responses.ts';
 
 const FILTERED = { 'x-listing-filtered': 'true' };
@@ -27,7 +27,7 @@ export function withSharing(request: SwiftRequest, context: core.RequestContext,
     if (listsShares && !core.isVirtual(context.core, context.resource)) return listShares(request, context);
     return core.isFiltered(context) ? listFiltered(request, context) : next(request, context);
   }
-  if (method !== 'HEAD' || !context.found.container?.hasShares) return next(request, context);
+  if (method !== 'HEAD' || !core.hasSharing(context)) return next(request, context);
   return describe(request, { ...context, resource: { account, container, name } }, next);
 }
 
@@ -49,7 +49,7 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
     return next(request, isDefault || query.get('delimiter') ? context : { ...context, sharing });
   }
   const target = { ...context, resource: { account, container, name } };
-  core.enforce(target, 'administer');
+  core.enforceSharing(target, sharing);
   const hasMetadata = Object.keys(parseMetadata('object', headers)).length > 0 || setsExpiry(request);
   const updatesObject = hasMetadata || (context.found.object !== null && changesAttributes(request));
   const response = updatesObject ? await next(request, context) : empty(202);
@@ -71,7 +71,7 @@ const changesAttributes = ({ headers, query }: SwiftRequest) =>
 function parseSharing({ headers }: SwiftRequest): core.SharingChange {
   const grants = headers['x-object-shared-by'] === undefined ? firstHeader(headers, 'x-object-sharing') : undefined;
   const published = firstHeader(headers, 'x-object-public');
-  const isPublic = published?.includes(LINK_PREFIX) ? undefined : published;
+  const isPublic = published?.includes('/v1/') ? undefined : published;
   if (isPublic && !isTrue(isPublic) && !/^(false|0|no|off|f|n)$/i.test(isPublic))
     throw invalid('X-Object-Public must be true or false.');
   return {
@@ -87,10 +87,15 @@ async function describe(request: SwiftRequest, context: core.ObjectContext, next
   const headers = {
     ...(view.sharedBy && { 'x-object-shared-by': encodeURI(view.sharedBy) }),
     ...(view.grants && { 'x-object-sharing': view.grants }),
+    ...(view.isPublic && { 'x-object-canned-acl': 'public-read', 'x-object-public': urlOf(request, context.resource) }),
     ...(view.link && { 'x-object-public': linkUrl(request, view.link) }),
     ...(view.allowedTo && { 'x-object-allowed-to': view.allowedTo }),
   };
   return { ...response, headers: { ...response.headers, ...headers } };
+}
+
+function urlOf({ origin }: SwiftRequest, { account, container, name }: core.ObjectKey): string {
+  return `${origin}/v1/${[ACCOUNT_PREFIX + account, container, ...name.split('/')].map(encodeURIComponent).join('/')}`;
 }
 
 /** The counts are those of no object at all, because clients require the headers. */

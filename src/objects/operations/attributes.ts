@@ -3,6 +3,7 @@
 import type { Committed } from '../calls.ts';
 import type { AttributeChange } from '../core/attributes.ts';
 import type { VersionId } from '../core/versions.ts';
+import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { confirmAuthorized, enforce, requireUpgrade } from './context.ts';
 import { bypassOf } from './locks.ts';
 import type { ObjectContext } from './objects.ts';
@@ -18,10 +19,19 @@ export async function changeAttributes(
 ): Promise<Committed> {
   const { core, resource } = context;
   if (version !== undefined) await enforceOnVersion(context, version);
-  else enforce(context, Object.keys(change).every((name) => name === 'tags') ? 'write' : 'administer');
+  else
+    enforce(withoutCannedAcl(context), Object.keys(change).every((name) => name === 'tags') ? 'write' : 'administer');
   await requireUpgrade(core);
   // The body with the change may have taken long to arrive.
   await confirmAuthorized(context);
   const request = { ...resource, change, ...(version && { version }), ...bypassOf(context, requestsBypass) };
   return unlessRefused(await core.index.changeAttributes(request));
+}
+
+/** `public-read-write` lets a client tag its upload. Tags on existing content could open that to the client. */
+function withoutCannedAcl(context: ObjectContext): ObjectContext {
+  const { container } = context.found;
+  if (container === null) return context;
+  const { [CANNED_ACL_HEADER]: _, ...headers } = container.headers;
+  return { ...context, found: { ...context.found, container: { ...container, headers } } };
 }

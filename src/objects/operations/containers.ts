@@ -1,6 +1,5 @@
 /** Operations on accounts and containers. In a change of metadata, an empty value removes the entry. */
 
-import { grantsAccess, withoutSecrets } from '../auth/acl.ts';
 import { allows, type Resource } from '../auth/authorize.ts';
 import { LISTED_AT_ONCE, type ListedContainer } from '../calls.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
@@ -8,11 +7,11 @@ import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
 import { groupsOf } from '../sharing/grants.ts';
+import { enforceAccessChange, visibleHeaders, withCannedAcl } from './container-access.ts';
 import {
   baseVerdictOf,
   enforce,
   enforceListing,
-  isOwner,
   isVirtual,
   type ObjectCore,
   type RequestContext,
@@ -76,7 +75,7 @@ export async function getContainer(context: ContainerContext) {
   };
   // A policy or a canned ACL opens the listing, perhaps only for a prefix, and nothing else about the container.
   if (!allows(baseVerdictOf(whole, 'read'))) return { objects: 0, bytes: 0, record: { ...times, headers: {} }, list };
-  const visible = isOwner(context) ? headers : withoutSecrets(headers);
+  const visible = visibleHeaders(whole, headers);
   return { objects, bytes: bytes + versionBytes, record: { ...times, headers: visible }, list };
 }
 
@@ -91,14 +90,15 @@ export function checkContainerName(container: string): void {
 
 export async function putContainer(
   context: ContainerContext,
-  headers: Headers,
+  requested: Headers,
   mayCreate: boolean,
   isVersioning?: boolean,
 ) {
   enforce(context, 'administer');
   const { account, container } = context.resource;
   checkContainerName(container);
-  if (grantsAccess(headers)) enforce(context, 'administer', 's3:PutBucketAcl');
+  enforceAccessChange(context, requested);
+  const headers = withCannedAcl(context, requested);
   if (isVersioning !== undefined) enforce(context, 'administer', 's3:PutBucketVersioning');
   if (isVersioning || Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name]))
     await requireUpgrade(context.core);

@@ -37,6 +37,8 @@ export interface ObjectCore {
   readonly data: ObjectData;
   readonly virtual: VirtualContainers;
   readonly clock: Clock;
+  /** Returns the cluster's feature level, for the features after level 4. Without it, they are off. */
+  readonly level?: () => Promise<number>;
 }
 
 export interface Credentials {
@@ -64,6 +66,10 @@ export interface RequestContext<Target extends Resource = Resource> {
   readonly openedMs: number;
   /** The share and link that the request sets on the object that it creates. */
   readonly sharing?: SharingChange;
+  /** The object that the request creates takes the tags of the one that it replaces, if the client may set tags. */
+  readonly keepsTags?: true;
+  /** Work that the admin API has started, such as a clone. */
+  readonly hasNoClient?: true;
 }
 
 /** Replaces the lookup for a small upload by an owner. The commit makes the same checks. */
@@ -122,6 +128,12 @@ export async function openOther<Target extends Resource>(
   return admit({ ...request, found: await lookUp(request) });
 }
 
+/** Looks up another resource without admitting the principal. The caller must decide before it uses the records. */
+export async function inspectOther<Target extends Resource>(context: RequestContext, resource: Target) {
+  const request = { ...context, permission: undefined, resource };
+  return { ...request, found: await lookUp(request) };
+}
+
 /** Overrides values for the conditions of a policy, with what the request turns out to do. */
 export function withConditionValues<Context extends Request>(
   context: Context,
@@ -151,7 +163,16 @@ async function lookUp(request: Request): Promise<Lookup> {
     found = await core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
   // An owner must be able to replace a policy that cannot be read.
   if (!hasPolicy(found) || (managesPolicy(permission) && isOwner(request))) return found;
-  return withPolicy(core.index, resource, found);
+  const guarded = await withPolicy(core.index, resource, found);
+  return request.hasNoClient ? withoutClientDenials(guarded) : guarded;
+}
+
+/** A negated condition on the client, such as `NotIpAddress`, would deny all work that has no client. */
+function withoutClientDenials(found: Lookup): Lookup {
+  const statements = (found.policy?.statements ?? []).filter(
+    ({ effect, conditions }) => effect === 'Allow' || !conditions.some(({ key }) => key.startsWith('aws:')),
+  );
+  return { ...found, policy: { statements } };
 }
 
 type Request<Target extends Resource = Resource> = Omit<RequestContext<Target>, 'wallMs' | 'openedMs'>;

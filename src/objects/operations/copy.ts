@@ -11,7 +11,9 @@ import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
-import { enforce, isAllowed, isVirtual, openOther, requireUpgrade } from './context.ts';
+import { isVirtual, openOther, requireUpgrade } from './context.ts';
+import { allowsEffect, enforceEffect } from './effects.ts';
+import { StaticReach } from './large/reach.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
 import {
@@ -74,7 +76,8 @@ export async function copyObject(
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
     const isInPlace = isCurrent && isSameKey(from, to);
-    const described = withReadableTags(selected, describe(source, target.wallMs));
+    const isOld = selected.found.object?.upload !== opened.found.object?.upload;
+    const described = withAllowedTags(selected, isOld, target, describe(source, target.wallMs));
     const options = {
       ...(isInPlace ? described : withAllowedExpiry(target, described)),
       ...(pinned || authorizedUpload(selected)),
@@ -96,26 +99,34 @@ function authorizedUpload({ found: { object, policy } }: ObjectContext): Pick<Co
   return object !== null && (policy !== undefined || object.attributes?.isPublic) ? { fromUpload: object.upload } : {};
 }
 
-/** A copy must not disclose the tags of its source to a client that may read only the content. */
-function withReadableTags(source: ObjectContext, options: CopyOptions): CopyOptions {
-  if (isAllowed(source, 'read', 's3:GetObjectTagging')) return options;
-  return { ...options, attributes: { tags: [], ...options.attributes } };
+/**
+ * A copy must not disclose the tags of its source to a client that may read only the content. Inherited tags need the
+ * same right as explicit ones. The empty list also excludes tags that the source gets before the commit.
+ */
+function withAllowedTags(source: ObjectContext, isOld: boolean, target: ObjectContext, options: CopyOptions) {
+  if (options.attributes?.tags !== undefined) return options;
+  if (allowsEffect(source, isOld ? 'read-old-tags' : 'read-tags')) {
+    if (allowsEffect(target, 'set-tags')) return options;
+    if (source.found.object?.attributes?.tags && !target.keepsTags) enforceEffect(target, 'set-tags');
+  }
+  return { ...options, attributes: { ...options.attributes, tags: [] } };
 }
 
 /** The expiry time of the source would delete the target for a client that may only write it. */
 function withAllowedExpiry(target: ObjectContext, options: CopyOptions): CopyOptions {
-  return isAllowed(target, 'write', 's3:DeleteObject') ? options : { ...options, dropsExpiry: true };
+  return allowsEffect(target, 'delete') ? options : { ...options, dropsExpiry: true };
 }
 
 async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
   // A temporary URL for a PUT must not delete other objects.
   if (source.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
-  enforce(source, 'write', 's3:DeleteObject');
+  enforceEffect(source, 'delete');
   await requireUpgrade(source.core);
   const { found, resource } = source;
   // A manifest names segments in its own account.
   if (found.object && isManifest(found.object) && resource.account !== to.account)
     throw new ObjectError('manifest-account');
+  if (found.object?.slo) await new StaticReach(source).enforce(resource);
 }
 
 function withRemoval(options: CopyOptions, from: ObjectKey, { upload, modifiedAtMs, headers }: ObjectRecord) {

@@ -2,13 +2,13 @@
 
 import type { Commit, Committed, Refused, Removed, UploadCommit } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
-import type { Metadata, MetadataChange } from '../core/copies.ts';
+import type { Metadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import type { Checksum, ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
-import type { SharingChange } from '../sharing/calls.ts';
+import { reachesOldVersions } from '../policy/permissions.ts';
 import {
   enforce,
   NOT_LOOKED_UP,
@@ -17,10 +17,11 @@ import {
   requireUpgrade,
   verdictOf,
   whileAuthorized,
-  withConditionValues,
   withoutShares,
 } from './context.ts';
+import { allowsEffect, enforceEffect, enforceWrite, type GuardedMetadata } from './effects.ts';
 import { conditionsOnRecord, openLargeObject } from './large/open.ts';
+import { enforcePrefixReach } from './large/reach.ts';
 import { checkLock } from './locks.ts';
 import { existingRecord, getOwnContent } from './own-content.ts';
 import { rememberPolicy } from './policy-lookups.ts';
@@ -40,6 +41,7 @@ export type ObjectContext = RequestContext<ObjectKey>;
 /** Returns the object's attributes. No data is read before `read` is called, so this also serves as stat. */
 export async function getObject(context: ObjectContext): Promise<StoredObject> {
   const own = await getOwnContent(context);
+  enforceEffect(context, reachesOldVersions(context.permission) ? 'read-version' : 'read-content');
   return own.record !== undefined && isManifest(own.record) ? openLargeObject(context, own.record) : own;
 }
 
@@ -85,30 +87,13 @@ export async function commitUnderPolicy(opened: ObjectContext, upload: UploadCom
     if (!('refused' in result) || result.refused !== 'policy-changed' || attempt === MAX_COMMITS) return result;
     rememberPolicy(context.core.index, context.resource, true);
     context = await openOther(opened, 'write', opened.resource);
-    enforceMetadata(context, upload);
+    enforceWrite(context, upload);
   }
-}
-
-/** Replaces the object's metadata, or merges into it. `describe` is called only if the object exists. */
-export async function updateObject(
-  context: ObjectContext,
-  describe: () => Omit<MetadataChange, 'isFresh'> & { readonly conditions: Conditions; readonly isMerge?: true },
-): Promise<Committed> {
-  enforce(context, 'write');
-  const { upload, slo } = existingRecord(context);
-  const described = describe();
-  enforceMetadata(context, described);
-  const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) });
-  const { writer } = writerOf(context);
-  const change = { ...described, conditions, ...(described.headers[MANIFEST_HEADER] && writer && { writer }) };
-  if (change.isMerge) await requireUpgrade(context.core);
-  if (headersProblem(change.headers) !== null) throw new ObjectError('too-many-headers');
-  return unlessRefused(await context.core.index.changeObject({ ...context.resource, upload, ...change }));
 }
 
 /** Returns the delete marker, if one was added. */
 export async function deleteObject(context: ObjectContext, requested: Conditions): Promise<Removed | null> {
-  enforce(context, 'write', 's3:DeleteObject');
+  enforceEffect(context, 'delete');
   // With versioning, an absent object gets a marker too.
   const mayBeAbsent =
     context.found.container?.versioning === 'enabled' && Buffer.byteLength(context.resource.name) <= MAX_NAME_BYTES;
@@ -119,8 +104,7 @@ export async function deleteObject(context: ObjectContext, requested: Conditions
 
 /** Refuses a write before its data is transferred. The commit checks the container and the conditions again. */
 export function checkTarget(context: ObjectContext, fields: Pick<Upload, 'headers' | 'conditions'> & GuardedMetadata) {
-  enforce(context, 'write', 's3:PutObject');
-  enforceMetadata(context, fields);
+  enforceWrite(context, fields);
   checkLock(context, fields.attributes);
   const { headers, conditions } = fields;
   const { resource, found } = context;
@@ -129,30 +113,6 @@ export function checkTarget(context: ObjectContext, fields: Pick<Upload, 'header
   if (found === NOT_LOOKED_UP) return;
   if (found.container === null) throw new ObjectError('no-container');
   if (evaluateConditions(conditions, found.object) !== 'met') throw new ObjectError('unmet');
-}
-
-type GuardedMetadata = Partial<Pick<Metadata, 'deleteAt' | 'attributes'>>;
-
-/** Enforces the permissions that a write needs besides `s3:PutObject`. */
-function enforceMetadata(context: ObjectContext, { deleteAt, attributes }: GuardedMetadata): void {
-  if (context.sharing !== undefined) enforceSharing(context, context.sharing);
-  if (deleteAt) enforce(context, 'write', 's3:DeleteObject');
-  if (attributes === undefined) return;
-  if (attributes.tags?.length) enforce(context, 'write', 's3:PutObjectTagging');
-  if (attributes.retention) enforce(context, 'administer', 's3:PutObjectRetention');
-  if (attributes.hasLegalHold) enforce(context, 'administer', 's3:PutObjectLegalHold');
-  if (!attributes.isPublic) return;
-  // Grant headers and form fields publish without the header that a condition tests.
-  const acl = context.conditionValues?.('s3:x-amz-acl') || 'public-read';
-  const publishing = withConditionValues(context, { 's3:x-amz-acl': acl });
-  enforce(publishing, 'write', 's3:PutObject');
-  enforce(publishing, 'administer', 's3:PutObjectAcl');
-}
-
-/** Only owners share, and a Deny of `s3:PutObjectAcl` stops them. Revoking always works. */
-export function enforceSharing(context: RequestContext, { grants, link }: SharingChange): void {
-  enforce(context, 'administer');
-  if (grants?.length || link) enforce(context, 'administer', 's3:PutObjectAcl');
 }
 
 /** A request uses the upload memory of the client's account, or else of the target's. */
@@ -165,15 +125,16 @@ export function targetOf({ principal, resource: { account }, found }: RequestCon
 /** Returns the fields of a commit that depend on the client and its rights. */
 export function writerOf(
   context: RequestContext,
-): Pick<Commit, 'writer' | 'needsShare' | 'sharing' | 'policyRevision'> {
+): Pick<Commit, 'writer' | 'needsShare' | 'sharing' | 'policyRevision' | 'keepsTags'> {
   const { principal, sharing, found } = context;
   if (sharing !== undefined) enforce(context, 'administer');
   const policyRevision = found.container?.configurations?.policy;
-  const policy = policyRevision !== undefined && { policyRevision };
-  if (principal.identity === null || principal.temporaryUrl !== null) return { ...policy };
+  const keepsTags = context.keepsTags && allowsEffect(context, 'set-tags');
+  const common = { ...(policyRevision !== undefined && { policyRevision }), ...(keepsTags && { keepsTags }) };
+  if (principal.identity === null || principal.temporaryUrl !== null) return common;
   const writer = `${principal.identity.account}:${principal.identity.user}`;
   const needsShare = found.sharing !== undefined && verdictOf(withoutShares(context), 'write') === 'forbidden';
-  return { writer, ...policy, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
+  return { writer, ...common, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
 }
 
 /** A manifest would extend a temporary URL to other objects. */
@@ -184,16 +145,21 @@ export async function checkManifestWriter({ core, principal }: RequestContext): 
 
 /**
  * Must precede a write with these headers and conditions. Checks a dynamic manifest among the headers, and returns the
- * conditions for the index owner.
+ * conditions for the index owner. With `keepsSegments`, the object has that manifest already, and keeps its writer.
  */
 export async function prepareWrite(
   context: ObjectContext,
   { headers, conditions, slo }: Pick<Upload, 'headers' | 'conditions' | 'slo'>,
+  keepsSegments = false,
 ): Promise<Conditions> {
   const manifest = headers[MANIFEST_HEADER];
   if (manifest) {
     await checkManifestWriter(context);
-    if (slo !== undefined || parseDynamicManifest(manifest) === null) throw new ObjectError('bad-manifest');
+    const segments = parseDynamicManifest(manifest);
+    if (slo !== undefined || segments === null) throw new ObjectError('bad-manifest');
+    if (!keepsSegments) await enforcePrefixReach(context, segments.container, segments.prefix);
   }
   return conditionsOnRecord(context, conditions);
 }
+
+export { updateObject } from './metadata-changes.ts';

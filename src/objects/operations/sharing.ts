@@ -23,8 +23,9 @@ import {
   type RequestContext,
   requireUpgrade,
 } from './context.ts';
+import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
 import { openLargeObjectAsWriter } from './large/open.ts';
-import { enforceSharing, MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
+import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
 import { hasPolicy, parseStoredPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
@@ -43,6 +44,8 @@ export interface SharingView {
   readonly grants: string;
   /** For an owner, the token of the public link. */
   readonly link: string;
+  /** For an owner, whether the object's ACL opens it to any client by its name. Listings do not have it. */
+  readonly isPublic?: boolean;
   /** For another user, the access that the share gives. */
   readonly allowedTo: Access | null;
 }
@@ -57,21 +60,29 @@ export async function isEffective(core: ObjectCore, { grants, link }: SharingCha
   return core.data.isUpgraded();
 }
 
+/** Revoking the link also ends the public ACL, so that the object is private afterwards. */
 export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {
   const { core, resource } = context;
   enforceSharing(context, change);
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
   unlessRefused(await core.index.changeSharing({ ...resource, ...change, conditions }));
+  if (change.link === '' && context.found.object?.attributes?.isPublic)
+    unlessRefused(await core.index.changeAttributes({ ...resource, change: { isPublic: null } }));
 }
 
-/** Returns null if the container has no shares, or the client is not a user. */
+export const hasSharing = ({ found }: RequestContext): boolean =>
+  Boolean(found.container?.hasShares || found.object?.attributes?.isPublic);
+
+/** Returns null if there is nothing to show, or the client is not a user. */
 export async function getSharing(context: ObjectContext): Promise<SharingView | null> {
   const { core, resource, found, principal } = context;
   enforce(context, 'read');
-  if (!found.container?.hasShares || principal.identity === null || principal.temporaryUrl !== null) return null;
+  if (!hasSharing(context) || principal.identity === null || principal.temporaryUrl !== null) return null;
+  if (isOwner(context) && !allowsEffect(context, 'read-access')) return null;
   const { share, link } = found.sharing ?? (await core.index.lookShared({ ...resource, reader: null })).sharing!;
   const [sharedBy, grants] = [share?.name ?? '', share?.grants ?? []];
-  if (isOwner(context)) return { sharedBy, grants: formatGrants(grants), link, allowedTo: null };
+  const isPublic = found.object?.attributes?.isPublic === true;
+  if (isOwner(context)) return { sharedBy, grants: formatGrants(grants), link, isPublic, allowedTo: null };
   const allowedTo = accessOf(grants, audiencesOf(principal.identity, found.account?.headers ?? {}));
   return allowedTo && { sharedBy, grants: '', link: '', allowedTo };
 }
@@ -148,6 +159,8 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
   return (await inPages(query, list, PATHS_AT_ONCE)).map((row) => {
     if ('subdir' in row) return row;
     const { name, object, grants, link } = row;
+    // Without the row, the path would seem private.
+    if (audiences === null) enforceEffect({ ...context, resource: { account, container, name } }, 'read-access');
     const sharing: SharingView =
       audiences === null
         ? { sharedBy: name, grants: formatGrants(grants), link, allowedTo: null }
@@ -191,3 +204,6 @@ export async function isExposed(
   entries.push(...readers.map((reader) => (reader === ANYONE ? '.r:*' : reader)));
   return isReadableByOthers({ 'x-container-read': entries.join(',') }, key.account, users);
 }
+
+export { enforceSharing } from './effects.ts';
+export { getObjectAccess, hasPublicObjects, setObjectAccess } from './object-access.ts';

@@ -12,7 +12,7 @@ import type { ObjectRecord } from '../core/records.ts';
 export type ObjectErrorReason =
   | Refusal
   | ('part-number' | 'part-order' | 'bad-part' | 'small-part')
-  | ('manifest-by-url' | 'bad-manifest' | 'too-many-segments')
+  | ('manifest-by-url' | 'manifest-reach' | 'bad-manifest' | 'too-many-segments')
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade' | 'rate-limited')
   | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-range')
   | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy' | 'manifest-account');

@@ -38,10 +38,14 @@ export async function openVersion(context: ObjectContext, version: VersionId) {
   const isCurrent = found.object !== null && hasId(found.object, version);
   if (isCurrent) return { ...context, marker: null };
   if (found.container?.versioning === undefined) return { ...context, found: { ...found, object: null }, marker: null };
-  enforce(context, 'administer', context.permission ?? 's3:GetObjectVersion');
+  const permission = context.permission ?? 's3:GetObjectVersion';
+  enforce(context, 'administer', permission);
   const record = await core.index.findVersion({ ...resource, version });
   const [object, marker] = record?.isMarker ? [null, record] : [record, null];
-  return { ...context, found: { ...found, object }, marker };
+  const selected = { ...context, found: { ...found, object }, marker };
+  // A policy can depend on the tags of the version.
+  if (object !== null) enforce(selected, 'administer', permission);
+  return selected;
 }
 
 /** Returns the id of the delete marker that hides the object, or null. */

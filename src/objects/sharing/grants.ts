@@ -20,7 +20,7 @@ export const SHARING_LIMITS = {
 export const GROUP_HEADER = 'x-account-group-';
 
 /** An audience is `ACCOUNT`, `ACCOUNT:USER`, `@GROUP` for a group of the sharing account, or one of these. */
-const EVERY_USER = '*';
+export const EVERY_USER = '*';
 const NO_USER = '.none';
 
 const NAME = '[A-Za-z0-9][\\w.-]{0,63}';

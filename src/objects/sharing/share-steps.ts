@@ -1,5 +1,6 @@
 /** The parts of steps that change shares and links, together with all records that derive from them. */
 import type { Clock } from '../../base/index.ts';
+import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Refused } from '../calls.ts';
 import { accountOf, containerEntry, containerOf } from '../codec.ts';
 import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../core/keys.ts';
@@ -36,7 +37,8 @@ export function changeSharing(
   // Revoking must work on a full store.
   const isRevocation = before !== null && link.length <= before.link.length && grants.length <= before.grants.length;
   if (count > 0 && !(isRevocation && grants.every((grant) => isCovered(grant, before.grants)))) step.grow();
-  return null;
+  // Grantees in other accounts reach the container over S3 only through its claim.
+  return change.grants?.some(({ text }) => text !== NO_GRANT.text) ? claimBucket(step, key) : null;
 }
 
 function isCovered({ access, audience }: Grant, grants: readonly Grant[]): boolean {

@@ -80,7 +80,8 @@ describe.each(ROUTES.filter(({ level }) => level !== 'service'))('$operation', (
     for (const caller of managesPolicy(permission) ? STRANGERS : (['anna', ...STRANGERS] as const))
       expect(await attempt(world, caller), caller).toEqual(DENIED);
 
-    const policy = allow(USERS.carl, permission);
+    // The attributes of an object also need the right to read it.
+    const policy = allow(USERS.carl, [permission, permission.replace('Attributes', '')]);
     await setPolicy(world, policy);
     expect(await attempt(world, 'bob')).toEqual(DENIED);
     const twin = await prepare();

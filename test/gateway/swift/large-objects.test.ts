@@ -407,13 +407,17 @@ describe("the rights of a manifest's writer", () => {
     await carl.request('POST', 'box/dlo', { ...DYNAMIC, 'x-object-meta-colour': 'red' });
     await carl.request('POST', 'box/slo', { 'x-object-meta-colour': 'red' });
     expect([await readAsWriter('dlo'), await readAsWriter('slo')]).toEqual([CONTENT, CONTENT]);
+    await setAcl('parts', 'demo:carl');
     await carl.request('COPY', 'box/dlo?multipart-manifest=get', { destination: 'box/copy' });
     await carl.request('POST', 'box/dlo', { 'x-object-manifest': 'parts/p2' });
+    await setAcl('parts', '');
     expect([await readAsWriter('dlo'), await readAsWriter('copy')]).toEqual(['denied', 'denied']);
   });
 
   it('pass to a user who moves the manifest', async () => {
+    await setAcl('parts', 'demo:carl');
     await carl.put('box/moved', '', { 'x-move-from': '/box/slo' });
+    await setAcl('parts', '');
     expect(await readAsWriter('moved')).toBe('denied');
   });
 

@@ -99,8 +99,10 @@ describe('a share', () => {
     await share('parts', 'read=other');
     expect(await contents()).toEqual(['parts/1parts/2', 403, 'parts/1']);
     // A writer must not read the owner's other objects through the owner's link.
-    expect(await status('bob', `POST ${BOX}/a/dynamic`, { 'x-object-manifest': 'box/z' })).toBe(202);
+    expect(await status('bob', `POST ${BOX}/a/dynamic`, { 'x-object-manifest': 'box/z' })).toBe(403);
     expect(await status('bob', `PUT ${BOX}/a/static?multipart-manifest=put`, {}, manifest('/box/z'))).toBe(400);
+    expect(await status('bob', `POST ${BOX}/a/dynamic`, { 'x-object-manifest': 'box/parts/2' })).toBe(202);
+    await share('parts', '');
     expect((await fetch(links[0]!)).status).toBe(409);
   });
 

@@ -26,10 +26,11 @@ interface Page {
 
 type ListPage = (marker: string, limit: number) => Promise<ListedObject[]>;
 
-export async function openDynamic(reader: RequestContext<ObjectKey>, header: string) {
+export async function openDynamic(opened: RequestContext<ObjectKey>, header: string, writer: string | undefined) {
   const target = parseDynamicManifest(header);
   if (target === null) throw new ArchipelagoError('corrupt', `the stored manifest header ${header} is invalid`);
   const { container, prefix } = target;
+  const reader = opened.core.virtual.has(container) ? await withViewOf(writer, opened) : opened;
   const list = await authorizeListing(reader, container, prefix);
   const { pages, ...totals } = await survey(reader.resource, list);
   async function* segments(wanted: ByteRange): AsyncGenerator<Segment> {
@@ -51,6 +52,17 @@ export async function openDynamic(reader: RequestContext<ObjectKey>, header: str
     }
   }
   return { ...totals, segments };
+}
+
+/** In an operator's own account, a virtual container shows the operator more than it shows a manifest's writer. */
+async function withViewOf(writer: string | undefined, reader: RequestContext<ObjectKey>) {
+  const { core, principal, resource } = reader;
+  const { identity } = principal;
+  if (!identity?.isOperator || identity.account !== resource.account) return reader;
+  const [account = '', user = ''] = writer?.split(':') ?? [];
+  const isOperator =
+    writer !== undefined && (await core.authentication.identityOf(account, user))?.isOperator !== false;
+  return { ...reader, principal: { ...principal, identity: { ...identity, isOperator } } };
 }
 
 async function authorizeListing(reader: RequestContext, container: string, prefix: string): Promise<ListPage> {

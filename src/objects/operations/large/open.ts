@@ -18,7 +18,7 @@ export async function openLargeObject(reader: RequestContext<ObjectKey>, record:
   const manifest = ownContentOf(reader.core, name, record);
   const { size, etag, segments } =
     slo === undefined
-      ? await openDynamic(reader, headers[MANIFEST_HEADER]!)
+      ? await openDynamic(reader, headers[MANIFEST_HEADER]!, record.writer)
       : { ...slo, segments: (wanted: ByteRange) => new SegmentWalk(reader).inManifest(manifest, wanted) };
   return {
     name,
@@ -58,6 +58,7 @@ export async function openLargeObjectAsWriter(
     principal: { identity, temporaryUrl: null, referer: undefined },
     action: 'read',
     conditionValues,
+    ...(conditionValues === undefined && { hasNoClient: true }),
     resource: key,
     found: NOT_LOOKED_UP,
     wallMs: core.clock.wallMs(),

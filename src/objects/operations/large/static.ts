@@ -14,10 +14,12 @@ import {
   rangeOf,
   totalsOf,
 } from '../../core/manifests.ts';
-import { enforce, openOther, type RequestContext } from '../context.ts';
+import { openOther, type RequestContext } from '../context.ts';
+import { enforceEffect } from '../effects.ts';
 import { checkManifestWriter, deleteObject, MAX_OBJECT_BYTES, putObject } from '../objects.ts';
 import { getOwnContent } from '../own-content.ts';
 import { ObjectError, type ObjectErrorReason, type StoredObject } from '../types.ts';
+import { StaticReach } from './reach.ts';
 import { entriesOf } from './segments.ts';
 
 const PARALLEL_REQUESTS = 16;
@@ -59,13 +61,13 @@ export interface ManifestUpload extends Metadata {
   readonly conditions: Conditions;
 }
 
-/** The writer must be allowed to read every segment. The result has the ETag of the large object. */
+/** The writer must be allowed to read every segment, at any depth. The result has the ETag of the large object. */
 export async function putStaticManifest(
   context: RequestContext<ObjectKey>,
   { entries: requested, etag, ...fields }: ManifestUpload,
 ): Promise<Committed> {
   await checkManifestWriter(context);
-  enforce(context, 'write');
+  enforceEffect(context, 'write');
   const entries: ManifestEntry[] = [];
   const problems: SegmentProblem[][] = [];
   await forEachBounded(requested.entries(), PARALLEL_REQUESTS, async ([place, segment]) => {
@@ -74,6 +76,8 @@ export async function putStaticManifest(
     else entries[place] = result;
   });
   if (problems.length > 0) throw new InvalidSegments(problems.flat());
+  const nested = new StaticReach(context);
+  for (const entry of entries) if ('sub_slo' in entry) await nested.enforce(parseSegmentPath(entry.name)!);
   const slo = totalsOf(entries);
   if (etag !== undefined && etag !== slo.etag) throw new ObjectError('md5-mismatch');
   if (slo.size > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
@@ -158,7 +162,7 @@ export async function deleteWithSegments(
   conditions: Conditions,
   deleteVersion?: () => Promise<unknown>,
 ) {
-  enforce(context, 'write', 's3:DeleteObject');
+  enforceEffect(context, 'delete');
   if (context.principal.temporaryUrl !== null) throw new ObjectError('manifest-by-url');
   const manifest = await getOwnContent(context);
   if (evaluateConditions(conditions, manifest.record!) !== 'met') throw new ObjectError('unmet');

@@ -1,0 +1,40 @@
+/** The public access to an object, as S3's ACL shows and changes it. */
+import { aclOf, opensToAnyReferrer } from '../auth/acl.ts';
+import type { Committed } from '../calls.ts';
+import type { ContainerRecord } from '../core/records.ts';
+import { numberOf, type VersionId } from '../core/versions.ts';
+import { changeAttributes } from './attributes.ts';
+import type { ObjectContext } from './objects.ts';
+import { getOwnContent } from './own-content.ts';
+import { unlessRefused } from './types.ts';
+
+/** `public` is the version's own ACL. `indirect` is a public link, or the container's read ACL. */
+export type ObjectAccess = 'private' | 'indirect' | 'public';
+
+export const hasPublicObjects = (container: ContainerRecord | null): boolean =>
+  opensToAnyReferrer(aclOf(container?.headers ?? {}, 'read'));
+
+export async function getObjectAccess(context: ObjectContext): Promise<ObjectAccess> {
+  const { record } = await getOwnContent(context);
+  if (record === undefined) return 'private';
+  if (record.attributes?.isPublic) return 'public';
+  const { container, object, sharing } = await context.core.index.lookShared({ ...context.resource, reader: null });
+  const isOpen = sharing?.link || hasPublicObjects(container);
+  return isOpen && object?.upload === record.upload ? 'indirect' : 'private';
+}
+
+/** On the current version, `private` also revokes the public link. `indirect` keeps a link, and creates none. */
+export async function setObjectAccess(
+  context: ObjectContext,
+  version: VersionId | undefined,
+  access: ObjectAccess,
+): Promise<Committed> {
+  const { core, resource } = context;
+  const changed = await changeAttributes(context, version, { isPublic: access === 'public' || null });
+  if (access !== 'private') return changed;
+  const { object, sharing } = await core.index.lookShared({ ...resource, reader: null });
+  const isCurrent = version === undefined || (object !== null && numberOf(object) === numberOf(changed));
+  if (sharing?.link && isCurrent)
+    unlessRefused(await core.index.changeSharing({ ...resource, link: '', conditions: {} }));
+  return changed;
+}
