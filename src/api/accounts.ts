@@ -55,7 +55,7 @@ const accountView = (z: Zod) =>
     unpackedBytes: indexCount(z).describe('images that were unpacked for clones; also null below feature level 4'),
     versions: indexCount(z).describe('old versions and delete markers'),
     versionBytes: indexCount(z),
-    partBytes: indexCount(z).describe('the parts of unfinished multipart uploads'),
+    partBytes: indexCount(z).describe('the parts of unfinished multipart uploads, or their metadata if larger'),
     usedBytes: indexCount(z).describe('what counts towards `quotaBytes`'),
     usedObjects: indexCount(z).describe('what counts towards `quotaObjects`'),
     quotaBytes: indexCount(z).describe('also null for no limit'),

@@ -159,9 +159,13 @@ export class PostedBlocks {
       const resolved = this.hashes.resolve(step, [piece], generation);
       if ('refused' in resolved) return resolved;
       const before = postedOf(step.get(key)) ?? NO_RECORD;
-      const charge = chooseCharge(step, before, piece.length);
+      let charge = chooseCharge(step, before, piece.length);
       if ('refused' in charge) return charge;
-      if (charge.payer !== undefined && !this.continuePending(step, charge.payer)) return 'ended';
+      // The block may be for another upload that waits for it, and still fits.
+      while (charge.payer !== undefined && !this.continuePending(step, charge.payer, before.block === null)) {
+        charge = chooseCharge(step, before, piece.length);
+        if ('refused' in charge || charge.payer === undefined) return 'ended';
+      }
       // An upload of feature level 4 has no record, and pays with the user's account.
       const isRequested = !charge.isCounted || !before.uploads.every(hasRecord) || before.block !== null;
       if (mustBeRequested && !isRequested) return refusal('unrequested-block');
@@ -182,11 +186,11 @@ export class PostedBlocks {
   }
 
   /** Ends an upload as soon as its whole object no longer fits, before its blocks take the room of other uploads. */
-  private continuePending(step: Step, tag: string): boolean {
+  private continuePending(step: Step, tag: string, isNewBlock: boolean): boolean {
     const [key, upload] = [keyOfTag(tag), readPending(step, tag)!];
     const fits = hasRoom(step, key, upload.bytes - upload.freedBytes);
-    if (fits) setPending(step, key, { ...upload, expiresAtMs: this.clock.wallMs() + POSTED_MS });
-    else endPending(step, this.clock, key, 'over-quota');
+    if (!fits) endPending(step, this.clock, key, 'over-quota');
+    else if (isNewBlock) setPending(step, key, { ...upload, expiresAtMs: this.clock.wallMs() + POSTED_MS });
     return fits;
   }
 

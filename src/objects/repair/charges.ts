@@ -1,9 +1,11 @@
 /** Recounts the posted blocks, pending uploads and hidden snapshots of accounts and containers. */
-import { type ByteString, toByteString, toBytes } from '../../mapper/index.ts';
-import { accountKey, parseSnapshotKey } from '../core/keys.ts';
+import type { VolumeId } from '../../base/index.ts';
+import { type ByteString, toByteString } from '../../mapper/index.ts';
+import { snapshotKey } from '../core/keys.ts';
 import { chargeOf } from '../pending/records.ts';
 import { countedBytes } from '../posted-codec.ts';
 import type { IndexRecord, SurvivingRecords } from './records.ts';
+import { countsSnapshots, snapshotOf } from './references.ts';
 
 const UNITS = {
   postedBytes: 'bytes of posted blocks',
@@ -20,19 +22,21 @@ export class Charges {
   private readonly records: SurvivingRecords;
   /** By the key of the account or the container. */
   private readonly totals = new Map<ByteString, ChargeTotals>();
-  /** The snapshots of the objects and tombstones so far. */
-  private readonly usedSnapshots = new Set<number>();
-  /** The snapshots that each account counts, by its key. */
-  private references: Promise<Map<ByteString, number[]>> | null = null;
+  /** The hidden snapshots of each account, by its key. */
+  private readonly snapshots = new Map<ByteString, Set<VolumeId>>();
+  private hasReadVersions = false;
 
   constructor(records: SurvivingRecords) {
     this.records = records;
   }
 
-  visit({ kind, names, value }: IndexRecord): void {
-    if (kind === 'o' && value.snapshot !== null) this.usedSnapshots.add(value.snapshot.id);
-    else if (kind === 'g' && value.snapshot !== null) this.usedSnapshots.add(value.snapshot);
-    else if (kind === 'n') {
+  visit(record: IndexRecord): void {
+    const { kind, names, value } = record;
+    const snapshot = snapshotOf(record);
+    if (snapshot !== null) {
+      const key = `a${names[0]}`;
+      this.snapshots.set(key, (this.snapshots.get(key) ?? new Set()).add(snapshot));
+    } else if (kind === 'n') {
       this.add(`a${names[0]}`, 'postedBytes', countedBytes(value));
       if (value.isLimited) this.add(`a${names[0]}`, 'postedHashes', 1);
     } else if (kind === 'i' && value.state === 'open') {
@@ -41,27 +45,18 @@ export class Charges {
     }
   }
 
-  /** The objects under `key` must have been visited. The other kinds that `visit` counts sort before them. */
+  /** The objects under `key` must have been visited. Of the other kinds, only old versions sort after them. */
   async of(key: ByteString): Promise<ChargeTotals> {
-    this.references ??= this.readReferences();
-    const ids = (await this.references).get(key) ?? [];
-    // The repair removes a reference that no object, tombstone or old version has.
-    const isUsed = (id: number) => this.usedSnapshots.has(id);
-    if (!ids.every(isUsed))
-      for await (const { value } of this.records.all('v', `${key.slice(1)}\0`))
-        if ('upload' in value && value.snapshot !== null) this.usedSnapshots.add(value.snapshot.id);
-    return { ...(this.totals.get(key) ?? NONE), hiddenSnapshots: ids.filter(isUsed).length };
-  }
-
-  private async readReferences(): Promise<Map<ByteString, number[]>> {
-    const references = new Map<ByteString, number[]>();
-    for await (const { key, value } of this.records.all('s')) {
-      if (value.account === null) continue;
-      const account = toByteString(accountKey(value.account));
-      if (!references.has(account)) references.set(account, []);
-      references.get(account)!.push(parseSnapshotKey(toBytes(key)));
+    const { records } = this;
+    if (!this.hasReadVersions) for await (const version of records.all('v')) this.visit(version);
+    this.hasReadVersions = true;
+    let hiddenSnapshots = 0;
+    for (const id of this.snapshots.get(key) ?? []) {
+      const reference = await records.get('s', [toByteString(snapshotKey(id)).slice(1)]);
+      if (reference === null ? await countsSnapshots(records, key.slice(1)) : reference.value.account)
+        hiddenSnapshots++;
     }
-    return references;
+    return { ...(this.totals.get(key) ?? NONE), hiddenSnapshots };
   }
 
   private add(key: ByteString, count: keyof ChargeTotals, amount: number): void {

@@ -255,7 +255,7 @@ describe('DeleteObjects', () => {
       deny('*', 'DeleteObject', 'bucket/in/denied'),
     );
     const targets = [{ Key: 'in/a', VersionId: 'null' }, { Key: 'in/a' }, { Key: 'in/denied' }, { Key: 'out' }];
-    expect(errorsOf(await deleteAll(world.carl, targets))).toHaveLength(4);
+    expect(await failure(deleteAll(world.carl, targets))).toBe('403 AccessDenied');
     expect(errorsOf(await deleteAll(world.bob, targets))).toEqual(
       ['in/a', 'in/denied', 'out'].map((key) => `${key} AccessDenied`),
     );

@@ -5,7 +5,13 @@ import type { ListQuery, Subdirectory } from '../../core/listing.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import type { ListedPart, ListedUpload } from '../../multipart/calls.ts';
 import { readParts } from '../../multipart/completion.ts';
-import { MULTIPART_LIMITS, type UploadKey, type UploadRecord, type UploadSettings } from '../../multipart/records.ts';
+import {
+  MULTIPART_LIMITS,
+  type UploadKey,
+  type UploadRecord,
+  type UploadSettings,
+  uploadCharge,
+} from '../../multipart/records.ts';
 import type { ContainerContext } from '../containers.ts';
 import { enforce, enforceListing, isVirtual, requireUpgrade, whileAuthorized } from '../context.ts';
 import { checkTarget, MAX_NAME_BYTES, type ObjectContext, targetOf, writerOf } from '../objects.ts';
@@ -95,10 +101,12 @@ export async function putPart(
 }
 
 /** Refuses a part before its data is transferred. Returns the size of the largest part that the quotas admit. */
-export async function checkPart({ context, key }: OpenUpload, number: number, bytes: number): Promise<number> {
+export async function checkPart(upload: OpenUpload, number: number, bytes: number): Promise<number> {
   if (!Number.isInteger(number) || number < 1 || number > MULTIPART_LIMITS.parts) throw new ObjectError('part-number');
   if (bytes > MULTIPART_LIMITS.maxPartBytes) throw new ObjectError('too-large');
-  const free = freeBytes(context);
+  const { context, key } = upload;
+  // Parts take the place of the charge for metadata.
+  const free = freeBytes(context) + uploadCharge(upload) - upload.bytes;
   if (free >= MULTIPART_LIMITS.maxPartBytes) return free;
   const [replaced] = await readParts(context.core.index, key, number - 1, 1);
   const maxBytes = free + (replaced?.number === number ? replaced.size : 0);
