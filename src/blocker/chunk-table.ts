@@ -119,10 +119,17 @@ export class ChunkTable {
   forget(name: ObjectName): void {
     for (let chunk = 0; chunk <= this.highestChunk; chunk++) {
       const row = this.find(name, chunk);
-      if (row === NONE) continue;
-      if (this.lists[row] !== HISTORY) this.freeFrames.push(this.frames[row]!);
-      this.remove(row);
+      if (row !== NONE) this.drop(row);
     }
+  }
+
+  clear(): void {
+    for (let list = 0; list < LISTS; list++) while (this.lengths[list]! > 0) this.drop(this.newer[list]!);
+  }
+
+  private drop(row: number): void {
+    if (this.lists[row] !== HISTORY) this.freeFrames.push(this.frames[row]!);
+    this.remove(row);
   }
 
   private copyRun(frame: number, first: number, end: number, offset: number, into: Uint8Array): void {

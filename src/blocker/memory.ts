@@ -41,7 +41,7 @@ export function openMemoryStore(options: MemoryStoreOptions = {}): NodeStore {
 type ByGeneration<Value> = Map<number, Map<number, Value>>;
 
 interface StoredObject extends ObjectName {
-  readonly bytes: SparseBytes;
+  bytes: SparseBytes;
   /** The epoch of the last owner that created or fenced the object. It never decreases. */
   epoch: number;
   removed: boolean;
@@ -146,6 +146,15 @@ class MemoryStore implements NodeStore {
       const created = this.createObject(generation, index, NO_OWNER);
       if (created === null) throw objectExists(generation, index);
       this.usedBytes += created.bytes.write(0, bytes);
+    });
+  }
+
+  restoreBlock({ generation, index }: ObjectName, bytes: Uint8Array): Promise<void> {
+    return this.promise(() => {
+      const stored = this.createObject(generation, index, NO_OWNER) ?? this.objects.get(generation)!.get(index)!;
+      this.usedBytes -= stored.bytes.allocatedBytes;
+      stored.bytes = new SparseBytes();
+      this.usedBytes += stored.bytes.write(0, bytes);
     });
   }
 

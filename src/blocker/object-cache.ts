@@ -49,9 +49,15 @@ export class ObjectCache {
     return new CachedObject(this, object, this.lastReader);
   }
 
-  /** Evicts the cached chunks of an object. */
+  /** Evicts the cached chunks of an object. Its fetches in flight serve only the reads that have joined them. */
   forget(generation: Generation, index: number): void {
     this.table.forget({ generation, index });
+    this.objects.get(`${generation}/${index}`)?.fetches.splice(0);
+  }
+
+  forgetAll(): void {
+    this.table.clear();
+    for (const { fetches } of this.objects.values()) fetches.splice(0);
   }
 
   isShared(generation: Generation): boolean {
@@ -78,7 +84,7 @@ export class ObjectCache {
 interface OpenObject {
   readonly key: string;
   readonly stored: BlockObject;
-  /** The fetches in flight. */
+  /** The fetches in flight that have started since the last eviction. */
   readonly fetches: Fetch[];
   handles: number;
 }
@@ -187,10 +193,11 @@ class Fetch implements StoreWaiter {
   storeDone(error: ArchipelagoError | null): void {
     const { cache, first, bytes, reader, reads } = this;
     const { stored, fetches } = this.object;
-    fetches.splice(fetches.indexOf(this), 1);
+    const place = fetches.indexOf(this);
+    if (place >= 0) fetches.splice(place, 1);
     if (error === null) {
       const isScan = bytes.byteLength >= SCAN_BYTES && !cache.isShared(stored.generation);
-      cache.table.add(stored, first, bytes, reader, isScan);
+      if (place >= 0) cache.table.add(stored, first, bytes, reader, isScan);
       for (const read of reads) read.copyFrom(first * CHUNK_BYTES, bytes);
     }
     for (const read of reads) read.fetchDone(error);

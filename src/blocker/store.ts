@@ -348,6 +348,14 @@ export interface BlockStore {
   immutableObject(generation: Generation, index: number): BlockObject;
   /** Drops this process's cached data or descriptor of an immutable object, so that reads reach the store. */
   evict?(name: ObjectName): void;
+  /** Like `evict`, for all objects. */
+  evictAll?(): void;
+  /**
+   * Durably restores the original content of an immutable block object that is damaged or missing. Calls may overlap,
+   * also across processes. Meanwhile, and after an error or a crash, each byte is either unchanged or restored, and a
+   * missing object is either missing or complete. Other processes must `evict` the object afterwards.
+   */
+  restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void>;
   /**
    * Creates an immutable block object under a name that has never been used. The object is complete and durable when
    * this resolves. Fails with `exists` if the name is taken, and `no-space` leaves no partial object. After any other

@@ -70,6 +70,22 @@ async function scan(object: BlockObject, totalBytes: number, length: number): Pr
 }
 
 describe('the cache of immutable objects', () => {
+  it.each(['forget', 'forgetAll'] as const)('uses no data from before %s, even of a fetch in flight', async (evict) => {
+    const { cache, requests } = openCache(MIB, { atOnce: false });
+    const object = cache.object(generation, 1);
+    const readChunks = () => [0, 2, 4].map((chunk) => read(object, chunk * CHUNK, CHUNK));
+    const early = readChunks();
+    requests[0]!.complete();
+    cache[evict](generation, 1);
+    requests[1]!.complete();
+    expect(cache.bytes).toBe(0);
+    const late = readChunks();
+    expect(requests).toHaveLength(6);
+    for (const request of requests.slice(2)) request.complete();
+    await Promise.all([...early, ...late]);
+    expect(cache.bytes).toBe(3 * CHUNK);
+  });
+
   it("returns the store's content at any offset, and fetches it once", async () => {
     const { cache, fetched } = openCache(MIB);
     const object = cache.object(generation, 1);

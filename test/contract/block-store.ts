@@ -218,6 +218,27 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     await expectCode(readOf(at.store.immutableObject(generation, 1), 0, 1), 'not-found');
   });
 
+  it.each([
+    ['changed', pattern(2, 8 * KIB)],
+    ['truncated', pattern(1, 100)],
+    ['extended', pattern(2, 12 * KIB)],
+    ['missing', null],
+  ])('restores a block that is %s, also for the open handles of another node', async (_, damaged) => {
+    const original = pattern(1, 8 * KIB);
+    for (const index of [1, 2]) {
+      const name = { generation, index };
+      if (damaged !== null) await at.store.writeBlock(generation, index, damaged);
+      const handle = at.other.immutableObject(generation, index);
+      await Promise.allSettled([readOf(handle, 0, 12 * KIB)]);
+      await Promise.all([1, 2, 3].map(() => at.store.restoreBlock(name, original)));
+      if (index === 1) at.other.evict?.(name);
+      else at.other.evictAll?.();
+      expectBytes(await readOf(handle, 0, 12 * KIB), joined(original, zeros(4 * KIB)));
+      handle.release();
+      for (const count of [1, 0]) expect(await at.store.remove('object', [name])).toMatchObject({ count });
+    }
+  });
+
   it('stores pages, and fails with not-found for missing ones', async () => {
     const volume = await owner(at.store);
     await expectCode(at.store.readPage(generation, 5), 'not-found');

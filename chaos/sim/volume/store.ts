@@ -186,6 +186,16 @@ export class SimStore implements SteppedStore {
     });
   }
 
+  restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
+    return this.promise(() => {
+      const file = new SimFile();
+      file.write(0, bytes);
+      file.capture()();
+      this.disk.objects.set(`${name.generation}/${name.index}`, file);
+      this.evict(name);
+    });
+  }
+
   readPage(generation: Generation, sequence: number): Promise<Uint8Array> {
     return this.promise(() => {
       const error = this.fault('read');

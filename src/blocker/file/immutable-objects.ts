@@ -33,6 +33,10 @@ export class ImmutableObjects implements ObjectOwner {
     this.table.find(name.generation, name.index)?.detach();
   }
 
+  forgetAll(): void {
+    this.table.detachAll();
+  }
+
   async close(): Promise<void> {
     this.failure ??= storeClosed(`the store in ${this.parts.directory}`);
     if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));

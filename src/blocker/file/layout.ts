@@ -3,7 +3,7 @@
  *
  *     superblock                         format version and cluster id
  *     blocks/<generation>/<index>        block objects
- *     blocks/<generation>/<index>.new    an unfinished immutable block object of version 0.3.0
+ *     blocks/<generation>/<index>.new    an immutable block object that is being restored, or written by version 0.3.0
  *     pages/<generation>/<sequence>      map pages
  *     volumes/<id>/<epoch>/              the log of a volume, under its owner's epoch:
  *       header                           the header
@@ -55,7 +55,7 @@ export function objectPath(directory: string, generation: number, index: number)
   return `${directory}/${BLOCKS}/${hex16(generation)}/${hex8(index)}`;
 }
 
-/** A crash of version 0.3.0 can leave this file behind. GC lists and removes it under the name of the final object. */
+/** A crash can leave this file behind. GC lists and removes it under the name of the final object. */
 export function unfinishedPath(object: string): string {
   return `${object}.new`;
 }

@@ -50,6 +50,11 @@ export class ObjectTable {
     if (files.size === 0) this.generations.delete(file.generation);
   }
 
+  /** Closes all descriptors. Handles open their files again. */
+  detachAll(): void {
+    for (const files of this.generations.values()) for (const file of files.values()) file.detach();
+  }
+
   /**
    * Closes all descriptors, a batch per event loop iteration. The owner has failed or closed, so no more are opened,
    * and remaining handles fail with the owner's error.

@@ -48,6 +48,7 @@ import { PageReads } from './page-reads.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
 import type { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
+import { restoreBlock } from './restore-block.ts';
 import { sealLog } from './seal.ts';
 import { readLogDurably } from './settling.ts';
 import { onServer } from './shared-files.ts';
@@ -289,6 +290,15 @@ class FileStore implements BlockStore, VolumeStoreObserver {
 
   evict(name: ObjectName): void {
     this.readers.forget(name);
+  }
+
+  evictAll(): void {
+    this.readers.forgetAll();
+  }
+
+  async restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
+    await restoreBlock(this.parts.dataFiles, this.parts.directory, name, bytes);
+    this.evict(name);
   }
 
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {

@@ -1,8 +1,8 @@
 /** Block objects in RADOS. A handle holds only the object's name, because librados has no open objects. */
 import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../errors.ts';
-import type { BlockObject, StoreWaiter, WritableBlockObject } from '../store.ts';
-import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, ZERO } from './binding.ts';
+import type { BlockObject, ObjectName, StoreWaiter, WritableBlockObject } from '../store.ts';
+import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, WRITE_FULL, ZERO } from './binding.ts';
 import { type Change, ChangeQueue, type ChangeTarget } from './change-queue.ts';
 import type { Operation, OperationTarget, RadosClient } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
@@ -135,6 +135,18 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
 
 export function immutableObject(client: RadosClient, generation: Generation, index: number): BlockObject {
   return new RadosObject(client, null, generation, index);
+}
+
+/** Replaces or creates the object in one atomic operation, which keeps its epoch. */
+export async function restoreBlock(client: RadosClient, { generation, index }: ObjectName, bytes: Uint8Array) {
+  const result = await client.run((operation) => {
+    operation.kind = BLOCK;
+    operation.first = generation;
+    operation.second = index;
+    operation.steps = WRITE_FULL;
+    operation.bytes = bytes;
+  });
+  if (result < 0) throw radosError(result, `restoring object ${generation}/${index}`);
 }
 
 /** Creates an immutable block object. It carries no epoch, because no owner modifies it. */

@@ -25,7 +25,7 @@ import { BLOCK, PAGE } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
 import { listLogs, listNames, removeNames } from './listing.ts';
-import { immutableObject, writeBlock } from './objects.ts';
+import { immutableObject, restoreBlock, writeBlock } from './objects.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
 import { radosSpaceMeter } from './space-meter.ts';
@@ -131,6 +131,15 @@ class RadosStore implements NodeStore {
 
   evict({ generation, index }: ObjectName): void {
     this.cache?.forget(generation, index);
+  }
+
+  evictAll(): void {
+    this.cache?.forgetAll();
+  }
+
+  async restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
+    await restoreBlock(this.client, name, bytes);
+    this.evict(name);
   }
 
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
