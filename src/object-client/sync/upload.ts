@@ -7,7 +7,7 @@ import type { ObjectLocation } from '../location.ts';
 import { unlessMissing } from './local-file.ts';
 import { foldersAbove, type LocalEntry, listTree } from './local-tree.ts';
 import { localError, type SyncRun } from './run.ts';
-import { withoutSegments } from './segments.ts';
+import { withoutSegments } from '../segments.ts';
 import { findReplaced, uploadFile } from './upload-file.ts';
 
 export async function upload(run: SyncRun, source: string, container: Container, to: ObjectLocation): Promise<void> {

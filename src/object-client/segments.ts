@@ -1,8 +1,8 @@
 /** The segments of large objects (DLO, SLO) have no local counterpart, but deleting them would destroy the objects. */
 import { unescape as decodeLeniently } from 'node:querystring';
-import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
-import type { Container, RemoteObject } from '../container.ts';
-import { fromHeader } from '../session.ts';
+import { ArchipelagoError, forEachBounded } from '../base/index.ts';
+import type { Container, RemoteObject } from './container.ts';
+import { fromHeader } from './session.ts';
 
 const PARALLEL_REQUESTS = 16;
 
