@@ -1,9 +1,11 @@
 /** Changes and lists the shares and public links of objects and folders. */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { Container } from './container.ts';
 import { checkGrantees, type Group, listGroups, parseGrantees, withGrantees, withoutGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
 import { ACCOUNT_PREFIX, expectStatus, type Session, toHeader } from './session.ts';
+
+const PARALLEL_LISTINGS = 16;
 
 export interface Share {
   /** As `sync` and `share` take it. */
@@ -82,17 +84,34 @@ export async function changeShare(
 
 /** Returns the shares of the user's own account, and those of any account that name the user. */
 export async function listShares(session: Session): Promise<ShareListing> {
-  const sharers = (await listRows(session, [])).map(({ name }) => name.replace(ACCOUNT_PREFIX, ''));
+  const [sharers, groups] = await Promise.all([listRows(session, []), listGroups(session).catch(ignoreUnshared)]);
+  const accounts = new Set([session.account, ...sharers.map(({ name }) => name.replace(ACCOUNT_PREFIX, ''))]);
+  const containers = await listEach(
+    session,
+    Array.from(accounts, (account) => [account]),
+  );
+  const paths = await listEach(
+    session,
+    containers.map(({ resource }) => resource),
+  );
   const [shared, sharedWithMe]: [Share[], ReceivedShare[]] = [[], []];
-  for (const account of new Set([session.account, ...sharers]))
-    for (const { name: container } of await listRows(session, [account]).catch(ignoreUnshared))
-      for (const row of await listRows(session, [account, container]).catch(ignoreUnshared)) {
-        const share = shareOf({ account, container, name: row.name }, row);
-        const access = row.x_object_allowed_to;
-        if (access === 'read' || access === 'write') sharedWithMe.push({ path: share.path, access });
-        else if (account === session.account) shared.push(share);
-      }
-  return { shared, sharedWithMe, groups: await listGroups(session).catch(ignoreUnshared) };
+  for (const { resource, row } of paths) {
+    const [account = '', container = ''] = resource;
+    const share = shareOf({ account, container, name: row.name }, row);
+    const access = row.x_object_allowed_to;
+    if (access === 'read' || access === 'write') sharedWithMe.push({ path: share.path, access });
+    else if (account === session.account) shared.push(share);
+  }
+  return { shared, sharedWithMe, groups };
+}
+
+/** Lists several accounts or containers concurrently, and returns their rows in order. */
+async function listEach(session: Session, parents: readonly (readonly string[])[]) {
+  const listings: ShareRow[][] = [];
+  await forEachBounded(parents.entries(), PARALLEL_LISTINGS, async ([index, parent]) => {
+    listings[index] = await listRows(session, parent).catch(ignoreUnshared);
+  });
+  return parents.flatMap((parent, index) => listings[index]!.map((row) => ({ resource: [...parent, row.name], row })));
 }
 
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
