@@ -4,7 +4,15 @@ import { ArchipelagoError, SerialQueue } from '../base/index.ts';
 import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock } from './hashmap.ts';
 import type { Response } from './http.ts';
 import { formatLocation } from './location.ts';
-import { expectStatus, headerOf, jsonOf, type Session, type StorageRequest, unexpectedResponse } from './session.ts';
+import {
+  ACCOUNT_PREFIX,
+  expectStatus,
+  headerOf,
+  jsonOf,
+  type Session,
+  type StorageRequest,
+  unexpectedResponse,
+} from './session.ts';
 
 const FOLDER_TYPE = 'application/directory';
 /** The content types with which Swift clients mark a folder. */
@@ -39,7 +47,15 @@ interface ListingRow {
   x_object_hash?: string;
 }
 
-type Headers = Readonly<Record<string, string>>;
+export type Headers = Readonly<Record<string, string>>;
+
+interface CopySource {
+  readonly container: Container;
+  readonly name: string;
+  readonly versionId?: string | undefined;
+  /** The server removes the source in the step that stores the copy. */
+  readonly isMove?: boolean;
+}
 
 export class Container {
   readonly name: string;
@@ -109,8 +125,48 @@ export class Container {
     await this.expect(name, { method: 'PUT', headers }, 201, 412);
   }
 
-  async delete(name: string): Promise<void> {
-    await this.expect(name, { method: 'DELETE' }, 204, 404);
+  /** Copies an object on the server. Conditions among the headers apply to the source. */
+  async copy(source: CopySource, name: string, headers: Headers = {}): Promise<void> {
+    const { container, versionId, isMove } = source;
+    const header = isMove ? 'x-move-from' : 'x-copy-from';
+    const from = {
+      [header]: `/${encodeURIComponent(container.name)}/${encodeURIComponent(source.name)}`,
+      [`${header}-account`]: encodeURIComponent(ACCOUNT_PREFIX + container.account),
+    };
+    const request = { method: 'PUT', query: versionQuery(versionId), headers: { ...headers, ...from } } as const;
+    const response = await this.send(name, request);
+    const subject = `${container.describe(source.name)} to ${this.describe(name)}`;
+    if (isMove && response.isRetry && response.status === 404)
+      throw new ArchipelagoError('timeout', `${subject}: a response was lost, and the source is gone now`, {
+        hint: 'the move has probably succeeded; check with `archipelago objects ls`',
+      });
+    expectStatus(subject, response, 201);
+  }
+
+  /** A missing object is no error, because the request may be a retry. */
+  async delete(name: string, versionId?: string): Promise<void> {
+    await this.expect(name, { method: 'DELETE', query: versionQuery(versionId) }, 204, 404);
+  }
+
+  /** Returns what a version is, without reading the segments of a large object. */
+  async probe(name: string, versionId?: string): Promise<'object' | 'folder' | 'deleted' | 'missing' | 'forbidden'> {
+    const query = { ...versionQuery(versionId), 'multipart-manifest': 'get' };
+    const response = await this.expect(name, { method: 'HEAD', query }, 200, 403, 404);
+    if (response.status === 200) return objectOf(name, response).isFolderMarker ? 'folder' : 'object';
+    if (response.status === 403) return 'forbidden';
+    return versionId !== undefined && headerOf(response, 'x-object-version-id') === versionId ? 'deleted' : 'missing';
+  }
+
+  async getVersioning(): Promise<'on' | 'suspended' | 'off'> {
+    const response = await this.expect('', { method: 'HEAD' }, 200, 204);
+    if (response.headers['x-listing-filtered'] === 'true')
+      throw new ArchipelagoError('forbidden', `${this.describe()}: only some of its paths are shared with you`);
+    const flag = headerOf(response, 'x-versions-enabled');
+    return flag === null ? 'off' : flag === 'True' ? 'on' : 'suspended';
+  }
+
+  async setVersioning(isEnabled: boolean): Promise<void> {
+    await this.expect('', { method: 'POST', headers: { 'x-versions-enabled': String(isEnabled) } }, 204);
   }
 
   async getHashmap(name: string): Promise<{ object: RemoteObject; hashmap: Hashmap }> {
@@ -132,11 +188,20 @@ export class Container {
     return !intact;
   }
 
-  /** Creates the object and returns null, or returns the hashes of the blocks that the server lacks. */
-  async putHashmap(name: string, { bytes, hashes }: Hashmap, headers: Headers): Promise<string[] | null> {
+  /**
+   * Creates the object and returns null, or returns the hashes of the blocks that the server lacks. With `verifies`,
+   * the server also reads the blocks that it retains from the replaced object.
+   */
+  async putHashmap(
+    name: string,
+    { bytes, hashes }: Hashmap,
+    headers: Headers,
+    verifies: boolean,
+  ): Promise<string[] | null> {
+    const query = { ...HASHMAP, ...(verifies && { verify: '' }) };
     const body = Buffer.from(JSON.stringify({ bytes, hashes }));
     // Interim responses keep the connection from timing out while the server verifies its blocks.
-    const request = { method: 'PUT', query: HASHMAP, body, headers: { ...headers, prefer: 'processing' } } as const;
+    const request = { method: 'PUT', query, body, headers: { ...headers, prefer: 'processing' } } as const;
     const put = () => this.expect(name, request, 201, 409);
     const response = await (body.byteLength > LARGE_HASHMAP_BYTES ? this.largeHashmaps.run(put) : put());
     if (response.status === 201) return null;
@@ -145,7 +210,12 @@ export class Container {
     return missing;
   }
 
-  /** Stores a block of the object `name` in the user's own account, where a hashmap can refer to it for a day. */
+  /** Releases the posted blocks. Failures are ignored: version 0.4.0 refuses this, and the blocks expire anyway. */
+  async abortUpload(name: string): Promise<void> {
+    await this.send(name, { method: 'DELETE', query: { hashmap: '' }, retries: 1 }).catch(() => undefined);
+  }
+
+  /** Stores a block that the hashmap of `name` lacks. The user's hashmaps can refer to it for a day. */
   async postBlock(name: string, body: Uint8Array, expectedHash: string): Promise<void> {
     const subject = this.describe(name);
     const response = await this.session.send({
@@ -193,6 +263,8 @@ export class Container {
   }
 }
 
+const versionQuery = (versionId?: string) => (versionId === undefined ? {} : { 'version-id': versionId });
+
 function objectOf(name: string, response: Response, bytes = Number(response.headers['content-length'])): RemoteObject {
   return {
     name,
@@ -204,7 +276,7 @@ function objectOf(name: string, response: Response, bytes = Number(response.head
   };
 }
 
-function marksFolder(name: string, bytes: number, contentType: string): boolean {
+export function marksFolder(name: string, bytes: number, contentType: string): boolean {
   return bytes === 0 && (name.endsWith('/') || FOLDER_TYPES.test(contentType));
 }
 

@@ -45,6 +45,8 @@ export interface Response {
   readonly headers: IncomingHttpHeaders;
   /** Null if it is longer than `maxBodyBytes`. */
   readonly body: Buffer | null;
+  /** An earlier attempt may have taken effect. */
+  readonly isRetry?: boolean;
 }
 
 export interface HttpOptions {
@@ -73,12 +75,12 @@ export class HttpClient {
   async send(request: Request): Promise<Response> {
     const { clock, signal } = this.options;
     const delaysMs = RETRY_DELAYS_MS.slice(0, request.retries);
-    for (;;) {
+    for (let isRetry = false; ; isRetry = true) {
       signal.throwIfAborted();
       const delayMs = delaysMs.shift();
       try {
         const response = await this.attempt(request);
-        if (delayMs === undefined || !TRANSIENT_STATUSES.includes(response.status)) return response;
+        if (delayMs === undefined || !TRANSIENT_STATUSES.includes(response.status)) return { ...response, isRetry };
       } catch (error) {
         signal.throwIfAborted();
         if (delayMs === undefined || !isTransient(error)) throw connectionError(request.origin, error);

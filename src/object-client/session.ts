@@ -33,6 +33,9 @@ interface Grant {
   readonly root: URL;
 }
 
+/** A quota or a size limit has refused one request. */
+export class QuotaError extends ArchipelagoError {}
+
 /** Authenticates, runs `work`, and closes the connections. */
 export async function withSession<Result>(
   { environment, clock, signal }: SessionOptions,
@@ -82,15 +85,17 @@ export class Session {
     resource: readonly string[],
     query: Readonly<Record<string, string>> = {},
   ): AsyncGenerator<{ rows: Row[]; isFiltered: boolean }> {
-    for (let marker = ''; ; ) {
-      const response = await this.send({ method: 'GET', resource, query: { ...query, format: 'json', marker } });
+    for (let start: Record<string, string> = { marker: '' }; ; ) {
+      const response = await this.send({ method: 'GET', resource, query: { ...query, format: 'json', ...start } });
       const rows = jsonOf(subject, expectStatus(subject, response, 200));
-      if (!Array.isArray(rows) || !rows.every((row) => typeof row?.name === 'string'))
+      if (!Array.isArray(rows) || !rows.every((row) => typeof (row?.name ?? row?.subdir) === 'string'))
         throw unexpectedResponse(subject);
+      for (const row of rows) row.name ??= row.subdir;
       yield { rows, isFiltered: response.headers['x-listing-filtered'] === 'true' };
       if (rows.length === 0) return;
-      if (rows.at(-1).name === marker) throw unexpectedResponse(subject);
-      marker = rows.at(-1).name;
+      const { name, version_id: version } = rows.at(-1);
+      if (name === start.marker && version === start.version_marker) throw unexpectedResponse(subject);
+      start = { marker: name, ...(version !== undefined && { version_marker: version }) };
     }
   }
 
@@ -198,6 +203,7 @@ const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]
   404: ['not-found', 'it does not exist'],
   405: ['read-only', 'it is read-only'],
   409: ['conflict', 'the request conflicts with its state'],
+  412: ['conflict', 'it has changed'],
   413: ['no-space', 'a quota or a size limit is exceeded'],
   429: ['unavailable', 'the server is busy'],
   501: ['unsupported-version', 'the server needs `archipelago cluster upgrade --finish`'],
@@ -212,5 +218,7 @@ function responseError(subject: string, { status, headers, body }: Response): Ar
   const isText = status >= 400 && headers['content-type']?.startsWith('text/plain') === true;
   const text = (isText && String(body ?? '').trim()) || fallback;
   const sentence = abbreviate(text, MAX_MESSAGE_LENGTH).replace(/\.$/, '');
-  return new ArchipelagoError(code, `${subject}: ${sentence} (HTTP ${status})`);
+  const message = `${subject}: ${sentence} (HTTP ${status})`;
+  if (status !== 413) return new ArchipelagoError(code, message);
+  return new QuotaError(code, message, { hint: 'free space with `archipelago objects rm`, or ask for a larger quota' });
 }

@@ -1,13 +1,11 @@
 /** `archipelago share`. Its implementation is imported lazily. */
 import { type Command, Option } from 'commander';
-import type { Clock } from '../../base/index.ts';
 import type { Group } from '../../object-client/groups.ts';
-import type { Session } from '../../object-client/session.ts';
 import type { Share, ShareResult } from '../../object-client/shares.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
-import { CREDENTIALS } from './sync.ts';
+import { CREDENTIALS, connected, repeatable } from './object-session.ts';
 
 export function addShareCommands(program: Command, session: CliSession): void {
   const share = addGroup(program, 'share', 'Share objects and folders with users, groups or the public');
@@ -22,18 +20,6 @@ The word \`set\` is optional:
   addSetCommand(share, session);
   addListCommand(share, session);
   addGroupCommand(share, session);
-}
-
-async function connected<Result>(clock: Clock, work: (session: Session) => Promise<Result>): Promise<Result> {
-  const { withSession } = await import('../../object-client/session.ts');
-  return withSession({ environment: process.env, clock, signal: new AbortController().signal }, work);
-}
-
-function repeatable(flags: string, description: string): Option {
-  return new Option(flags, `${description}; can be repeated`).argParser((value, list: string[] = []) => [
-    ...list,
-    value,
-  ]);
 }
 
 function addSetCommand(share: Command, session: CliSession): void {

@@ -1,26 +1,39 @@
 /** `archipelago sync`. Its implementation is imported lazily. */
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { SyncResult } from '../../object-client/sync/run.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
+import { CREDENTIALS, repeatable } from './object-session.ts';
+import { counted, interruptible, progressOf } from './progress.ts';
 import { progressForm, progressOption } from './transfer-commands.ts';
 
-export const CREDENTIALS =
-  'The command connects to the object gateway, with the credentials in $ST_AUTH, $ST_USER and $ST_KEY.';
+interface SyncFlags {
+  delete?: true;
+  maxDelete?: number;
+  yes?: true;
+  exclude?: string[];
+  dryRun?: true;
+  verify?: true;
+  progress?: 'json';
+}
 
 export function addSyncCommand(program: Command, session: CliSession): void {
-  addLeaf<{ delete?: true; dryRun?: true; verify?: true; progress?: 'json' }>(program, session, {
+  addLeaf<SyncFlags>(program, session, {
     usage: 'sync <from> <to>',
     summary: 'Upload or download only the changed blocks of a file or folder',
     details:
       'One side is a local path, and the other is object:/ACCOUNT/CONTAINER[/NAME]. A folder is synchronized by ' +
       'its content. A file goes into the destination if that is a container or a local folder, or ends with a ' +
       'slash. Files are compared by checksum, holes are preserved, and an interrupted transfer resumes when you ' +
-      `run the command again. Symbolic links and special files are skipped. ${CREDENTIALS}`,
+      'run the command again. A renamed file is not transferred again. ' +
+      `Symbolic links and special files are skipped. ${CREDENTIALS}`,
     options: [
       new Option('--delete', 'finally delete what the source folder does not have, unless anything has failed'),
+      new Option('--max-delete <count>', 'fail without a change if more files would be deleted').argParser(parseCount),
+      new Option('--yes', 'do not ask on a terminal before --delete empties the destination'),
+      repeatable('--exclude <glob>', 'neither copy nor delete the matching files and folders'),
       new Option('--dry-run', 'list the changes without making them'),
       new Option('--verify', 'repair damaged objects of unchanged files in a folder, as for a single file'),
       progressOption(),
@@ -29,15 +42,14 @@ export function addSyncCommand(program: Command, session: CliSession): void {
     examples: [
       'sync debian.raw object:/demo/images',
       'sync ~/Pictures object:/demo/photos/2026 --delete',
+      "sync ~/work object:/demo/work --delete --max-delete 100 --exclude '*.tmp'",
       'sync object:/demo/photos/2026 ~/Pictures --delete --dry-run',
       'sync object:/demo/snapshots/vm1@monday vm1.raw',
     ],
     async run({ args, options, clock, asJson }) {
-      const [{ sync }, { interruptible, progressOf }] = await Promise.all([
-        import('../../object-client/sync/sync.ts'),
-        import('./progress.ts'),
-      ]);
-      const progress = progressOf('Synchronizing', clock, progressForm(options, asJson));
+      const { sync } = await import('../../object-client/sync/sync.ts');
+      const startProgress = () => progressOf('Synchronizing', clock, progressForm(options, asJson));
+      let progress = startProgress();
       const result = await interruptible('the transfer', (signal) =>
         sync(args[0]!, args[1]!, {
           environment: process.env,
@@ -46,20 +58,40 @@ export function addSyncCommand(program: Command, session: CliSession): void {
           deletes: options.delete === true,
           isDryRun: options.dryRun === true,
           verifies: options.verify === true,
-          onProgress: progress.update,
+          excludes: options.exclude ?? [],
+          maxDeletions: options.maxDelete,
+          async confirmEmptying(deletions) {
+            if (options.yes || !process.stderr.isTTY || !process.stdin.isTTY) return true;
+            const { confirm } = await import('../../terminal/confirm.ts');
+            progress.stop();
+            const [from, to] = args.map(visible);
+            const question = `${from} has none of the files in ${to}. Delete ${counted(deletions, 'file')}?`;
+            const isConfirmed = await confirm(question, signal);
+            progress = startProgress();
+            return isConfirmed;
+          },
+          onProgress: (doneBytes, totalBytes) => progress.update(doneBytes, totalBytes),
           onWarning(message) {
             if (!asJson) printDiagnostic(`warning: ${visible(message)}`, 'warn');
           },
         }),
-      ).finally(progress.stop);
+      ).finally(() => progress.stop());
       return { json: result, text: summaryOf(result) };
     },
   });
 }
 
+function parseCount(text: string): number {
+  if (!/^\d+$/.test(text)) throw new InvalidArgumentError('It is not a whole number.');
+  return Number(text);
+}
+
+/** In a sentence, a size without a unit would read as a number of files. */
+const sizeWithUnit = (bytes: number): string => (bytes < 1000 ? counted(bytes, 'byte') : formatSize(bytes));
+
 function summaryOf({ files, bytes, transferredBytes, unchanged, deleted, skipped, dryRun, changes }: SyncResult) {
-  const copied = `${files} ${files === 1 ? 'file' : 'files'} of ${formatSize(bytes)}`;
-  const transferred = formatSize(transferredBytes);
+  const copied = `${counted(files, 'file')} ${bytes < 1000 ? 'with' : 'of'} ${sizeWithUnit(bytes)}`;
+  const transferred = sizeWithUnit(transferredBytes);
   const counts = Object.entries({ unchanged, [dryRun ? 'to delete' : 'deleted']: deleted, skipped })
     .filter(([, count]) => count > 0)
     .map(([name, count]) => `${count} ${name}`);

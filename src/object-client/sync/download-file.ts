@@ -1,87 +1,194 @@
-/** The download of one object. It takes each block from the partial file, the old file or the server, in that order. */
+/** The download of one object. It takes each block from the partial file, a local file, or else the server. */
+import { renameSync } from 'node:fs';
+import { lutimes } from 'node:fs/promises';
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import type { Container, RemoteObject } from '../container.ts';
-import { blockLength, hashBlock, indexBlocks, isSameContent, merkleHash, trimZeros, ZERO_HASH } from '../hashmap.ts';
-import { hasContent, LocalFile } from './local-file.ts';
-import { PartialFile } from './partial-file.ts';
+import { ignoreUnlessFatal } from '../failures.ts';
+import { blockLength, type Hashmap, hashBlock, indexBlocks, merkleHash, trimZeros, ZERO_HASH } from '../hashmap.ts';
+import { checkExamined, hasContent, LocalFile } from './local-file.ts';
+import type { LocalEntry } from './local-tree.ts';
+import { ignoreUnsupported, PartialFile } from './partial-file.ts';
+import type { Content } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
-export interface Download {
+interface Download {
+  readonly name: string;
   readonly path: string;
-  readonly bytes: number;
   readonly object: RemoteObject;
+  /** The regular file that had the name when the run began. */
+  readonly replaced: LocalEntry | null;
 }
 
-/** `exists` says whether the path has a regular file. */
-export async function downloadFile(
-  run: SyncRun,
-  container: Container,
-  { path, object, exists }: Download & { readonly exists: boolean },
-  advance: Advance,
-): Promise<void> {
-  const old = exists ? await LocalFile.open(path) : null;
-  const outcome = await new FileDownloader(run, container, path, old)
-    .receive(object, advance)
-    .finally(() => old?.close());
-  if (outcome === 'unchanged') run.result.unchanged++;
-  else run.record('copy', path, outcome.bytes);
+/** A file of the destination, whose content a download may reuse. */
+export class LocalOrigin implements Content {
+  readonly entry: LocalEntry;
+  readonly name: string;
+  readonly bytes: number;
+  private readonly run: SyncRun;
+  private hashmap: Hashmap | null = null;
+  private pinned: LocalFile | null = null;
+
+  constructor(run: SyncRun, entry: LocalEntry) {
+    this.run = run;
+    this.entry = entry;
+    this.name = entry.name;
+    this.bytes = entry.bytes;
+  }
+
+  get path(): string {
+    return this.entry.path;
+  }
+
+  async hash(advance?: Advance): Promise<Hashmap> {
+    this.hashmap ??= await LocalFile.use(this.path, (file) => file.hash(this.run, advance));
+    return this.hashmap;
+  }
+
+  async identify(): Promise<string> {
+    return merkleHash((await this.hash()).hashes);
+  }
+
+  /** Keeps the present content for the next `open`, also if the file is replaced. */
+  async pin(): Promise<this> {
+    this.pinned = LocalFile.open(this.path);
+    return this;
+  }
+
+  /** Returns null if the file cannot be read any more. The server then has the content. */
+  open(): LocalFile | null {
+    const { pinned } = this;
+    this.pinned = null;
+    try {
+      return pinned ?? LocalFile.open(this.path);
+    } catch {
+      return null;
+    }
+  }
 }
 
-type Outcome = 'unchanged' | { readonly bytes: number };
-
-class FileDownloader {
+export class FileDownload implements Content {
+  readonly name: string;
+  readonly path: string;
+  readonly replaced: LocalOrigin | null;
   private readonly run: SyncRun;
   private readonly container: Container;
-  private readonly path: string;
-  private readonly old: LocalFile | null;
+  private readonly advance: Advance;
+  private object: RemoteObject;
+  /** The replaced file, while it is open. */
+  private old: LocalFile | null = null;
 
-  constructor(run: SyncRun, container: Container, path: string, old: LocalFile | null) {
+  constructor(run: SyncRun, container: Container, { name, path, object, replaced }: Download, advance: Advance) {
     this.run = run;
     this.container = container;
+    this.name = name;
     this.path = path;
-    this.old = old;
+    this.object = object;
+    this.replaced = replaced && new LocalOrigin(run, replaced);
+    this.advance = advance;
   }
 
-  async receive(listed: RemoteObject, advance: Advance): Promise<Outcome> {
+  get bytes(): number {
+    return this.object.bytes;
+  }
+
+  async isUnchanged(): Promise<boolean> {
     // A listing shows a dynamic large object as empty.
-    const object = listed.bytes === 0 && listed.headers === null ? await this.container.stat(listed.name) : listed;
-    if (typeof object === 'string')
-      throw new ArchipelagoError('not-found', `${this.container.describe(listed.name)} is no longer available`);
-    return (
-      (object.bytes <= SMALL_FILE_BYTES ? await this.receiveWhole(object) : null) ?? this.receiveBlocks(object, advance)
-    );
+    if (this.bytes === 0) await this.loadHeaders();
+    if (this.replaced?.bytes !== this.bytes) return false;
+    if (this.bytes <= SMALL_FILE_BYTES) {
+      const isSame = (file: LocalFile) => file.bytes === this.bytes && hasContent(this.object, file.read());
+      if (await LocalFile.use(this.path, isSame)) return true;
+      if (this.object.merkleHash !== null) return false;
+    }
+    const present = await this.replaced.hash((fraction) => this.advanceHalf(fraction));
+    return merkleHash(present.hashes) === (await this.identify()) && present.bytes === this.bytes;
   }
 
-  /** Returns null if the object has grown, or if its headers have no checksum that confirms the content. */
-  private async receiveWhole(listed: RemoteObject): Promise<Outcome | null> {
-    const present = this.old?.bytes === listed.bytes ? await this.old.readAll() : null;
-    if (present !== null && hasContent(listed, present)) return 'unchanged';
-    if (listed.merkleHash === null && !hasMd5(listed)) return null;
-    if (this.run.options.isDryRun) {
-      this.run.result.transferredBytes += listed.bytes;
-      return listed;
+  async identify(): Promise<string> {
+    if (this.object.merkleHash !== null) return this.object.merkleHash;
+    const { object, hashmap } = await this.container.getHashmap(this.object.name);
+    const hash = merkleHash(hashmap.hashes);
+    this.object = { ...object, merkleHash: hash };
+    return hash;
+  }
+
+  /** Returns false if the object has changed since `identify`, or if the file cannot be renamed. */
+  async rename({ entry }: LocalOrigin): Promise<boolean> {
+    if (this.run.options.isDryRun) return true;
+    const { merkleHash: identified } = this.object;
+    if ((await this.loadHeaders().catch(ignoreUnlessFatal)) === null) return false;
+    if (this.object.merkleHash !== identified || this.bytes !== entry.bytes) return false;
+    try {
+      checkExamined(entry.path, entry.version);
+      checkExamined(this.path, null);
+      renameSync(entry.path, this.path);
+    } catch {
+      // The file has changed, or is on another file system. The copy and the deletion report what remains wrong.
+      return false;
     }
-    const received = await this.container.get(listed.name, SMALL_FILE_BYTES);
-    if (received === null || !hasContent(received.object, received.content)) return null;
-    const { object, content } = received;
-    this.run.result.transferredBytes += object.bytes;
-    await this.replace(object, [hashBlock(content)], (partial) => partial.writeBlock(0, content));
-    return object;
+    // The time of a hard link is also that of other files.
+    const modifiedAt = entry.version?.nlink === 1 ? modificationTime(this.object) : null;
+    if (modifiedAt !== null) await lutimes(this.path, modifiedAt, modifiedAt).catch(ignoreUnsupported);
+    return true;
+  }
+
+  async receive(origin: LocalOrigin | null): Promise<void> {
+    const reused = origin?.open() ?? null;
+    try {
+      const { replaced } = this;
+      this.old =
+        replaced !== null && checkExamined(this.path, replaced.entry.version) ? LocalFile.open(this.path) : null;
+      if (origin !== null && reused !== null) return await this.receiveBlocks(reused, await origin.hash());
+      if (this.bytes <= SMALL_FILE_BYTES && (await this.receiveWhole())) return;
+      const present = this.old && (await replaced!.hash((fraction) => this.advanceHalf(fraction)));
+      await this.receiveBlocks(this.old, present);
+    } finally {
+      reused?.close();
+      this.old?.close();
+      this.old = null;
+    }
+  }
+
+  finish(): void {
+    this.run.record('copy', this.path, this.bytes);
+    this.advance(1);
   }
 
   /** Hashing the old file counts as the first half of the work. */
-  private async receiveBlocks(listed: RemoteObject, advance: Advance): Promise<Outcome> {
-    const advanceHalf: Advance = (fraction) => advance(this.old === null ? fraction : fraction / 2);
-    const present = (await this.old?.hash(this.run, advanceHalf)) ?? null;
-    if (present?.bytes === listed.bytes && merkleHash(present.hashes) === listed.merkleHash) return 'unchanged';
-    const { object, hashmap } = await this.container.getHashmap(listed.name);
-    if (present !== null && isSameContent(present, hashmap)) return 'unchanged';
+  private advanceHalf(fraction: number): void {
+    this.advance(this.replaced === null ? fraction : fraction / 2);
+  }
+
+  private async loadHeaders(): Promise<void> {
+    const { name, headers } = this.object;
+    const object = headers === null ? await this.container.stat(name) : this.object;
+    if (typeof object === 'string')
+      throw new ArchipelagoError('not-found', `${this.container.describe(name)} is no longer available`);
+    this.object = object;
+  }
+
+  /** Returns false if the object has grown, or if its headers have no checksum that confirms the content. */
+  private async receiveWhole(): Promise<boolean> {
+    if (this.object.merkleHash === null && !hasMd5(this.object)) return false;
+    if (!this.run.options.isDryRun) {
+      const received = await this.container.get(this.object.name, SMALL_FILE_BYTES);
+      if (received === null || !hasContent(received.object, received.content)) return false;
+      const { object, content } = received;
+      await this.replace(object, [hashBlock(content)], (partial) => partial.writeBlock(0, content));
+    }
+    this.run.result.transferredBytes += this.bytes;
+    return true;
+  }
+
+  /** `present` is the hashmap of the `local` file. */
+  private async receiveBlocks(local: LocalFile | null, present: Hashmap | null): Promise<void> {
+    const { object, hashmap } = await this.container.getHashmap(this.object.name);
     const reusable = indexBlocks(present ?? { bytes: 0, hashes: [] });
     const wanted = indexBlocks(hashmap);
     if (this.run.options.isDryRun) {
       for (const [hash, [index]] of wanted)
         if (!reusable.has(hash)) this.run.result.transferredBytes += blockLength(object.bytes, index!);
-      return object;
+      return;
     }
     const fill = (partial: PartialFile, complete: ReadonlySet<number>) =>
       forEachBounded(wanted, PARALLEL_BLOCKS, async ([hash, indexes]) => {
@@ -91,17 +198,16 @@ class FileDownloader {
           await this.run.withBuffer(async (buffer) => {
             const data =
               (await readVerified(partial.resumed, resumedIndex, hash, buffer)) ??
-              (await readVerified(this.old, reusable.get(hash)?.[0], hash, buffer)) ??
+              (await readVerified(local, reusable.get(hash)?.[0], hash, buffer)) ??
               (await this.fetchBlock(object, missing[0]!, hash));
             for (const index of missing) {
               if (data.byteLength > blockLength(object.bytes, index)) throw this.misfitError(object);
               await partial.writeBlock(index, data);
             }
           });
-        advanceHalf(1 / wanted.size);
+        this.advanceHalf(1 / wanted.size);
       });
     await this.replace(object, hashmap.hashes, fill);
-    return object;
   }
 
   private async fetchBlock(object: RemoteObject, index: number, hash: string): Promise<Uint8Array> {
@@ -123,7 +229,8 @@ class FileDownloader {
     const partial = await PartialFile.open(this.path, object.bytes, this.old !== null);
     try {
       await fill(partial, await this.resume(partial, hashes));
-      await partial.commit(modificationTime(object), this.old?.stats ?? null);
+      await partial.commit(modificationTime(object), this.old?.stats ?? null, this.replaced?.entry.version ?? null);
+      this.object = { ...object, headers: null };
     } finally {
       await partial.close();
     }

@@ -1,14 +1,15 @@
 /** `sync` from objects to a local file or folder. */
-import { realpath, rmdir, stat, unlink } from 'node:fs/promises';
+import { lstat, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, Listing, RemoteObject } from '../container.ts';
 import type { ObjectLocation } from '../location.ts';
-import { Destination, nameProblem, obstacleError } from './destination.ts';
-import { downloadFile } from './download-file.ts';
+import { Destination, isAlias, nameProblem, obstacleError } from './destination.ts';
+import { FileDownload, LocalOrigin } from './download-file.ts';
+import { countDeletions, deleteExtraneous, findExtraneous } from './extraneous.ts';
 import { unlessMissing } from './local-file.ts';
-import { foldersAbove, type LocalEntry, listTree } from './local-tree.ts';
-import { lockPartial } from './partial-file.ts';
+import { entryOf, foldersAbove, type LocalEntry, listTree } from './local-tree.ts';
+import { findOrigins, transferInOrder } from './renames.ts';
 import { localError, type SyncRun } from './run.ts';
 
 /** The objects to download, and the folders that the source has, by their names relative to the destination. */
@@ -17,18 +18,31 @@ interface Plan {
   readonly folders: Set<string>;
 }
 
+/** The destination before the transfers. */
+interface Survey {
+  readonly entries: readonly LocalEntry[];
+  readonly extraneous: Set<LocalEntry>;
+  /** Also lists the folders that the source lacks. */
+  listAll(): Promise<readonly LocalEntry[]>;
+}
+
 export async function download(run: SyncRun, container: Container, from: ObjectLocation, target: string) {
   const found = from.name === '' ? 'missing' : await container.stat(from.name);
   const stats = await unlessMissing(stat(target)).catch((error) => Promise.reject(localError(target, error)));
   if (typeof found !== 'string' && !found.isFolderMarker && !from.isFolder) {
     const isFolder = stats?.isDirectory() ?? target.endsWith('/');
     const ownName = found.name.split('/').at(-1)!;
-    if (isFolder && !isValidName(run, container, found, ownName)) return;
+    if (run.isExcluded(ownName) || (isFolder && !isValidName(run, container, found, ownName))) return;
     const path = isFolder ? join(target, ownName) : stats === null ? target : await realpath(target);
     const files = new Map([[basename(path), found]]);
-    return downloadAll(run, container, dirname(path), { files, folders: new Set() });
+    const survey = await surveyFile(path, isFolder).catch((error) => Promise.reject(localError(path, error)));
+    return downloadAll(run, container, dirname(path), { files, folders: new Set() }, survey);
   }
   const prefix = from.name === '' ? '' : `${from.name}/`;
+  const list = async (descends?: (name: string) => boolean) =>
+    stats?.isDirectory() ? listTree(run, target, descends) : [];
+  // Only a file that is older than the listing of the source can be known to be extraneous.
+  const all = run.options.deletes ? await list() : null;
   const listing = await container.list(prefix);
   const isMarked = typeof found !== 'string' && found.isFolderMarker;
   if (listing.objects.length === 0 && !isMarked && (prefix !== '' || listing.isFiltered)) {
@@ -38,11 +52,28 @@ export async function download(run: SyncRun, container: Container, from: ObjectL
   }
   if (stats?.isDirectory() === false) throw obstacleError(target, 'folder');
   const plan = planFolder(run, container, prefix, listing);
-  await downloadAll(run, container, target, plan);
-  if (!run.options.deletes || stats === null) return;
-  // Outside the shared paths, the server responds with 403 whether or not an object exists.
-  const isAbsent = async (name: string) => !listing.isFiltered || (await container.stat(prefix + name)) === 'missing';
-  await deleteExtraneous(run, target, plan, isAbsent);
+  const entries = all ?? (await list((name) => plan.folders.has(name)));
+  const isAbsent = async ({ kind, name }: LocalEntry) => {
+    if ((kind === 'folder' ? plan.folders : plan.files).has(name)) return false;
+    // Outside the shared paths, the server responds with 403 whether or not an object exists.
+    const isKnown = !listing.isFiltered || plan.files.has(name);
+    const object = isKnown ? 'missing' : await container.stat(prefix + name);
+    return typeof object === 'string' ? object === 'missing' : object.isFolderMarker && kind === 'file';
+  };
+  const extraneous = await findExtraneous(run, all ?? [], isAbsent);
+  await downloadAll(run, container, target, plan, { entries, extraneous, listAll: async () => all ?? list() });
+  run.checkTransfers();
+  await deleteExtraneous(run, target, extraneous);
+  // An unreadable part of the destination endangers nothing, but may have extraneous files.
+  for (const { error } of all ?? []) if (error !== undefined) run.fail(error);
+}
+
+/** A path that the user has named is that file in any spelling. */
+async function surveyFile(path: string, isNamedByObject: boolean): Promise<Survey> {
+  const stats = await unlessMissing(lstat(path));
+  const entries =
+    stats === null || (isNamedByObject && (await isAlias(path))) ? [] : [entryOf(path, basename(path), stats)];
+  return { entries, extraneous: new Set(), listAll: async () => entries };
 }
 
 function planFolder(run: SyncRun, container: Container, prefix: string, { objects }: Listing): Plan {
@@ -51,7 +82,8 @@ function planFolder(run: SyncRun, container: Container, prefix: string, { object
     const relative = object.name.slice(prefix.length);
     if (relative === '' && object.isFolderMarker) continue;
     const name = object.isFolderMarker ? relative.replace(/\/$/, '') : relative;
-    if (!isValidName(run, container, object, name)) continue;
+    if (run.isExcluded(object.isFolderMarker ? `${name}/` : name) || !isValidName(run, container, object, name))
+      continue;
     for (const folder of foldersAbove(name)) plan.folders.add(folder);
     if (object.isFolderMarker) plan.folders.add(name);
     else plan.files.set(name, object);
@@ -60,7 +92,7 @@ function planFolder(run: SyncRun, container: Container, prefix: string, { object
     if (!plan.folders.has(name)) continue;
     plan.files.delete(name);
     const message = `${container.describe(object.name)} is both an object and a folder`;
-    run.fail(new ArchipelagoError('conflict', message, { hint: 'sync the object by itself, to another name' }));
+    run.fail(new ArchipelagoError('conflict', message, { hint: 'rename the object with `archipelago objects mv`' }));
   }
   return plan;
 }
@@ -73,17 +105,34 @@ function isValidName(run: SyncRun, container: Container, object: RemoteObject, n
   return false;
 }
 
-async function downloadAll(run: SyncRun, container: Container, root: string, plan: Plan): Promise<void> {
-  const destination = new Destination(run, root);
-  const files = Array.from(plan.files, ([name, object]) => ({
-    name,
-    path: join(root, name),
-    bytes: object.bytes,
-    object,
-  }));
-  await run.transfer(files, async (file, advance) => {
-    const exists = await destination.prepareFile(file.name);
-    await downloadFile(run, container, { ...file, exists }, advance);
+/** Removes the files that it has renamed from `extraneous`. */
+async function downloadAll(run: SyncRun, container: Container, root: string, plan: Plan, survey: Survey) {
+  const { entries, extraneous } = survey;
+  const destination = new Destination(run, root, entries);
+  const files = Array.from(plan.files, ([name, object]) => {
+    return { name, path: join(root, name), bytes: object.bytes, object, replaced: destination.fileAt(name) };
+  });
+  const changed = await run.compare(files, (file, advance) => new FileDownload(run, container, file, advance));
+  const unwanted = (changed.length === 0 ? [] : await survey.listAll())
+    .filter(({ kind, name }) => kind === 'file' && !plan.files.has(name))
+    .map((entry) => new LocalOrigin(run, entry));
+  const origins = await findOrigins(run, changed, [...unwanted, ...changed.flatMap(({ replaced }) => replaced ?? [])]);
+  if (run.mayDelete) {
+    const keepsFiles = origins.size > 0 || files.some(({ replaced }) => replaced !== null);
+    await run.approveDeletions(root, countDeletions(extraneous), keepsFiles);
+    await destination.clearObstacles([...plan.folders, ...plan.files.keys()], extraneous);
+  }
+  await transferInOrder(run, changed, origins, {
+    preserve: (origin) => origin.pin(),
+    async transfer(file, origin, isLastUse) {
+      await destination.prepareFile(file.name);
+      const isMovable = origin !== null && isLastUse && file.replaced === null && extraneous.has(origin.entry);
+      if (isMovable && run.mayDelete && (await file.rename(origin))) {
+        extraneous.delete(origin.entry);
+        run.record('delete', join(root, origin.name));
+      } else await file.receive(origin);
+      file.finish();
+    },
   });
   const withFiles = new Set(files.flatMap(({ name }) => foldersAbove(name)));
   const others = [...plan.folders]
@@ -91,29 +140,4 @@ async function downloadAll(run: SyncRun, container: Container, root: string, pla
     .map((name) => ({ name, path: join(root, name) }));
   await run.forEach(others, ({ name }) => destination.prepareFolder(name));
   await destination.sync();
-}
-
-/** Keeps what an upload would have skipped, such as symbolic links, and the folders that hold it. */
-async function deleteExtraneous(run: SyncRun, root: string, plan: Plan, isAbsent: (name: string) => Promise<boolean>) {
-  const entries = await listTree(run, root);
-  run.checkFailures('nothing was deleted');
-  const removed = new Set<LocalEntry>();
-  const remove = async (entry: LocalEntry, operation: (path: string) => Promise<void>) => {
-    if (!(await isAbsent(entry.name))) return;
-    if (!run.options.isDryRun) await unlessMissing(operation(entry.path));
-    removed.add(entry);
-    run.record('delete', entry.path);
-  };
-  const files = entries.filter(({ kind, name }) => (kind === 'file' && !plan.files.has(name)) || kind === 'partial');
-  await run.forEach(files, async (entry) => {
-    if (entry.kind === 'file') return remove(entry, unlink);
-    const lock = await lockPartial(entry.path);
-    if (lock !== null) await remove(entry, unlink).finally(lock.release);
-  });
-  const occupied = new Set(plan.folders);
-  for (const entry of entries.toReversed()) {
-    if (entry.kind === 'folder' && !occupied.has(entry.name))
-      await remove(entry, rmdir).catch((error) => run.fail(localError(entry.path, error)));
-    if (!removed.has(entry)) occupied.add(dirname(entry.name));
-  }
 }

@@ -1,40 +1,90 @@
-/** A local file that is read and hashed in blocks. */
+/**
+ * A local file that is read and hashed in blocks. Only blocks of large files go through the thread pool: for the other
+ * calls, that round trip costs several times as much as the call.
+ */
 import { hash } from 'node:crypto';
-import { type BigIntStats, constants } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+import { closeSync, constants, fstatSync, lstatSync, openSync, read, readSync, type Stats } from 'node:fs';
+import { promisify } from 'node:util';
 import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/index.ts';
 import type { RemoteObject } from '../container.ts';
-import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock, merkleHash } from '../hashmap.ts';
-import type { Advance, SyncRun } from './run.ts';
+import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock } from '../hashmap.ts';
+import { type Advance, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
 /** One block is read while the previous one is hashed. */
 const PARALLEL_READS = 2;
 /** The path may have become a symbolic link or a FIFO since the folder was read. */
 export const SAFE_OPEN = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+const SIGNATURE_BYTES = 4;
+
+const readAsync = promisify(read);
+
+/** The attributes that show a change of a file. The ctime also shows a restored mtime. */
+export type FileVersion = Pick<Stats, 'size' | 'mtimeMs' | 'ctimeMs' | 'nlink' | 'ino'>;
+
+export function versionOf({ size, mtimeMs, ctimeMs, nlink, ino }: Stats): FileVersion {
+  return { size, mtimeMs, ctimeMs, nlink, ino };
+}
+
+export function isSameVersion(a: FileVersion, b: FileVersion): boolean {
+  return a.size === b.size && a.mtimeMs === b.mtimeMs && a.ctimeMs === b.ctimeMs;
+}
+
+/**
+ * Returns whether the path exists, and throws unless it is the file that the run has examined. The caller must replace
+ * or delete it with a blocking call at once, so that the gap stays as short as the kernel allows.
+ */
+export function checkExamined(path: string, examined: FileVersion | null): boolean {
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) return false;
+  if (examined === null) throw unexaminedError(path);
+  // The run itself changes the ctime when it removes or renames another hard link.
+  const isLinked = examined.nlink > 1 && examined.ino === stats.ino;
+  if (stats.isFile() && isSameVersion(stats, isLinked ? { ...examined, ctimeMs: stats.ctimeMs } : examined))
+    return true;
+  throw new ArchipelagoError('conflict', `${path} changed during the run, and was kept`, {
+    hint: 'save the change elsewhere, because the next run discards it',
+  });
+}
+
+export function unexaminedError(path: string): ArchipelagoError {
+  const cause = 'it was created during the run, or the file system ignores case and has it under another spelling';
+  return new ArchipelagoError('conflict', `${path} was kept: ${cause}`, {
+    hint: 'rename or exclude one of the two names; --delete replaces a name that the source lacks',
+  });
+}
 
 export class LocalFile {
   readonly path: string;
   /** The attributes when the file was opened. */
-  readonly stats: BigIntStats;
+  readonly stats: Stats;
   readonly bytes: number;
-  private readonly handle: FileHandle;
+  private readonly descriptor: number;
 
-  constructor(path: string, handle: FileHandle, stats: BigIntStats) {
+  constructor(path: string, descriptor: number) {
     this.path = path;
-    this.handle = handle;
-    this.stats = stats;
-    this.bytes = Number(stats.size);
+    this.descriptor = descriptor;
+    this.stats = fstatSync(descriptor);
+    this.bytes = this.stats.size;
   }
 
-  static async open(path: string): Promise<LocalFile> {
-    const handle = await open(path, constants.O_RDONLY | SAFE_OPEN);
+  static open(path: string): LocalFile {
+    const descriptor = openSync(path, constants.O_RDONLY | SAFE_OPEN);
     try {
-      const stats = await handle.stat({ bigint: true });
-      if (!stats.isFile()) throw new ArchipelagoError('conflict', `${path} is not a regular file`);
-      return new LocalFile(path, handle, stats);
+      const file = new LocalFile(path, descriptor);
+      if (!file.stats.isFile()) throw new ArchipelagoError('conflict', `${path} is not a regular file`);
+      return file;
     } catch (error) {
-      await handle.close();
+      closeSync(descriptor);
       throw error;
+    }
+  }
+
+  static async use<Result>(path: string, work: (file: LocalFile) => Result | Promise<Result>): Promise<Result> {
+    const file = LocalFile.open(path);
+    try {
+      return await work(file);
+    } finally {
+      file.close();
     }
   }
 
@@ -42,19 +92,33 @@ export class LocalFile {
   async readBlock(index: number, buffer: Buffer): Promise<Buffer> {
     const block = buffer.subarray(0, blockLength(this.bytes, index));
     for (let done = 0; done < block.byteLength; ) {
-      const { bytesRead } = await this.handle.read(block, done, block.byteLength - done, index * BLOCK_BYTES + done);
+      const position = index * BLOCK_BYTES + done;
+      const { bytesRead } = await readAsync(this.descriptor, block, done, block.byteLength - done, position);
       if (bytesRead === 0) throw this.changedError();
       done += bytesRead;
     }
     return block;
   }
 
-  /** Reads a file of at most one block. */
-  readAll(): Promise<Buffer> {
-    return this.readBlock(0, Buffer.allocUnsafe(this.bytes));
+  /** Reads a small file, or the start of any file. */
+  read(bytes = this.bytes): Buffer {
+    const content = Buffer.allocUnsafe(bytes);
+    for (let done = 0; done < bytes; ) {
+      const bytesRead = readSync(this.descriptor, content, done, bytes - done, done);
+      if (bytesRead === 0) throw this.changedError();
+      done += bytesRead;
+    }
+    return content;
   }
 
-  async hash(run: SyncRun, advance: Advance): Promise<Hashmap> {
+  /** Returns the first bytes in hex. */
+  readSignature(): string {
+    return this.read(Math.min(SIGNATURE_BYTES, this.bytes)).toString('hex');
+  }
+
+  async hash(run: SyncRun, advance: Advance = () => {}): Promise<Hashmap> {
+    if (this.bytes > 0 && this.bytes <= SMALL_FILE_BYTES)
+      return { bytes: this.bytes, hashes: [hashBlock(this.read())] };
     const hashes = new Array<string>(countBlocks(this.bytes));
     await forEachBounded(hashes.keys(), PARALLEL_READS, (index) =>
       run.withBuffer(async (buffer) => {
@@ -65,11 +129,9 @@ export class LocalFile {
     return { bytes: this.bytes, hashes };
   }
 
-  /** Throws unless all reads so far are of one version of the file. The ctime also shows a restored mtime. */
-  async checkUnchanged(): Promise<void> {
-    const { size, mtimeNs, ctimeNs } = await this.handle.stat({ bigint: true });
-    if (size !== this.stats.size || mtimeNs !== this.stats.mtimeNs || ctimeNs !== this.stats.ctimeNs)
-      throw this.changedError();
+  /** Throws unless all reads so far are of one version of the file. */
+  checkUnchanged(): void {
+    if (!isSameVersion(fstatSync(this.descriptor), this.stats)) throw this.changedError();
   }
 
   changedError(): ArchipelagoError {
@@ -78,8 +140,8 @@ export class LocalFile {
     });
   }
 
-  close(): Promise<void> {
-    return this.handle.close();
+  close(): void {
+    closeSync(this.descriptor);
   }
 }
 
@@ -87,7 +149,7 @@ export class LocalFile {
 export function hasContent(object: RemoteObject, content: Buffer): boolean {
   if (object.bytes !== content.byteLength) return false;
   if (object.merkleHash === null) return object.etag === hash('md5', content);
-  return object.merkleHash === merkleHash([hashBlock(content)]);
+  return object.merkleHash === hashBlock(content);
 }
 
 /** Resolves to null if the path does not exist. */

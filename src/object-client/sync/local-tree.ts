@@ -1,47 +1,64 @@
 /** The listing of a local folder. It never follows a symbolic link. */
 import { isUtf8 } from 'node:buffer';
-import type { Stats } from 'node:fs';
-import { lstat, readdir } from 'node:fs/promises';
-import { join } from 'node:path';
-import { forEachBounded } from '../../base/index.ts';
+import { lstatSync, type Stats } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { type FileVersion, versionOf } from './local-file.ts';
 import { isPartialName } from './partial-file.ts';
 import { localError, type SyncRun } from './run.ts';
 
-const PARALLEL_STATS = 8;
-
 export interface LocalEntry {
-  readonly path: string;
+  /** A download updates the path and the version when it moves the entry out of the way. */
+  path: string;
+  version: FileVersion | null;
   /** Relative to the root of the listing. */
   readonly name: string;
   /** `special` is a symbolic link, device, socket or FIFO. A `misnamed` entry has a name that is not UTF-8. */
-  readonly kind: 'file' | 'folder' | 'partial' | 'special' | 'misnamed';
+  kind: 'file' | 'folder' | 'partial' | 'special' | 'misnamed' | 'excluded' | 'unreadable';
   readonly bytes: number;
+  /** Why the entry is unreadable. It is absent for `lost+found`, which belongs to root and has no data of the user. */
+  error?: ArchipelagoError;
 }
 
-/** Lists each folder before its content. What cannot be read is recorded as a failure of the run. */
-export async function listTree(run: SyncRun, root: string): Promise<LocalEntry[]> {
+/** Lists each folder before its content. `descends` selects the folders whose content is listed. */
+export async function listTree(run: SyncRun, root: string, descends = (_name: string) => true): Promise<LocalEntry[]> {
   const entries: LocalEntry[] = [];
-  const folders = [''];
+  const folders: LocalEntry[] = [{ path: root, name: '', kind: 'folder', bytes: 0, version: null }];
   for (const folder of folders) {
-    run.options.signal.throwIfAborted();
-    const children = await readdir(join(root, folder), { encoding: 'buffer' }).catch((error) => {
-      run.fail(localError(join(root, folder), error));
+    const children = await readdir(folder.path, { encoding: 'buffer' }).catch((error) => {
+      if (folder.name === '') throw localError(root, error);
+      folder.kind = 'unreadable';
+      if (basename(folder.name) !== 'lost+found' || !isSystemError(error, 'EACCES'))
+        folder.error = unreadableError(folder.path, error);
       return [];
     });
-    await forEachBounded(children, PARALLEL_STATS, async (child) => {
-      const name = join(folder, child.toString());
-      const path = join(root, name);
-      try {
-        const stats = isUtf8(child) ? await lstat(path) : null;
-        const kind = stats === null ? 'misnamed' : kindOf(child.toString(), stats);
-        entries.push({ path, name, kind, bytes: stats?.size ?? 0 });
-        if (kind === 'folder') folders.push(name);
-      } catch (error) {
-        run.fail(localError(path, error));
-      }
-    });
+    const [above, directory] = [folder.name && `${folder.name}/`, join(folder.path, '_').slice(0, -1)];
+    for (const child of children) {
+      await run.checkpoint();
+      const ownName = child.toString();
+      const entry = examine(run, directory + ownName, above + ownName, isUtf8(child));
+      entries.push(entry);
+      if (entry.kind === 'folder' && descends(entry.name)) folders.push(entry);
+    }
   }
   return entries;
+}
+
+function examine(run: SyncRun, path: string, name: string, isValidName: boolean): LocalEntry {
+  const withoutStats = (kind: LocalEntry['kind']) => ({ path, name, kind, bytes: 0, version: null });
+  if (run.isExcluded(name)) return withoutStats('excluded');
+  if (!isValidName) return withoutStats('misnamed');
+  try {
+    const stats = lstatSync(path);
+    return stats.isDirectory() && run.isExcluded(`${name}/`) ? withoutStats('excluded') : entryOf(path, name, stats);
+  } catch (error) {
+    return { ...withoutStats('unreadable'), error: unreadableError(path, error) };
+  }
+}
+
+export function entryOf(path: string, name: string, stats: Stats): LocalEntry {
+  return { path, name, kind: kindOf(basename(name), stats), bytes: stats.size, version: versionOf(stats) };
 }
 
 function kindOf(name: string, stats: Stats): LocalEntry['kind'] {
@@ -49,7 +66,14 @@ function kindOf(name: string, stats: Stats): LocalEntry['kind'] {
   return stats.isDirectory() ? 'folder' : 'special';
 }
 
+function unreadableError(path: string, cause: unknown): ArchipelagoError {
+  const { code, message } = localError(path, cause);
+  return new ArchipelagoError(code, message, { cause, hint: 'leave out what cannot be read with --exclude' });
+}
+
 /** Returns the folders above a relative name, outermost first: `a` and `a/b` for `a/b/c`. */
 export function foldersAbove(name: string): string[] {
-  return Array.from(name.matchAll(/\//g), ({ index }) => name.slice(0, index));
+  const folders: string[] = [];
+  for (let end = name.indexOf('/'); end !== -1; end = name.indexOf('/', end + 1)) folders.push(name.slice(0, end));
+  return folders;
 }

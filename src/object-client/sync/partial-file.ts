@@ -4,13 +4,13 @@
  */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { type BigIntStats, constants } from 'node:fs';
-import { type FileHandle, lstat, open, rename, stat, unlink } from 'node:fs/promises';
+import { constants, renameSync, type Stats } from 'node:fs';
+import { type FileHandle, lstat, open, stat, unlink } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError, isSystemError, isZero } from '../../base/index.ts';
 import { BLOCK_BYTES, PAGE_BYTES } from '../hashmap.ts';
-import { LocalFile, SAFE_OPEN, unlessMissing } from './local-file.ts';
+import { checkExamined, type FileVersion, LocalFile, SAFE_OPEN, unlessMissing } from './local-file.ts';
 
 const PERMISSIONS = 0o777;
 
@@ -65,7 +65,7 @@ export class PartialFile {
       const creation = isResumed ? 0 : constants.O_CREAT | constants.O_EXCL;
       handle = await open(path, constants.O_RDWR | SAFE_OPEN | creation, isReplacement ? 0o600 : 0o666);
       await handle.truncate(bytes);
-      const resumed = isResumed ? new LocalFile(path, handle, await handle.stat({ bigint: true })) : null;
+      const resumed = isResumed ? new LocalFile(path, handle.fd) : null;
       return new PartialFile(destination, handle, resumed, lock);
     } catch (error) {
       lock.release();
@@ -85,14 +85,22 @@ export class PartialFile {
   }
 
   /** Makes the content durable, and moves it to the destination. The caller must sync the folder. */
-  async commit(modifiedAt: Date | number | null, replaced: BigIntStats | null): Promise<void> {
+  async commit(modifiedAt: Date | number | null, replaced: Stats | null, examined: FileVersion | null): Promise<void> {
     if (replaced !== null) {
-      await this.handle.chown(Number(replaced.uid), Number(replaced.gid)).catch(ignoreUnsupported);
-      await this.handle.chmod(Number(replaced.mode) & PERMISSIONS).catch(ignoreUnsupported);
+      await this.handle.chown(replaced.uid, replaced.gid).catch(ignoreUnsupported);
+      await this.handle.chmod(replaced.mode & PERMISSIONS).catch(ignoreUnsupported);
     }
     if (modifiedAt !== null) await this.handle.utimes(modifiedAt, modifiedAt).catch(ignoreUnsupported);
     await this.handle.sync();
-    await rename(partialPathOf(this.destination), this.destination);
+    const path = partialPathOf(this.destination);
+    try {
+      checkExamined(this.destination, examined);
+    } catch (error) {
+      // The user may well keep the local file, and then no run would resume this one.
+      await unlink(path);
+      throw error;
+    }
+    renameSync(path, this.destination);
   }
 
   close(): Promise<void> {
@@ -126,6 +134,6 @@ async function keepIfResumable(path: string): Promise<boolean> {
 }
 
 /** Only root may give a file away, and some file systems have no owners, permissions or settable times. */
-function ignoreUnsupported(error: NodeJS.ErrnoException): void {
-  if (!isSystemError(error, 'EPERM', 'ENOTSUP', 'EINVAL')) throw error;
+export function ignoreUnsupported(error: NodeJS.ErrnoException): void {
+  if (!isSystemError(error, 'EPERM', 'ENOTSUP', 'ENOSYS', 'EINVAL')) throw error;
 }

@@ -1,22 +1,27 @@
 /** The state that the transfers of one `sync` share: options, buffers, progress, totals and failures. */
-import { ArchipelagoError, type ErrorCode, forEachBounded, isOutOfSpace } from '../../base/index.ts';
+import { setImmediate } from 'node:timers/promises';
+import { ArchipelagoError, forEachBounded, isOutOfSpace } from '../../base/index.ts';
+import { Failures } from '../failures.ts';
 import { BLOCK_BYTES } from '../hashmap.ts';
+import { compileExclusions, type IsExcluded } from './exclusions.ts';
 
 /** Up to this size a file is transferred in one request, because a hashmap would cost more than it can save. */
 export const SMALL_FILE_BYTES = 1 << 20;
 /** The limit for one file, and for all files together. */
 export const PARALLEL_BLOCKS = 6;
 const PARALLEL_FILES = 16;
-const MAX_LISTED_FAILURES = 20;
-/** These failures would repeat for every other file. */
-const FATAL: readonly ErrorCode[] = ['unavailable', 'no-space', 'unsupported-version', 'read-only', 'internal'];
+const FILES_PER_TURN = 64;
 
 export interface SyncOptions {
   readonly deletes: boolean;
   readonly isDryRun: boolean;
   /** The server verifies the objects of unchanged files, and damaged ones are uploaded again. */
   readonly verifies: boolean;
+  readonly excludes?: readonly string[];
+  readonly maxDeletions?: number | undefined;
   readonly signal: AbortSignal;
+  /** Called before a run that would delete every file of the destination. */
+  confirmEmptying?(deletions: number): Promise<boolean>;
   onProgress(doneBytes: number, totalBytes: number): void;
   onWarning(message: string): void;
 }
@@ -36,7 +41,7 @@ export interface SyncResult {
   transferredBytes: number;
   unchanged: number;
   deleted: number;
-  /** The symbolic links and special files of the source. */
+  /** The symbolic links and special files of the source, and an unreadable `lost+found`. */
   skipped: number;
   dryRun: boolean;
   /** Only in a dry run. */
@@ -46,17 +51,24 @@ export interface SyncResult {
 /** Reports that a fraction of the work on one file is done. */
 export type Advance = (fraction: number) => void;
 
+interface Comparable {
+  isUnchanged(): Promise<boolean>;
+}
+
 export class SyncRun {
   readonly options: SyncOptions;
   readonly result: SyncResult;
-  private readonly failures: ArchipelagoError[] = [];
-  private failureCount = 0;
+  readonly isExcluded: IsExcluded;
+  private readonly failures = new Failures();
+  private checkpoints = 0;
+  private turn: Promise<void> | undefined;
   private readonly buffers: Buffer[] = [];
   private readonly waiting: ((buffer: Buffer) => void)[] = [];
   private allocated = 0;
 
   constructor(options: SyncOptions) {
     this.options = options;
+    this.isExcluded = compileExclusions(options.excludes ?? []);
     const totals = { files: 0, bytes: 0, transferredBytes: 0, unchanged: 0, deleted: 0, skipped: 0 };
     this.result = { ...totals, dryRun: options.isDryRun, ...(options.isDryRun && { changes: [] }) };
   }
@@ -71,42 +83,70 @@ export class SyncRun {
   /** Records a failure that concerns one file. The other files are still transferred. */
   fail(error: ArchipelagoError): void {
     this.options.signal.throwIfAborted();
-    if (FATAL.includes(error.code)) throw error;
-    if (this.failureCount++ < MAX_LISTED_FAILURES) this.failures.push(error);
+    this.failures.add(error);
+  }
+
+  /** After any failure, the run deletes nothing more. */
+  get mayDelete(): boolean {
+    return this.options.deletes && this.failures.count === 0;
   }
 
   /** Throws if anything has failed so far. */
   checkFailures(consequence = ''): void {
-    const [first] = this.failures;
-    if (first === undefined) return;
-    const more = this.failureCount - this.failures.length;
-    const lines = [
-      ...(this.failureCount > 1 ? [`${this.failureCount} paths failed:`] : []),
-      ...this.failures.map(({ message }) => message),
-      ...(more > 0 ? [`and ${more} more`] : []),
-    ];
-    const code = this.failures.every((each) => each.code === first.code) ? first.code : 'io-error';
-    const hint = [...new Set([...this.failures.map((each) => each.hint), consequence])].filter(Boolean).join('; ');
-    throw new ArchipelagoError(code, lines.join('\n'), { cause: first, ...(hint !== '' && { hint }) });
+    const { files, dryRun } = this.result;
+    const copied = `${files} other ${files === 1 ? 'file was' : 'files were'} copied`;
+    this.failures.check(files === 0 || dryRun ? '' : copied, consequence);
+  }
+
+  /** Must be called between the transfers and the deletions. */
+  checkTransfers(): void {
+    const exception = this.result.deleted > 0 ? ', except the old names of renamed files' : '';
+    this.checkFailures(this.options.deletes ? `nothing was deleted${exception}` : '');
+  }
+
+  /** Must be called before the first change. `keepsFiles` means that a file stays, under any name. */
+  async approveDeletions(destination: string, deletions: number, keepsFiles: boolean): Promise<void> {
+    const { maxDeletions = deletions, isDryRun, confirmEmptying } = this.options;
+    if (deletions > maxDeletions)
+      throw new ArchipelagoError(
+        'conflict',
+        `${destination}: the number of files to delete is ${deletions}, which exceeds --max-delete ${maxDeletions}`,
+        { hint: 'nothing was deleted or copied; check the source, or raise the limit' },
+      );
+    if (deletions === 0 || keepsFiles || isDryRun || (await confirmEmptying?.(deletions)) !== false) return;
+    throw new ArchipelagoError('cancelled', `${destination} was not emptied`, {
+      hint: 'nothing was deleted or copied',
+    });
+  }
+
+  /** Small files are examined with blocking calls, so loops must leave time for signals, timers and sockets. */
+  checkpoint(): Promise<void> | undefined {
+    this.options.signal.throwIfAborted();
+    if (++this.checkpoints % FILES_PER_TURN === 0) this.turn = setImmediate();
+    return this.turn;
   }
 
   /** Runs `work` for several items at a time, and records its failures. */
   forEach<Item extends { readonly path: string }>(items: Iterable<Item>, work: (item: Item) => Promise<void>) {
     return forEachBounded(items, PARALLEL_FILES, async (item) => {
-      this.options.signal.throwIfAborted();
+      await this.checkpoint();
       await work(item).catch((error) => this.fail(localError(item.path, error)));
     });
   }
 
-  /** Like `forEach`, with progress. Files count by their size, however little of them is transferred. */
-  transfer<File extends { readonly path: string; readonly bytes: number }>(
+  /**
+   * Starts the progress, and returns the transfers whose files differ from the destination. Files count by their size,
+   * however little of them is transferred.
+   */
+  async compare<File extends { readonly path: string; readonly bytes: number }, Transfer extends Comparable>(
     files: readonly File[],
-    work: (file: File, advance: Advance) => Promise<void>,
-  ): Promise<void> {
+    transferOf: (file: File, advance: Advance) => Transfer,
+  ): Promise<Transfer[]> {
     const totalBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
     let doneBytes = 0;
     this.options.onProgress(doneBytes, totalBytes);
-    return this.forEach(files, async (file) => {
+    const changed: Transfer[] = [];
+    await this.forEach(files, async (file) => {
       let restBytes = file.bytes;
       const advance: Advance = (fraction) => {
         const bytes = Math.min(restBytes, Math.round(fraction * file.bytes));
@@ -114,9 +154,13 @@ export class SyncRun {
         doneBytes += bytes;
         this.options.onProgress(doneBytes, totalBytes);
       };
-      await work(file, advance);
-      advance(1);
+      const transfer = transferOf(file, advance);
+      if (await transfer.isUnchanged()) {
+        this.result.unchanged++;
+        advance(1);
+      } else changed.push(transfer);
     });
+    return changed;
   }
 
   /** Lends a buffer of one block. This bounds the memory and the blocks in flight. `work` must not borrow another. */

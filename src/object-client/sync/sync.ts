@@ -16,6 +16,8 @@ export async function sync(from: string, to: string, options: SyncOptions & Sess
       hint: 'an object path has the form object:/ACCOUNT/CONTAINER[/NAME]',
     });
   if (options.verifies && !isUpload) throw new ArchipelagoError('invalid-argument', '--verify applies only to uploads');
+  if (options.maxDeletions !== undefined && !options.deletes)
+    options.onWarning('--max-delete has no effect without --delete');
   const location = parseLocation(remote);
   const path = await resolveParents(local);
   const run = new SyncRun(options);

@@ -1,17 +1,18 @@
 /** The upload of one file: in one request if it is small, and otherwise as a hashmap and the missing blocks. */
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
-import type { Container, RemoteObject } from '../container.ts';
+import type { Container, Headers, RemoteObject } from '../container.ts';
+import { isFatal } from '../failures.ts';
 import { blockLength, type Hashmap, hashBlock, indexBlocks, isSameContent, merkleHash, trimZeros } from '../hashmap.ts';
 import { unexpectedResponse } from '../session.ts';
-import { hasContent, LocalFile } from './local-file.ts';
+import { type FileVersion, hasContent, isSameVersion, LocalFile, versionOf } from './local-file.ts';
+import { metadataAfterChange, metadataAfterRename, metadataOf } from './metadata.ts';
+import type { Content } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
 /** Blocks can be missing again: they expire after a day, and the server may find a stored one damaged. */
 const MAX_ROUNDS = 4;
-/** The headers that describe an object, and so outlive a change of its content. */
-const KEPT_HEADERS = /^(x-object-meta-.*|content-(type|disposition|encoding|language)|cache-control|x-robots-tag)$/;
 
-export interface Upload {
+interface Upload {
   readonly path: string;
   readonly name: string;
   readonly bytes: number;
@@ -21,78 +22,139 @@ export interface Upload {
   readonly verifies: boolean;
 }
 
-export async function uploadFile(run: SyncRun, container: Container, upload: Upload, advance: Advance): Promise<void> {
-  const file = await LocalFile.open(upload.path);
-  const uploader = new FileUploader(run, container, file, upload);
-  const sending = file.bytes <= SMALL_FILE_BYTES ? uploader.sendWhole() : uploader.sendBlocks(advance);
-  const isChanged = await sending.finally(() => file.close());
-  if (isChanged) run.record('copy', container.describe(upload.name), file.bytes);
-  else run.result.unchanged++;
-}
-
 /** Also returns null if the user may write the object but not read it. */
 export async function findReplaced(container: Container, name: string): Promise<RemoteObject | null> {
   const found = await container.stat(name).catch(ignoreDamage);
   return typeof found === 'string' ? null : found;
 }
 
-class FileUploader {
+/** The file is open only during each step, because a run compares all files before it sends the first. */
+export class FileUpload implements Content {
+  readonly path: string;
+  readonly name: string;
+  bytes: number;
+  existing: RemoteObject | null;
   private readonly run: SyncRun;
   private readonly container: Container;
-  private readonly file: LocalFile;
-  private readonly name: string;
   private readonly verifies: boolean;
-  private existing: RemoteObject | null;
+  private readonly advance: Advance;
+  private hashed: { readonly hashmap: Hashmap; readonly version: FileVersion } | null = null;
+  private stored: Hashmap | null | undefined;
+  /** The version of the file whose content the object has, but with damage. */
+  private repaired: FileVersion | null = null;
 
-  constructor(run: SyncRun, container: Container, file: LocalFile, { name, existing, verifies }: Upload) {
-    this.verifies = verifies;
+  constructor(run: SyncRun, container: Container, upload: Upload, advance: Advance) {
     this.run = run;
     this.container = container;
-    this.file = file;
-    this.name = name;
-    this.existing = existing;
+    this.path = upload.path;
+    this.name = upload.name;
+    this.bytes = upload.bytes;
+    this.existing = upload.existing;
+    this.verifies = upload.verifies;
+    this.advance = advance;
   }
 
-  /** Returns false if the object has the content already. */
-  async sendWhole(): Promise<boolean> {
-    const content = await this.file.readAll();
-    await this.file.checkUnchanged();
-    const isStored = () => this.existing?.isFolderMarker === false && hasContent(this.existing, content);
+  get isRepair(): boolean {
+    return this.repaired !== null;
+  }
+
+  async isUnchanged(): Promise<boolean> {
+    if (this.existing === null || this.existing.isFolderMarker) return false;
+    return LocalFile.use(this.path, async (file) => {
+      if (!(await (file.bytes <= SMALL_FILE_BYTES ? this.isStoredWhole(file) : this.isStoredInBlocks(file))))
+        return false;
+      if (this.verifies && (await this.container.isDamaged(this.name))) this.repaired = versionOf(file.stats);
+      return !this.isRepair;
+    });
+  }
+
+  identify(): Promise<string> {
+    return LocalFile.use(this.path, async (file) => {
+      if (file.bytes !== this.bytes) throw file.changedError();
+      return merkleHash((await this.hash(file)).hashes);
+    });
+  }
+
+  /** Returns the headers for a copy of `origin`, which has the content that `identify` has found. */
+  headers(origin: RemoteObject): Promise<Headers> {
+    return LocalFile.use(this.path, async (file) => {
+      if (!isSameVersion(file.stats, this.hashed!.version)) throw file.changedError();
+      const own = await this.headersOf(file);
+      return this.existing?.isFolderMarker === false
+        ? own
+        : { ...(await metadataAfterRename(origin, this.name)), ...own };
+    });
+  }
+
+  send(): Promise<void> {
+    return LocalFile.use(this.path, (file) => {
+      this.bytes = file.bytes;
+      return file.bytes <= SMALL_FILE_BYTES ? this.sendWhole(file) : this.sendBlocks(file);
+    });
+  }
+
+  finish(): void {
+    this.run.record('copy', this.container.describe(this.name), this.bytes);
+    this.advance(1);
+  }
+
+  private async isStoredWhole(file: LocalFile): Promise<boolean> {
+    const content = file.read();
+    file.checkUnchanged();
     // A listing shows a dynamic large object as empty.
-    if (content.byteLength > 0 && isStored() && !this.verifies) return false;
-    await this.loadHeaders();
-    if (isStored() && !(await this.isDamaged())) return false;
-    if (!this.run.options.isDryRun) await this.container.put(this.name, content, this.headers());
-    this.run.result.transferredBytes += content.byteLength;
-    return true;
+    if (file.bytes === 0 || this.verifies) await this.loadHeaders();
+    if (this.existing?.bytes !== file.bytes) return false;
+    if (hasContent(this.existing, content)) return true;
+    // The ETag of a multipart upload or a large object is no MD5.
+    return this.existing.merkleHash === null && this.isStoredInBlocks(file);
   }
 
-  /** Returns false if the object has the content already. Hashing counts as the first half of the work. */
-  async sendBlocks(advance: Advance): Promise<boolean> {
+  private async isStoredInBlocks(file: LocalFile): Promise<boolean> {
+    const hasHash = async () =>
+      this.existing?.bytes === file.bytes && this.existing.merkleHash === merkleHash((await this.hash(file)).hashes);
+    if (await hasHash()) return true;
+    await this.loadHeaders();
+    if (this.existing?.merkleHash !== null) return hasHash();
+    // A hashmap that the server has to compute also makes the object's blocks available to the upload.
+    const stored = await this.storedHashmap();
+    return stored?.bytes === file.bytes && isSameContent(stored, await this.hash(file));
+  }
+
+  /** Hashing counts as the first half of the work. */
+  private async hash(file: LocalFile): Promise<Hashmap> {
+    if (this.hashed !== null && isSameVersion(this.hashed.version, file.stats)) return this.hashed.hashmap;
     const { maxHashmapBytes } = this.container;
-    if (this.file.bytes > maxHashmapBytes)
-      throw new ArchipelagoError('invalid-argument', `${this.file.path} is larger than ${maxHashmapBytes} bytes`, {
+    if (file.bytes > maxHashmapBytes)
+      throw new ArchipelagoError('invalid-argument', `${file.path} is larger than ${maxHashmapBytes} bytes`, {
         hint: 'upload it with `swift` or `rclone`',
       });
-    const hashmap = await this.file.hash(this.run, (fraction) => advance(fraction / 2));
-    await this.file.checkUnchanged();
-    const { isDryRun } = this.run.options;
-    const isStored = this.existing?.bytes === hashmap.bytes && this.existing.merkleHash === merkleHash(hashmap.hashes);
-    if (isStored && !(await this.isDamaged())) return false;
-    await this.loadHeaders();
-    // A hashmap that the server has to compute also makes the object's blocks available to the upload.
-    const needsHashmap = !isStored && (isDryRun || this.existing?.merkleHash === null);
-    const stored = needsHashmap ? await this.storedHashmap() : null;
-    if (stored !== null && isSameContent(stored, hashmap) && !(await this.isDamaged())) return false;
-    if (isDryRun) this.estimate(hashmap, stored);
-    else await this.commit(hashmap, (fraction) => advance(fraction / 2));
-    return true;
+    const hashmap = await file.hash(this.run, (fraction) => this.advance(fraction / 2));
+    file.checkUnchanged();
+    this.hashed = { hashmap, version: versionOf(file.stats) };
+    return hashmap;
   }
 
-  private async commit(hashmap: Hashmap, advance: Advance): Promise<void> {
-    const indexes = indexBlocks(hashmap);
+  private async sendWhole(file: LocalFile): Promise<void> {
+    const content = file.read();
+    file.checkUnchanged();
+    if (!this.run.options.isDryRun) await this.container.put(this.name, content, await this.headersOf(file));
+    this.run.result.transferredBytes += content.byteLength;
+  }
+
+  private async sendBlocks(file: LocalFile): Promise<void> {
+    const hashmap = await this.hash(file);
+    if (this.run.options.isDryRun) return this.estimate(hashmap);
+    await this.commit(file, hashmap).catch(async (error) => {
+      // After an interruption or a failure of the server the blocks stay, so that the next run resumes.
+      if (!isFatal(error) && error.code !== 'io-error') await this.container.abortUpload(this.name);
+      throw error;
+    });
+  }
+
+  private async commit(file: LocalFile, hashmap: Hashmap): Promise<void> {
+    const [indexes, headers] = [indexBlocks(hashmap), await this.headersOf(file)];
     for (let round = 1; ; round++) {
-      const missing = await this.container.putHashmap(this.name, hashmap, this.headers());
+      const missing = await this.container.putHashmap(this.name, hashmap, headers, this.run.options.verifies);
       if (missing === null) return;
       const subject = this.container.describe(this.name);
       if (round === MAX_ROUNDS)
@@ -100,29 +162,25 @@ class FileUploader {
       await forEachBounded(new Set(missing), PARALLEL_BLOCKS, async (hash) => {
         const index = indexes.get(hash)?.[0];
         if (index === undefined) throw unexpectedResponse(subject);
-        await this.run.withBuffer((buffer) => this.sendBlock(index, hash, buffer));
-        advance(1 / missing.length);
+        await this.run.withBuffer((buffer) => this.sendBlock(file, index, hash, buffer));
+        this.advance(1 / missing.length / 2);
       });
-      await this.file.checkUnchanged();
+      file.checkUnchanged();
     }
   }
 
-  private async sendBlock(index: number, hash: string, buffer: Buffer): Promise<void> {
-    const block = trimZeros(await this.file.readBlock(index, buffer));
-    if (hashBlock(block) !== hash) throw this.file.changedError();
+  private async sendBlock(file: LocalFile, index: number, hash: string, buffer: Buffer): Promise<void> {
+    const block = trimZeros(await file.readBlock(index, buffer));
+    if (hashBlock(block) !== hash) throw file.changedError();
     await this.container.postBlock(this.name, block, hash);
     this.run.result.transferredBytes += block.byteLength;
   }
 
-  /** Counts an upper bound: only a PUT would show which blocks the server has from other objects. */
-  private estimate(hashmap: Hashmap, stored: Hashmap | null): void {
-    const known = new Set(stored?.hashes);
+  /** Counts an upper bound: only a PUT would show which blocks are damaged, or available from other objects. */
+  private async estimate(hashmap: Hashmap): Promise<void> {
+    const known = new Set(this.isRepair ? [] : (await this.storedHashmap())?.hashes);
     for (const [hash, [index]] of indexBlocks(hashmap))
       if (!known.has(hash)) this.run.result.transferredBytes += blockLength(hashmap.bytes, index!);
-  }
-
-  private async isDamaged(): Promise<boolean> {
-    return this.verifies && this.container.isDamaged(this.name);
   }
 
   private async loadHeaders(): Promise<void> {
@@ -130,15 +188,20 @@ class FileUploader {
   }
 
   private async storedHashmap(): Promise<Hashmap | null> {
-    if (this.existing === null) return null;
-    return (await this.container.getHashmap(this.name).catch(ignoreDamage))?.hashmap ?? null;
+    if (this.existing !== null && this.stored === undefined)
+      this.stored = (await this.container.getHashmap(this.name).catch(ignoreDamage))?.hashmap ?? null;
+    return this.stored ?? null;
   }
 
-  private headers(): Record<string, string> {
-    const previous = this.existing?.isFolderMarker === false ? this.existing.headers : null;
-    const kept = Object.entries(previous ?? {}).filter(([name]) => KEPT_HEADERS.test(name));
-    const mtime = (Number(this.file.stats.mtimeNs / 1000n) / 1e6).toFixed(6);
-    return { ...Object.fromEntries(kept.map(([name, value]) => [name, String(value)])), 'x-object-meta-mtime': mtime };
+  private async headersOf(file: LocalFile): Promise<Headers> {
+    await this.loadHeaders();
+    const own = { 'x-object-meta-mtime': (file.stats.mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
+    if (this.existing?.isFolderMarker !== false) return own;
+    const isSame = this.repaired !== null && isSameVersion(this.repaired, file.stats);
+    return {
+      ...(isSame ? metadataOf(this.existing) : metadataAfterChange(this.existing, file.readSignature())),
+      ...own,
+    };
   }
 }
 

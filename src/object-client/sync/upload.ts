@@ -1,25 +1,33 @@
 /** `sync` from a local file or folder to objects. */
 import { realpath, stat } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, RemoteObject } from '../container.ts';
+import { ignoreUnlessFatal } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
+import { withoutSegments } from '../segments.ts';
 import { unlessMissing } from './local-file.ts';
 import { foldersAbove, type LocalEntry, listTree } from './local-tree.ts';
+import { findOrigins, transferInOrder } from './renames.ts';
 import { localError, type SyncRun } from './run.ts';
-import { withoutSegments } from '../segments.ts';
-import { findReplaced, uploadFile } from './upload-file.ts';
+import { FileUpload, findReplaced } from './upload-file.ts';
+import { originOf, preserveOrigin, type RemoteOrigin, reuseOrigin } from './upload-rename.ts';
+
+const SKIPPED: readonly (LocalEntry['kind'] | undefined)[] = ['special', 'excluded', 'unreadable'];
 
 export async function upload(run: SyncRun, source: string, container: Container, to: ObjectLocation): Promise<void> {
   const stats = await unlessMissing(stat(source)).catch((error) => Promise.reject(localError(source, error)));
   if (stats === null) throw new ArchipelagoError('not-found', `${source} does not exist`);
   if (!stats.isFile() && !stats.isDirectory())
     throw new ArchipelagoError('invalid-argument', `${source} is neither a regular file nor a folder`);
+  if (stats.isFile() && run.isExcluded(basename(source))) return;
   const isNew = await container.isCreatable();
   if (isNew && !run.options.isDryRun) await container.create();
   const prefix = to.name === '' ? '' : `${to.name}/`;
-  if (stats.isDirectory())
-    return uploadFolder(run, source, container, prefix, isNew ? [] : (await container.list(prefix)).objects);
+  if (stats.isDirectory()) {
+    const objects = isNew ? [] : (await container.list(prefix)).objects;
+    return new FolderUpload(run, container, prefix, await listTree(run, source), objects).perform();
+  }
   const name = to.isFolder ? prefix + basename(source) : to.name;
   const existing = await findReplaced(container, name);
   if (existing?.isFolderMarker)
@@ -27,77 +35,147 @@ export async function upload(run: SyncRun, source: string, container: Container,
       hint: 'end the destination with a slash to put the file into a folder',
     });
   const file = { path: await realpath(source), name, bytes: stats.size, existing, verifies: true };
-  await run.transfer([file], (each, advance) => uploadFile(run, container, each, advance));
+  const changed = await run.compare([file], (each, advance) => new FileUpload(run, container, each, advance));
+  await run.forEach(changed, (each) => each.send().then(() => each.finish()));
 }
 
-async function uploadFolder(
-  run: SyncRun,
-  root: string,
-  container: Container,
-  prefix: string,
-  listed: readonly RemoteObject[],
-): Promise<void> {
-  const objects = new Map(listed.map((object) => [object.name.slice(prefix.length), object]));
-  const entries = await listTree(run, root);
-  for (const entry of entries) reportUnsupported(run, entry);
-  const files = entries
-    .filter(({ kind }) => kind === 'file')
-    .map(({ path, name, bytes }) => ({ path, name: prefix + name, bytes, existing: objects.get(name) ?? null }));
-  const { verifies } = run.options;
-  await run.transfer(files, (file, advance) => uploadFile(run, container, { ...file, verifies }, advance));
-  run.checkFailures(run.options.deletes ? 'nothing was deleted' : '');
+class FolderUpload {
+  private readonly run: SyncRun;
+  private readonly container: Container;
+  private readonly prefix: string;
+  /** Both maps are keyed by object names. */
+  private readonly entries: ReadonlyMap<string, LocalEntry>;
+  private readonly objects: Map<string, RemoteObject>;
+  /** The objects that would be deleted, and that no large object needs. */
+  private movable = new Set<RemoteObject>();
 
-  const extraneous = run.options.deletes ? await findExtraneous(container, objects, entries) : [];
-  await run.forEach(
-    extraneous.map(({ name }) => ({ name, path: container.describe(name) })),
-    async ({ name, path }) => {
-      if (!run.options.isDryRun) await container.delete(name);
-      objects.delete(name.slice(prefix.length));
-      run.record('delete', path);
-    },
-  );
-  const unmarked = emptyFolders(entries).filter(({ name }) => !objects.has(name) && !objects.has(`${name}/`));
-  await run.forEach(unmarked, async ({ name }) => {
-    if (!run.options.isDryRun) await container.putFolderMarker(prefix + name);
-    run.record('mkdir', container.describe(prefix + name));
-  });
-}
-
-function reportUnsupported(run: SyncRun, { kind, path }: LocalEntry): void {
-  if (kind === 'misnamed')
-    run.fail(new ArchipelagoError('io-error', `${path}: an object name must be UTF-8`, { hint: 'rename the file' }));
-  if (kind !== 'special') return;
-  run.result.skipped++;
-  run.options.onWarning(`skipped ${path}, which is a symbolic link or a special file`);
-}
-
-/** Returns the folders that no other object's name would imply. */
-function emptyFolders(entries: readonly LocalEntry[]): LocalEntry[] {
-  const copied = entries.filter(({ kind }) => kind === 'file' || kind === 'folder');
-  const parents = new Set(copied.map(({ name }) => foldersAbove(name).at(-1)));
-  return copied.filter(({ kind, name }) => kind === 'folder' && !parents.has(name));
-}
-
-/** `objects` is keyed by the names relative to the folder. */
-function findExtraneous(
-  container: Container,
-  objects: ReadonlyMap<string, RemoteObject>,
-  entries: readonly LocalEntry[],
-): Promise<RemoteObject[]> {
-  const local = new Map(entries.map((entry) => [entry.name, entry]));
-  const kindOf = (name: string) => local.get(name)?.kind;
-  const hasCounterpart = (name: string, { isFolderMarker }: RemoteObject) =>
-    kindOf(name) === 'file' ||
-    (isFolderMarker && (name === '' || kindOf(name.replace(/\/$/, '')) === 'folder')) ||
-    // A skipped symbolic link may stand for a file or for a whole folder.
-    [...foldersAbove(name), name].some((each) => kindOf(each) === 'special');
-  // A listing has no Merkle hash for a static large object, and the size of the manifest for a dynamic one.
-  const isPlain = (name: string, { bytes, merkleHash }: RemoteObject) =>
-    merkleHash !== null && bytes > 0 && kindOf(name) === 'file' && bytes === local.get(name)?.bytes;
-  const [manifests, extraneous]: [RemoteObject[], RemoteObject[]] = [[], []];
-  for (const [name, object] of objects) {
-    if (!hasCounterpart(name, object)) extraneous.push(object);
-    else if (!isPlain(name, object)) manifests.push(object);
+  constructor(run: SyncRun, container: Container, prefix: string, entries: LocalEntry[], objects: RemoteObject[]) {
+    this.run = run;
+    this.container = container;
+    this.prefix = prefix;
+    this.entries = new Map(entries.map((entry) => [prefix + entry.name, entry]));
+    this.objects = new Map(objects.map((object) => [object.name, object]));
   }
-  return withoutSegments(container, extraneous, manifests);
+
+  async perform(): Promise<void> {
+    const { run, container, objects } = this;
+    const { verifies } = run.options;
+    for (const entry of this.entries.values()) reportUnsupported(run, entry);
+    const files = [...this.entries]
+      .filter(([, { kind }]) => kind === 'file')
+      .map(([name, { path, bytes }]) => ({ path, name, bytes, existing: objects.get(name) ?? null, verifies }));
+    const changed = await run.compare(files, (file, advance) => new FileUpload(run, container, file, advance));
+    const extraneous = [...objects.values()].filter((object) => !this.isKept(object));
+    const rewritten = changed.filter(({ isRepair }) => !isRepair);
+    const replaced = rewritten.flatMap(({ name }) => objects.get(name) ?? []);
+    const candidates = [...extraneous, ...replaced].map((object) => originOf(container, object));
+    const origins = await findOrigins(run, rewritten, candidates);
+    const keepsFiles = origins.size > 0 || files.some(({ existing }) => existing !== null);
+    const reused = Array.from(origins.values(), ({ object }) => object);
+    const deletions = run.mayDelete ? await this.planDeletions(extraneous, replaced, reused, keepsFiles) : [];
+    await transferInOrder(run, changed, origins, {
+      isShrinking: ({ bytes, existing }) => bytes < (existing?.bytes ?? 0),
+      transfer: (file, origin, isLastUse) => this.transfer(file, origin, isLastUse),
+      preserve: (origin) => preserveOrigin(run, container, origin),
+    });
+    const { mayDelete } = run;
+    if (mayDelete) await this.delete(deletions);
+    await this.markEmptyFolders();
+    if (!mayDelete) run.checkTransfers();
+  }
+
+  private isKept({ name, isFolderMarker }: RemoteObject): boolean {
+    const kindOf = (each: string) => this.entries.get(each)?.kind;
+    if (kindOf(name) === 'file') return true;
+    if (isFolderMarker && (name === this.prefix || kindOf(name.replace(/\/$/, '')) === 'folder')) return true;
+    if (this.run.isExcluded(name.slice(this.prefix.length) + (isFolderMarker ? '/' : ''))) return true;
+    // A skipped entry may stand for a file or for a whole folder.
+    return [...foldersAbove(name), name].some((each) => SKIPPED.includes(kindOf(each)));
+  }
+
+  /** A listing has no Merkle hash for a static large object, and the size of the manifest for a dynamic one. */
+  private mayBeManifest({ name, bytes, merkleHash }: RemoteObject): boolean {
+    return merkleHash === null || bytes === 0 || bytes !== this.entries.get(name)?.bytes;
+  }
+
+  /** Returns the objects to delete after the transfers. */
+  private async planDeletions(
+    extraneous: readonly RemoteObject[],
+    replaced: readonly RemoteObject[],
+    reused: readonly RemoteObject[],
+    keepsFiles: boolean,
+  ): Promise<RemoteObject[]> {
+    const { run, container } = this;
+    const leaving = new Set([...extraneous, ...replaced]);
+    const staying = [...this.objects.values()].filter((each) => !leaving.has(each) && this.mayBeManifest(each));
+    const manifests = [...staying, ...reused.filter(({ merkleHash }) => merkleHash === null)];
+    const deletions = await withoutSegments(container, extraneous, manifests).catch((error) => {
+      run.fail(error);
+      return [];
+    });
+    await run.approveDeletions(container.describe(this.prefix), deletions.length, keepsFiles);
+    // A large object needs its segments until its replacement has succeeded.
+    if (reused.length > 0)
+      this.movable = new Set(await withoutSegments(container, deletions, replaced).catch(ignoreUnlessFatal));
+    return deletions;
+  }
+
+  private async transfer(file: FileUpload, origin: RemoteOrigin | null, isLastUse: boolean): Promise<void> {
+    const { run, container } = this;
+    const method = origin && (await reuseOrigin(run, container, file, origin, this.methodsFor(origin, isLastUse)));
+    if (method === null) await file.send();
+    file.finish();
+    if (origin?.isTemporary) await container.delete(origin.name);
+    else if (origin !== null && method === 'move' && this.movable.has(origin.object)) this.recordDeletion(origin.name);
+  }
+
+  /** A move needs no quota. A name that the source still has is moved only for that, because it vanishes briefly. */
+  private methodsFor({ name, object, versionId }: RemoteOrigin, isLastUse: boolean) {
+    if (!this.run.mayDelete || !isLastUse || versionId !== undefined) return ['copy'] as const;
+    if (this.movable.has(object)) return ['move', 'copy'] as const;
+    return this.entries.get(name)?.kind === 'file' ? (['copy', 'move'] as const) : (['copy'] as const);
+  }
+
+  private delete(deletions: readonly RemoteObject[]): Promise<void> {
+    const { run, container } = this;
+    const remaining = deletions
+      .filter(({ name }) => this.objects.has(name))
+      .map(({ name }) => ({ name, path: container.describe(name) }));
+    return run.forEach(remaining, async ({ name }) => {
+      if (!run.options.isDryRun) await container.delete(name);
+      this.recordDeletion(name);
+    });
+  }
+
+  private recordDeletion(name: string): void {
+    this.objects.delete(name);
+    this.run.record('delete', this.container.describe(name));
+  }
+
+  /** Marks the folders that no other object's name would imply. */
+  private markEmptyFolders(): Promise<void> {
+    const { run, container, prefix, objects } = this;
+    const entries = [...this.entries.values()];
+    const implying = entries.filter(({ kind }) => kind === 'file' || kind === 'folder' || kind === 'excluded');
+    const parents = new Set(implying.map(({ name }) => dirname(name)));
+    const unmarked = entries
+      .filter(({ kind, name }) => kind === 'folder' && !parents.has(name))
+      .filter(({ name }) => !objects.has(prefix + name) && !objects.has(`${prefix}${name}/`));
+    return run.forEach(unmarked, async ({ name }) => {
+      if (!run.options.isDryRun) await container.putFolderMarker(prefix + name);
+      run.record('mkdir', container.describe(prefix + name));
+    });
+  }
+}
+
+function reportUnsupported(run: SyncRun, { kind, path, error }: LocalEntry): void {
+  if (error !== undefined) run.fail(error);
+  else if (kind === 'misnamed')
+    run.fail(new ArchipelagoError('io-error', `${path}: an object name must be UTF-8`, { hint: 'rename the file' }));
+  else if (kind === 'special' || kind === 'unreadable') {
+    run.result.skipped++;
+    run.options.onWarning(
+      `skipped ${path}, which is ${kind === 'special' ? 'a symbolic link or a special file' : kind}`,
+    );
+  }
 }

@@ -1,0 +1,43 @@
+/** The failures of a command that works on many paths, and continues after a failure of one. */
+import { ArchipelagoError, type ErrorCode } from '../base/index.ts';
+import { QuotaError } from './session.ts';
+
+const MAX_LISTED = 20;
+const FATAL: readonly ErrorCode[] = ['unavailable', 'no-space', 'unsupported-version', 'read-only', 'internal'];
+
+/** Returns whether the failure would repeat for every other path. A smaller file may still fit a quota. */
+export function isFatal(error: unknown): boolean {
+  return !(error instanceof ArchipelagoError) || (FATAL.includes(error.code) && !(error instanceof QuotaError));
+}
+
+/** For a step that has a fallback. */
+export function ignoreUnlessFatal(error: unknown): null {
+  if (isFatal(error)) throw error;
+  return null;
+}
+
+export class Failures {
+  count = 0;
+  private readonly listed: ArchipelagoError[] = [];
+
+  /** Throws a fatal error. */
+  add(error: ArchipelagoError): void {
+    if (isFatal(error)) throw error;
+    if (this.count++ < MAX_LISTED) this.listed.push(error);
+  }
+
+  /** Throws if anything has failed so far. The consequences end the hint. */
+  check(...consequences: readonly string[]): void {
+    const [first] = this.listed;
+    if (first === undefined) return;
+    const more = this.count - this.listed.length;
+    const lines = [
+      ...(this.count > 1 ? [`${this.count} paths failed:`] : []),
+      ...this.listed.map(({ message }) => message),
+      ...(more > 0 ? [`and ${more} more`] : []),
+    ];
+    const code = this.listed.every((each) => each.code === first.code) ? first.code : 'io-error';
+    const hint = [...new Set([...this.listed.map((each) => each.hint), ...consequences])].filter(Boolean).join('; ');
+    throw new ArchipelagoError(code, lines.join('\n'), { cause: first, ...(hint !== '' && { hint }) });
+  }
+}

@@ -1,0 +1,60 @@
+/** Which metadata of an object outlives a change of its content or its name. */
+import { extname } from 'node:path/posix';
+import type { Headers, RemoteObject } from '../container.ts';
+
+const USER_PREFIX = 'x-object-meta-';
+const CONTENT_HEADERS = /^(content-(type|disposition|encoding|language)|cache-control|x-robots-tag)$/;
+/** The keys of user metadata that describe particular bytes. Other clients trust them more than the content. */
+const BYTE_KEYS = [
+  /md5|sha-?\d|crc-?\d|blake-?\d|xxh|adler32|ch?e?c?ksum/,
+  /(^|[^a-z])(content|file)?(sha|crc|hash|hashes|digest|etag|b\dsum)($|[^a-z])/,
+  /(^|[^a-z])mtime|last.?modified(?!.?by)|modified.?time/,
+  /^((content|file|original|uncompressed).?)(size|length)$/,
+  // s3cmd and the MinIO client pack checksums and times into one value.
+  /^(s3cmd|mc)-attrs$/,
+  // The envelopes of client-side encryption.
+  /^(x-amz-(key|key-v2|iv|matdesc|(wrap|cek)-alg|tag-len|unencrypted-.*)|s3tools-gpgenc)$/,
+];
+/** The first bytes of content in each encoding, in hex. */
+const SIGNATURES = new Map([
+  ['gzip', /^1f8b/],
+  ['x-gzip', /^1f8b/],
+  ['zstd', /^28b52ffd/],
+  ['deflate', /^78(01|5e|9c|da)/],
+  ['compress', /^1f9d/],
+]);
+
+/** The expiry time is not among them: the file would disappear from the destination. */
+export function metadataOf({ headers }: RemoteObject): Headers {
+  const kept = Object.entries(headers ?? {}).filter(
+    ([name]) => name.startsWith(USER_PREFIX) || CONTENT_HEADERS.test(name),
+  );
+  return Object.fromEntries(kept.map(([name, value]) => [name, String(value)]));
+}
+
+/** `signature` has the first bytes of the new content, in hex. */
+export function metadataAfterChange(object: RemoteObject, signature: string): Headers {
+  const checksums = [object.etag, object.merkleHash ?? '']
+    .filter((hex) => /^[0-9a-f]{32,}$/.test(hex))
+    .flatMap((hex) => [hex, hex.toUpperCase(), Buffer.from(hex, 'hex').toString('base64')]);
+  const isStale = (name: string, value: string) => {
+    if (name === 'content-encoding') return !hasEncoding(object.name, signature, value);
+    if (!name.startsWith(USER_PREFIX)) return false;
+    const key = name.slice(USER_PREFIX.length);
+    return BYTE_KEYS.some((pattern) => pattern.test(key)) || checksums.some((each) => value.includes(each));
+  };
+  return Object.fromEntries(Object.entries(metadataOf(object)).filter(([name, value]) => !isStale(name, value)));
+}
+
+/** A copy on the server would keep the content type of the old extension. */
+export async function metadataAfterRename(object: RemoteObject, name: string): Promise<Headers> {
+  if (extname(name) === extname(object.name)) return metadataOf(object);
+  const { default: mime } = await import('mime');
+  return { ...metadataOf(object), 'content-type': mime.getType(extname(name)) ?? 'application/octet-stream' };
+}
+
+function hasEncoding(name: string, signature: string, header: string): boolean {
+  const outermost = header.split(',').at(-1)!.trim().toLowerCase();
+  // Brotli has no signature.
+  return outermost === 'br' ? name.endsWith('.br') : (SIGNATURES.get(outermost)?.test(signature) ?? true);
+}

@@ -1,0 +1,121 @@
+/**
+ * Finds renamed files by their content, and orders the transfers so that content reaches its new name before its old
+ * name is overwritten. The origin of a transfer is the file of the destination that already has its content.
+ */
+import { randomBytes } from 'node:crypto';
+import { basename } from 'node:path';
+import { ArchipelagoError } from '../../base/index.ts';
+import { ignoreUnlessFatal } from '../failures.ts';
+import { localError, type SyncRun } from './run.ts';
+
+/** Leaves room for the suffix in a file name of 255 bytes. */
+const MAX_STEM_BYTES = 200;
+
+export interface Content {
+  /** The name in the destination. */
+  readonly name: string;
+  readonly path: string;
+  readonly bytes: number;
+  /** Returns the Merkle hash. It is called only if the other side has a file of the same size. */
+  identify(): Promise<string>;
+}
+
+interface Steps<Transfer, Origin> {
+  /** Selects the transfers that free space for the others. */
+  isShrinking?(transfer: Transfer): boolean;
+  /** `isLastUse` means that no other transfer needs the origin. */
+  transfer(transfer: Transfer, origin: Origin | null, isLastUse: boolean): Promise<void>;
+  /** For files that exchange their names: returns an origin that outlives the overwriting of this one. */
+  preserve(origin: Origin): Promise<Origin | null>;
+}
+
+/** Returns a free name next to `path`. It is an ordinary name, so after an interruption `--delete` removes it. */
+export function temporaryName(path: string): string {
+  const stem = Buffer.byteLength(basename(path)) > MAX_STEM_BYTES ? path.slice(0, -basename(path).length) : path;
+  return `${stem}.archipelago-old-${randomBytes(6).toString('hex')}`;
+}
+
+/** `candidates` are the files of the destination that the source lacks, or has with other content. */
+export async function findOrigins<Transfer extends Content, Origin extends Content>(
+  run: SyncRun,
+  transfers: readonly Transfer[],
+  candidates: readonly Origin[],
+): Promise<Map<Transfer, Origin>> {
+  const available = await groupByContent(run, candidates, transfers);
+  const origins = new Map<Transfer, Origin>();
+  for (const [key, group] of await groupByContent(run, transfers, candidates)) {
+    const equal = available.get(key) ?? [];
+    for (const [index, transfer] of group.entries()) {
+      const origin = equal[index] ?? equal.at(-1);
+      if (origin !== undefined && origin.name !== transfer.name) origins.set(transfer, origin);
+    }
+  }
+  return origins;
+}
+
+/** Each group is sorted, so the identical files of a renamed folder are paired with their own counterparts. */
+async function groupByContent<File extends Content>(run: SyncRun, files: readonly File[], others: readonly Content[]) {
+  const bySize = Map.groupBy(others, ({ bytes }) => bytes);
+  const possible = files.filter(
+    ({ name, bytes }) => bytes > 0 && bySize.get(bytes)?.some((each) => each.name !== name),
+  );
+  const keys = new Map<File, string>();
+  await run.forEach(possible, async (file) => {
+    const hash = await file.identify().catch((error) => ignoreUnlessFatal(localError(file.path, error)));
+    if (hash !== null) keys.set(file, `${file.bytes} ${hash}`);
+  });
+  const sorted = [...keys.keys()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  return Map.groupBy(sorted, (file) => keys.get(file)!);
+}
+
+export async function transferInOrder<Transfer extends Content, Origin extends Content>(
+  run: SyncRun,
+  transfers: readonly Transfer[],
+  origins: ReadonlyMap<Transfer, Origin>,
+  steps: Steps<Transfer, Origin>,
+): Promise<void> {
+  /** The number of unfinished transfers that need each name. */
+  const uses = new Map<string, number>();
+  for (const { name } of origins.values()) uses.set(name, (uses.get(name) ?? 0) + 1);
+  const waiting = new Map(transfers.filter(({ name }) => uses.has(name)).map((each) => [each.name, each]));
+  const ready = transfers.filter(({ name }) => !uses.has(name));
+  const preserved = new Map<Transfer, Origin | null>();
+  const release = ({ name }: Origin) => {
+    uses.set(name, uses.get(name)! - 1);
+    if (uses.get(name)! > 0 || !waiting.has(name)) return;
+    ready.push(waiting.get(name)!);
+    waiting.delete(name);
+  };
+  const perform = async (transfer: Transfer) => {
+    if (preserved.has(transfer)) return steps.transfer(transfer, preserved.get(transfer)!, true);
+    const origin = origins.get(transfer) ?? null;
+    await steps.transfer(transfer, origin, origin !== null && uses.get(origin.name) === 1);
+    if (origin !== null) release(origin);
+  };
+  const drain = async () => {
+    while (ready.length > 0) {
+      const groups = Map.groupBy(ready.splice(0), (each) => steps.isShrinking?.(each) === true);
+      for (const isShrinking of [true, false]) await run.forEach(groups.get(isShrinking) ?? [], perform);
+    }
+  };
+  const isInCycle = (start: Transfer) => {
+    for (let next: Transfer | undefined = start; next !== undefined && uses.get(next.name) === 1; ) {
+      next = waiting.get(origins.get(next)?.name ?? '');
+      if (next === start) return true;
+    }
+    return false;
+  };
+  await drain();
+  for (const transfer of waiting.values()) {
+    if (!isInCycle(transfer)) continue;
+    const origin = origins.get(transfer)!;
+    const copy = await steps.preserve(origin).catch((error) => ignoreUnlessFatal(localError(origin.path, error)));
+    preserved.set(transfer, copy);
+    release(origin);
+    await drain();
+  }
+  for (const { path } of waiting.values())
+    run.fail(
+      new ArchipelagoError('conflict', `${path} was not copied: its previous content did not reach its new name`),
+    );
+}

@@ -1,0 +1,135 @@
+/** Renamed files in both directions, and uploads under a quota. */
+import { renameSync, rmSync, statSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { text } from '../../src/gateway/object-http/exchange.ts';
+import { startGateway } from './support.ts';
+
+const BOX = 'object:/demo/box';
+const DELETE = { deletes: true };
+const LARGE = 'x'.repeat((1 << 20) + 1);
+
+type Tree = Record<string, string>;
+
+/** The folders `in` and `out` and the container have `before`, and then `in` changes to `after`. */
+async function changedTree(before: Tree, after: Tree, containerHeaders = {}) {
+  const gateway = await startGateway();
+  const fill = (root: string, tree: Tree) =>
+    gateway.write(Object.fromEntries(Object.entries(tree).map(([name, content]) => [`${root}/${name}`, content])));
+  await gateway.request('PUT', 'box', undefined, containerHeaders);
+  await gateway.store(before);
+  fill('out', before);
+  fill('in', after);
+  return gateway;
+}
+
+const quota = (bytes: number) => ({ 'x-container-meta-quota-bytes': String(bytes) });
+
+describe('a rename', () => {
+  it.each<[string, Tree, Tree, object?]>([
+    [
+      'at the quota',
+      { 'a/1': 'one', 'a/2': 'one', 'a/%é ?': 'two' },
+      { 'b/1': 'one', 'b/2': 'one', c: 'two' },
+      quota(9),
+    ],
+    ['of a large file', { draft: LARGE }, { final: LARGE }, quota(LARGE.length)],
+    ['without stored hashes', { a: 'one' }, { b: 'one' }, { 'x-container-policy-deduplication': 'none' }],
+    ['to two names', { a: 'one' }, { b: 'one', c: 'one' }],
+    ['in a chain', { a: 'one', b: 'two', c: 'six' }, { b: 'one', c: 'two', d: 'six' }, quota(9)],
+    ['in a cycle', { a: 'one', b: 'two', c: 'three' }, { a: 'two', b: 'three', c: 'one', d: 'one' }],
+    ['in a cycle with versioning', { a: 'one', b: 'two' }, { a: 'two', b: 'one' }, { 'x-versions-enabled': 'true' }],
+    ['between files and folders', { a: 'one', 'b/c/d': 'two' }, { 'a/x/a': 'one', b: 'two' }],
+  ])('%s transfers nothing, as the dry run predicts', async (_, before, after, headers) => {
+    const { sync, read, names } = await changedTree(before, after, headers);
+    for (const [from, to] of [
+      ['in', BOX],
+      [BOX, 'out'],
+    ] as const) {
+      const { changes: _changes, ...predicted } = await sync(from, to, { ...DELETE, isDryRun: true });
+      expect([predicted.transferredBytes, read('out')]).toEqual([0, before]);
+      expect(await sync(from, to, DELETE)).toEqual({ ...predicted, dryRun: false });
+    }
+    expect([await names(), read('out')]).toEqual([Object.keys(after), after]);
+  });
+
+  it('keeps the old name without --delete', async () => {
+    const { sync, read } = await changedTree({ 'a/x': 'one' }, { b: 'one' });
+    expect(await sync('in', BOX)).toMatchObject({ files: 1, transferredBytes: 0, deleted: 0 });
+    expect(await sync(BOX, 'copy')).toMatchObject({ files: 2 });
+    await sync('in', BOX, DELETE);
+    expect(await sync(BOX, 'out')).toMatchObject({ files: 1, transferredBytes: 0, deleted: 0 });
+    expect(read('out')).toEqual({ 'a/x': 'one', b: 'one' });
+  });
+
+  it('keeps user metadata and the local inode, but neither an expiry time nor the type of another extension', async () => {
+    const { sync, request, path } = await changedTree({ 'a.txt': 'one' }, { 'a.html': 'one' });
+    await request('POST', 'box/a.txt', undefined, { 'x-object-meta-os': 'linux', 'x-delete-after': '1000' });
+    await sync('in', BOX, DELETE);
+    const { headers } = await request('HEAD', 'box/a.html');
+    expect(headers).toMatchObject({ 'x-object-meta-os': 'linux', 'content-type': 'text/html' });
+    expect(headers).not.toHaveProperty('x-delete-at');
+    const { ino } = statSync(path('out/a.txt'));
+    await sync(BOX, 'out', DELETE);
+    expect(statSync(path('out/a.html')).ino).toBe(ino);
+  });
+
+  it('does not overwrite content that has failed to reach its new name', async () => {
+    const { sync, intercept, read } = await changedTree({ log: 'old' }, { log: 'newer', 'log.1': 'old' });
+    intercept(async ({ url }, handle) => (url.includes('log.1') ? text(500, 'Failed.') : handle()));
+    await expect(sync('in', BOX, DELETE)).rejects.toThrow('did not reach its new name');
+    await sync(BOX, 'copy');
+    expect(read('copy')).toEqual({ log: 'old' });
+  });
+
+  it.each(['HEAD', 'PUT'])('uploads the file if the old object is replaced before the %s', async (during) => {
+    const { sync, intercept, store, request } = await changedTree({ a: 'one' }, { b: 'one' });
+    intercept(async ({ method, url }, handle) => {
+      if (method === during && url.includes('box/')) await store({ a: 'two' });
+      return handle();
+    });
+    expect(await sync('in', BOX, DELETE)).toMatchObject({ transferredBytes: 3 });
+    expect(String((await request('GET', 'box/b')).body)).toBe('one');
+  });
+
+  it('leaves the segments of a renamed or excluded large object in place', async () => {
+    const { sync, request, path, names } = await changedTree({ p: 'one', q: 'two' }, { a: 'onetwo', part: 'one' });
+    await request('PUT', 'box/a?multipart-manifest=put', JSON.stringify([{ path: '/box/p' }, { path: '/box/q' }]));
+    renameSync(path('in/a'), path('in/b'));
+    expect(await sync('in', BOX, DELETE)).toMatchObject({ files: 2, transferredBytes: 0 });
+    rmSync(path('in/b'));
+    await sync('in', BOX, { ...DELETE, excludes: ['b'] });
+    expect([await names(), String((await request('GET', 'box/b')).body)]).toEqual([['b', 'p', 'part', 'q'], 'onetwo']);
+  });
+});
+
+describe('a quota', () => {
+  it('stops only the files that exceed it', async () => {
+    const notes = Object.fromEntries(Array.from({ length: 40 }, (_, index) => [`notes/${index}`, String(index)]));
+    const { sync, names } = await changedTree(
+      { old: 'old' },
+      { clip: LARGE.slice(1), film: LARGE, ...notes },
+      quota(999),
+    );
+    await expect(sync('in', BOX, DELETE)).rejects.toMatchObject({
+      code: 'no-space',
+      message: expect.stringMatching(/^2 paths failed/),
+      hint: expect.stringContaining('40 other files were copied; nothing was deleted'),
+    });
+    expect(await names()).toHaveLength(41);
+  });
+
+  it('admits a new file for which a shrinking one makes room', async () => {
+    const { sync } = await changedTree({ z: '12345' }, { a: 'abcd', z: '1' }, quota(5));
+    expect(await sync('in', BOX)).toMatchObject({ files: 2 });
+  });
+
+  it('is released when a file is given up', async () => {
+    const { sync, write, intercept, requests, names } = await changedTree({ disk: 'old' }, { disk: LARGE });
+    intercept(({ method }, handle) => {
+      if (method === 'POST') write({ 'in/disk': 'changed' });
+      return handle();
+    });
+    await expect(sync('in', BOX)).rejects.toThrow('changed while it was read');
+    expect([requests.at(-1), await names()]).toEqual(['DELETE /v1/AUTH_demo/box/disk?hashmap=', ['disk']]);
+  });
+});
