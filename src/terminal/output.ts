@@ -70,7 +70,9 @@ export function table(
   right: readonly string[] = [],
 ): string {
   const rows = cells.map((row) => row.map(visible));
-  const widths = header.map((title, column) => Math.max(width(title), ...rows.map((row) => width(row[column]!))));
+  const widths = header.map((title, column) =>
+    rows.reduce((widest, row) => Math.max(widest, width(row[column]!)), width(title)),
+  );
   const line = (row: readonly string[]) =>
     row
       .map((cell, column) => {

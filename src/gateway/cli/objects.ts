@@ -4,6 +4,7 @@ import type { IndexCheckView } from '../../api/admin.ts';
 import { table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
+import { addObjectFileCommands } from './object-files.ts';
 import { counted, withProgress } from './progress.ts';
 
 /** `--json` lists up to 100. */
@@ -15,7 +16,8 @@ const ADVICE = [
 ].join('\n');
 
 export function addObjectCommands(program: Command, session: CliSession): void {
-  const objects = addGroup(program, 'objects', 'Check and repair the object index (object names and metadata)');
+  const objects = addGroup(program, 'objects', 'List, copy, move and delete objects; check and repair their index');
+  addObjectFileCommands(objects, session);
   addLeaf(objects, session, {
     usage: 'check',
     summary: 'Verify the object index in the store',

@@ -1,0 +1,166 @@
+/** `objects cp`, `mv` and `rm`. No content passes through the client. */
+import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { Container, type RemoteObject } from '../container.ts';
+import { Failures } from '../failures.ts';
+import type { ObjectLocation } from '../location.ts';
+import { withoutSegments } from '../segments.ts';
+import type { Session } from '../session.ts';
+import { missingError } from './list.ts';
+
+const PARALLEL_REQUESTS = 16;
+
+export interface ChangeOptions {
+  readonly isRecursive?: boolean;
+  readonly versionId?: string | undefined;
+  onProgress?(done: number, total: number): void;
+}
+
+/** What a path stands for. */
+interface Selection {
+  /** What has the path's own name. `forbidden` is an object that the user may be allowed to change, but not to read. */
+  readonly own: Awaited<ReturnType<Container['probe']>>;
+  readonly below: readonly RemoteObject[];
+  /** A folder's marker is among them. */
+  readonly names: readonly string[];
+}
+
+const prefixOf = ({ name }: ObjectLocation): string => name && `${name}/`;
+
+/** Returns the number of copied or moved objects. */
+export async function copyObjects(
+  session: Session,
+  from: ObjectLocation,
+  to: ObjectLocation,
+  options: ChangeOptions & { readonly isMove?: boolean },
+): Promise<number> {
+  const { versionId, isMove = false } = options;
+  const source = new Container(session, from.account, from.container);
+  const target = new Container(session, to.account, to.container);
+  const selection = await select(source, from, options, isMove);
+  if (selection.own === 'deleted')
+    throw new ArchipelagoError(
+      'not-found',
+      `version ${versionId} of ${source.describe(from.name)} is a delete marker`,
+      {
+        hint: 'copy the version before it',
+      },
+    );
+  const targets = await targetNames(selection, from, target, to);
+  if (source.describe() === target.describe() && versionId === undefined) refuseOverlap(source, targets);
+  if (isMove) await refuseSegments(source, selection.below);
+  if (await target.isCreatable()) await target.create();
+  return forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
+    const newName = targets.get(name)!;
+    // A container needs no folder marker.
+    if (newName === '') return isMove ? source.delete(name) : undefined;
+    await target.copy({ container: source, name, versionId, isMove }, newName);
+  });
+}
+
+/** Returns the number of deleted objects or versions. */
+export async function removeObjects(
+  session: Session,
+  location: ObjectLocation,
+  options: ChangeOptions,
+): Promise<number> {
+  const container = new Container(session, location.account, location.container);
+  const { names } = await select(container, location, options, false);
+  return forEachName(names, 'deleted', options, (name) => container.delete(name, options.versionId));
+}
+
+/** Without `isRecursive`, a name means its object if there is one. `takesFolder` then allows a folder otherwise. */
+async function select(
+  container: Container,
+  location: ObjectLocation,
+  { isRecursive, versionId }: ChangeOptions,
+  takesFolder: boolean,
+): Promise<Selection> {
+  if (versionId !== undefined) return selectVersion(container, location, versionId);
+  const { name, isFolder } = location;
+  const subject = container.describe(name);
+  const own = name === '' ? 'missing' : await container.probe(name);
+  const single = { own, below: [], names: [name] };
+  if (!isFolder && !isRecursive && (own === 'object' || (own === 'forbidden' && !takesFolder))) return single;
+  const { objects: below } = await container.list(prefixOf(location));
+  const hasOwn = own === 'folder' || (own === 'object' && !isFolder);
+  if (name !== '' && below.length === 0 && !hasOwn) {
+    if (own === 'forbidden' && !isFolder) return single;
+    throw missingError(container.describe(isFolder ? prefixOf(location) : name));
+  }
+  if (!isRecursive && !takesFolder && (name === '' || below.length > 0))
+    throw new ArchipelagoError('invalid-argument', `${subject} is a ${name === '' ? 'container' : 'folder'}`, {
+      hint: 'pass --recursive for all objects in it',
+    });
+  return { own, below, names: [...below.map((object) => object.name), ...(hasOwn ? [name] : [])] };
+}
+
+async function selectVersion(container: Container, location: ObjectLocation, versionId: string): Promise<Selection> {
+  const name = location.isFolder ? prefixOf(location) : location.name;
+  const hint = '`archipelago objects ls --versions` lists the versions';
+  // The server would take an empty id for the current version.
+  if (!/^(\d+|null)$/.test(versionId))
+    throw new ArchipelagoError('invalid-argument', `'${versionId}' is not a version id`, { hint });
+  if (name === '')
+    throw new ArchipelagoError('invalid-argument', '--version-id needs the path of one object', { hint });
+  const own = await container.probe(name, versionId);
+  if (own !== 'missing') return { own, below: [], names: [name] };
+  throw new ArchipelagoError('not-found', `${container.describe(name)} has no version ${versionId}`, { hint });
+}
+
+/** As in `sync`, a folder stands for its content, and an object goes into a destination that ends with a slash. */
+async function targetNames({ own, names }: Selection, from: ObjectLocation, target: Container, to: ObjectLocation) {
+  const targets = new Map(names.map((name) => [name, prefixOf(to) + name.slice(prefixOf(from).length)]));
+  if (!targets.has(from.name)) return targets;
+  const name = to.isFolder && own !== 'folder' ? prefixOf(to) + from.name.split('/').at(-1) : to.name;
+  const present = name === '' ? 'missing' : await target.probe(name);
+  if (present === (own === 'folder' ? 'object' : 'folder'))
+    throw new ArchipelagoError(
+      'conflict',
+      `${target.describe(name)} is ${present === 'folder' ? 'a' : 'not a'} folder`,
+      {
+        hint:
+          present === 'folder' ? 'end the destination with a slash to put the object into it' : 'choose another name',
+      },
+    );
+  if ([...targets].some(([other, newName]) => other !== from.name && newName === name && name !== ''))
+    throw new ArchipelagoError('conflict', `two objects would become ${target.describe(name)}`, {
+      hint: 'end the source with a slash to select only the folder',
+    });
+  return targets.set(from.name, name);
+}
+
+/** An object that is both a source and a target could be overwritten before it is read. */
+function refuseOverlap(container: Container, targets: ReadonlyMap<string, string>): void {
+  const both = [...targets.values()].find((name) => targets.has(name));
+  if (both === undefined) return;
+  throw new ArchipelagoError('invalid-argument', `${container.describe(both)} is both a source and a destination`, {
+    hint: 'choose another destination',
+  });
+}
+
+/** A manifest refers to its segments by name. */
+async function refuseSegments(container: Container, objects: readonly RemoteObject[]): Promise<void> {
+  const manifests = objects.filter(({ merkleHash, bytes }) => merkleHash === null || bytes === 0);
+  const free = new Set(await withoutSegments(container, objects, manifests));
+  const segment = objects.find((object) => !free.has(object));
+  if (segment === undefined) return;
+  throw new ArchipelagoError('conflict', `${container.describe(segment.name)} is a segment of a large object`, {
+    hint: 'nothing was moved; copy the folder with `archipelago objects cp --recursive`, and then remove it',
+  });
+}
+
+async function forEachName(
+  names: readonly string[],
+  verb: string,
+  { onProgress }: ChangeOptions,
+  work: (name: string) => Promise<void>,
+): Promise<number> {
+  const failures = new Failures();
+  let done = 0;
+  await forEachBounded(names, PARALLEL_REQUESTS, async (name) => {
+    await work(name).catch((error) => failures.add(error));
+    onProgress?.(++done, names.length);
+  });
+  failures.check(names.length > 1 ? `${names.length - failures.count} of ${names.length} objects were ${verb}` : '');
+  return names.length;
+}

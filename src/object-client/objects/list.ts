@@ -1,0 +1,89 @@
+/** `objects ls`: the containers of an account, and the objects or versions at or below a path. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { marksFolder } from '../container.ts';
+import { formatLocation, type ObjectLocation } from '../location.ts';
+import type { Session } from '../session.ts';
+
+const DELETE_MARKER_TYPE = 'application/x-deleted;swift_versions_deleted=1';
+
+export interface ContainerView {
+  readonly name: string;
+  readonly path: string;
+  readonly objects: number;
+  readonly bytes: number;
+}
+
+/** A folder that only the names below it imply has null for its attributes. */
+export interface ObjectView {
+  readonly name: string;
+  readonly path: string;
+  readonly kind: 'object' | 'folder' | 'delete-marker';
+  readonly bytes: number | null;
+  readonly modifiedAt: string | null;
+  readonly etag: string | null;
+  readonly contentType: string | null;
+  /** Only in a listing of versions. */
+  readonly versionId?: string;
+  readonly latest?: boolean;
+}
+
+export interface ListOptions {
+  readonly hasVersions?: boolean;
+  /** Lists the subfolders instead of their content. */
+  readonly isShallow?: boolean;
+}
+
+interface Row {
+  name: string;
+  bytes?: number;
+  count?: number;
+  hash?: string;
+  slo_etag?: string;
+  content_type?: string;
+  last_modified?: string;
+  version_id?: string;
+  is_latest?: boolean;
+}
+
+export async function listContainers(session: Session, account: string): Promise<ContainerView[]> {
+  const views: ContainerView[] = [];
+  for await (const { rows } of session.list<Required<Row>>(`object:/${account}`, [account]))
+    for (const { name, count: objects, bytes } of rows)
+      views.push({ name, path: formatLocation({ account, container: name, name: '' }), objects, bytes });
+  return views;
+}
+
+/** The versions of a name are listed newest first. */
+export async function listObjects(session: Session, location: ObjectLocation, options: ListOptions = {}) {
+  const { account, container, name, isFolder } = location;
+  const subject = formatLocation(location);
+  const common = { ...(options.hasVersions && { versions: '' }), ...(options.isShallow && { delimiter: '/' }) };
+  // No name contains NUL, so this range has only the name itself.
+  const exact = isFolder ? [] : [{ prefix: name, end_marker: `${name}\x01` }];
+  const views: ObjectView[] = [];
+  for (const range of [...exact, { prefix: name && `${name}/` }])
+    for await (const { rows } of session.list<Row>(subject, [account, container], { ...common, ...range }))
+      for (const row of rows) views.push(viewOf(location, row));
+  if (views.length > 0 || name === '') return views;
+  throw missingError(subject, options.hasVersions);
+}
+
+export function missingError(subject: string, hasListedVersions = false): ArchipelagoError {
+  const hint = 'in a container with versioning, `archipelago objects ls --versions` also lists deleted objects';
+  return new ArchipelagoError('not-found', `${subject} does not exist`, hasListedVersions ? {} : { hint });
+}
+
+function viewOf(location: ObjectLocation, row: Row): ObjectView {
+  const { name, bytes = null, content_type: contentType = null, last_modified: time, version_id: versionId } = row;
+  const isMarker = versionId !== undefined && bytes === 0 && contentType === DELETE_MARKER_TYPE;
+  return {
+    name,
+    path: formatLocation({ ...location, name }),
+    kind: isMarker ? 'delete-marker' : marksFolder(name, bytes ?? 0, contentType ?? '') ? 'folder' : 'object',
+    bytes,
+    modifiedAt: time === undefined ? null : new Date(`${time}Z`).toISOString(),
+    etag: isMarker ? null : (row.slo_etag?.replaceAll('"', '') ?? row.hash ?? null),
+    contentType: isMarker ? null : contentType,
+    ...(versionId !== undefined && { versionId, latest: row.is_latest === true }),
+  };
+}

@@ -1,0 +1,114 @@
+/** `objects ls`, `cp`, `mv` and `rm`. */
+import { expect, it } from 'vitest';
+import { text } from '../../src/gateway/object-http/exchange.ts';
+import { parseLocation } from '../../src/object-client/location.ts';
+import { type ChangeOptions, copyObjects, removeObjects } from '../../src/object-client/objects/change.ts';
+import { type ListOptions, listObjects } from '../../src/object-client/objects/list.ts';
+import { withSession } from '../../src/object-client/session.ts';
+import { startGateway } from './support.ts';
+
+const RECURSIVE = { isRecursive: true };
+
+/** Paths without `object:` are in the account `demo`. */
+async function start(objects: Record<string, string>, user?: string) {
+  const gateway = await startGateway();
+  await gateway.store(objects);
+  const at = (path: string) => parseLocation(path.startsWith('object:') ? path : `object:/demo/${path}`);
+  const login = gateway.sessionOf(user);
+  const cp = (from: string, to: string, options = {}) =>
+    withSession(login, (session) => copyObjects(session, at(from), at(to), options));
+  const list = (path: string, options?: ListOptions) =>
+    withSession(login, (session) => listObjects(session, at(path), options));
+  return {
+    ...gateway,
+    cp,
+    list,
+    ls: async (path: string, options?: ListOptions) => (await list(path, options)).map(({ name }) => name),
+    mv: (from: string, to: string) => cp(from, to, { isMove: true }),
+    rm: (path: string, options: ChangeOptions = {}) =>
+      withSession(login, (session) => removeObjects(session, at(path), options)),
+    content: async (path: string) => String((await gateway.request('GET', path)).body),
+  };
+}
+
+it('ls and rm take a name or a folder, and never a prefix', async () => {
+  const { ls, rm } = await start({ a: '1', 'a.b': '1', 'a/x': '1', 'a/y/z': '1', 'ab/x': '1' });
+  expect(await ls('box/a')).toEqual(['a', 'a/x', 'a/y/z']);
+  expect(await ls('box/a/', { isShallow: true })).toEqual(['a/x', 'a/y/']);
+  for (const path of ['box', 'box/a/', 'box/ab'])
+    await expect(rm(path)).rejects.toMatchObject({ code: 'invalid-argument' });
+  for (const path of ['none', 'box/a.', 'box/a.b/'])
+    for (const command of [ls, rm]) await expect(command(path)).rejects.toMatchObject({ code: 'not-found' });
+  expect(await rm('box/a/', RECURSIVE)).toBe(2);
+  expect(await ls('box')).toEqual(['a', 'a.b', 'ab/x']);
+  expect([await rm('box/a'), await rm('box', RECURSIVE), await ls('box')]).toEqual([1, 2, []]);
+});
+
+it('cp and mv place objects and folders as sync does, with their metadata', async () => {
+  const { ls, cp, mv, request } = await start({ 'd/é %2F?': '1', 'd/e/': '' });
+  await request('PUT', 'box/d', '', { 'content-type': 'application/directory' });
+  await request('PUT', 'box/file', '2', { 'x-object-meta-os': 'linux' });
+  await expect(cp('box/file', 'box/d')).rejects.toThrow('is a folder');
+  await expect(mv('box/d', 'box/file')).rejects.toThrow('is not a folder');
+  await cp('box/file', 'box/d/');
+  expect(await mv('box/d', 'box/n')).toBe(4);
+  expect(await ls('box')).toEqual(['file', 'n', 'n/e/', 'n/file', 'n/é %2F?']);
+  await cp('box/n', 'fresh', RECURSIVE);
+  expect(await ls('fresh')).toEqual(['e/', 'file', 'é %2F?']);
+  expect((await request('HEAD', 'fresh/file')).headers).toMatchObject({ 'x-object-meta-os': 'linux' });
+});
+
+it('mv refuses what would lose content', async () => {
+  const { mv, request, content } = await start({ 'a/x': '1', 'a/a/x': '2' });
+  await expect(mv('box/a/x', 'box/a/')).rejects.toThrow('both a source and a destination');
+  await expect(mv('box/a', 'box')).rejects.toThrow('both a source and a destination');
+  await request('PUT', 'box/a/large', '', { 'x-object-manifest': 'box/a/a/' });
+  await expect(mv('box/a', 'box/b')).rejects.toThrow('is a segment');
+  await mv('box/a/large', 'box/large');
+  expect(await content('box/large')).toBe('2');
+});
+
+it('a deletion and an overwrite can be undone', async () => {
+  const { list, cp, rm, store, request, content, intercept, handler } = await start({ a: 'first', ab: '1' });
+  await request('POST', 'box', undefined, { 'x-versions-enabled': 'true' });
+  await store({ a: 'second' });
+  await rm('box/a');
+  await expect(rm('box/a')).rejects.toMatchObject({ code: 'not-found' });
+  // Each version is on a page of its own.
+  intercept((sent, handle) =>
+    /versions=(?!.*limit)/.test(sent.url) ? handler.handle({ ...sent, url: `${sent.url}&limit=1` }) : handle(),
+  );
+  const versions = await list('box/a', { hasVersions: true });
+  expect(versions).toMatchObject([{ kind: 'delete-marker', latest: true }, { bytes: 6 }, { versionId: 'null' }]);
+  const { versionId } = versions[0]!;
+  await expect(cp('box/a', 'box/a', { versionId })).rejects.toThrow('is a delete marker');
+  await rm('box/a', { versionId });
+  await expect(rm('box/a', { versionId })).rejects.toThrow('has no version');
+  await expect(rm('box/a', { versionId: '' })).rejects.toThrow('is not a version id');
+  expect(await content('box/a')).toBe('second');
+  await cp('box/a', 'box/a', { versionId: 'null' });
+  expect(await content('box/a')).toBe('first');
+});
+
+it('a reader copies from a share to its own account, but neither moves nor deletes', async () => {
+  const { ls, cp, mv, rm, request } = await start({ 'a/x': '1', secret: '2' }, 'other:bob');
+  await request('POST', 'box/a?update', undefined, { 'x-object-sharing': 'read=other' });
+  await cp('box', 'object:/other/own', RECURSIVE);
+  await expect(mv('box/a/x', 'object:/other/own')).rejects.toMatchObject({ code: 'forbidden' });
+  for (const path of ['box/a', 'box/secret'])
+    await expect(rm(path, RECURSIVE)).rejects.toMatchObject({ code: 'forbidden' });
+  expect([await ls('box/a/x'), await ls('object:/other/own')]).toEqual([['a/x'], ['a/x']]);
+});
+
+it('a move whose response is lost is reported, and stops no other', async () => {
+  const { mv, ls, intercept } = await start({ 'a/x': '1', 'a/y': '2' });
+  intercept(async ({ url }, handle) => {
+    const response = await handle();
+    return url.endsWith('b/x') && response.status === 201 ? text(502, 'Lost.') : response;
+  });
+  await expect(mv('box/a', 'box/b')).rejects.toMatchObject({
+    code: 'timeout',
+    hint: expect.stringContaining('1 of 2'),
+  });
+  expect(await ls('box')).toEqual(['b/x', 'b/y']);
+});
