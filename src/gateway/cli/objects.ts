@@ -6,6 +6,7 @@ import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { addObjectFileCommands } from './object-files.ts';
 import { counted, withProgress } from './progress.ts';
+import { describeSuspects } from './suspect-manifests.ts';
 
 /** `--json` lists up to 100. */
 const SHOWN_PROBLEMS = 10;
@@ -24,11 +25,12 @@ export function addObjectCommands(program: Command, session: CliSession): void {
     details:
       "Reads the index's log and every page, and cross-checks containers, counts, snapshot references and expiry " +
       'keys against the object records. It does not read object data. Clients are served during the check. On ' +
-      'damage it prints the lost key ranges and exits with status 1.',
+      'damage it prints the lost key ranges and exits with status 1. It also lists the dynamic manifests whose ' +
+      'writers may not read their segments; those do not change the exit status.',
     examples: ['objects check', 'objects check --json'],
     async run(call) {
       const view = await withRecords('Checking', call, call.api('checkObjects'));
-      return { json: view, text: report(view, false), exitStatus: view.ok ? 0 : 1 };
+      return { json: view, text: report(view, false) + describeSuspects(view), exitStatus: view.ok ? 0 : 1 };
     },
   });
   addLeaf<{ iAcceptLoss?: true }>(objects, session, {
