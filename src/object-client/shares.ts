@@ -3,7 +3,7 @@ import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { Container } from './container.ts';
 import { checkGrantees, type Group, listGroups, parseGrantees, withGrantees, withoutGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
-import { ACCOUNT_PREFIX, expectStatus, type Session, toHeader } from './session.ts';
+import { ACCOUNT_PREFIX, expectStatus, headerOf, type Session, toHeader } from './session.ts';
 
 const PARALLEL_LISTINGS = 16;
 
@@ -67,7 +67,7 @@ export async function changeShare(
   const warnings: string[] = [];
   if (change.revokes) {
     // `a` and `a/` are two shares on the server. Whichever the user types, access to the folder must end.
-    const before = await Promise.all(spellings.map((each) => getShare(session, each)));
+    const before = await Promise.all(spellings.map((each) => getAccess(session, each)));
     for (const [index, share] of before.entries()) await revoke(session, spellings[index]!, share, change);
     for (const right of ['read', 'write'] as const) {
       const granted = before.flatMap((share) => share[right]);
@@ -76,7 +76,7 @@ export async function changeShare(
           warnings.push(`'${grantee}' was not in the ${right} list of ${formatLocation(path)}`);
     }
   } else if (hasGrantees(change) || change.isPublic) await grant(session, path, change);
-  const [share, parent] = await Promise.all([getShare(session, path), findParent(session, path)]);
+  const [share, parent] = await Promise.all([getAccess(session, path), findParent(session, path)]);
   if (hasGrantees(share) && !(await exists(session, location)))
     warnings.push(`no object is at or below ${share.path} yet`);
   return { ...share, parent, warnings };
@@ -167,6 +167,16 @@ async function getShare(session: Session, path: Path): Promise<Share> {
   const page = await session.list<ShareRow>(formatLocation(path), [path.account, path.container], query).next();
   const row: ShareRow | undefined = page.value?.rows[0];
   return shareOf(path, row?.name === path.name ? row : { name: path.name });
+}
+
+/** Like `getShare`, but also finds an object that S3's ACL has made public, which no listing shows. */
+async function getAccess(session: Session, path: Path): Promise<Share> {
+  const share = await getShare(session, path);
+  if (share.publicUrl !== null) return share;
+  const resource = [path.account, path.container, path.name];
+  const response = await session.send({ method: 'HEAD', resource, query: { 'multipart-manifest': 'get' } });
+  expectStatus(formatLocation(path), response, 200, 403, 404);
+  return { ...share, publicUrl: headerOf(response, 'x-object-public') };
 }
 
 async function findParent(session: Session, path: Path): Promise<Share | null> {

@@ -4,12 +4,14 @@ import { changeGroup } from '../../src/object-client/groups.ts';
 import { parseLocation } from '../../src/object-client/location.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { changeShare, listShares, type ShareChange } from '../../src/object-client/shares.ts';
+import { newWorld } from '../gateway/swift/world.ts';
+import { SortedTable } from '../objects/sorted-table.ts';
 import { startGateway } from './support.ts';
 
 const BOX = 'object:/demo/box';
 
-async function startSharing() {
-  const gateway = await startGateway();
+async function startSharing(table = new SortedTable()) {
+  const gateway = await startGateway({ table });
   await gateway.store({ 'a/x': '1', ab: '2' });
   const nothing = { read: [], write: [], isPublic: false, revokes: false };
   return {
@@ -25,6 +27,16 @@ async function startSharing() {
 }
 
 describe('share', () => {
+  it("shows and revokes S3's ACL public-read", async () => {
+    const { table, objects } = newWorld();
+    const { share } = await startSharing(table);
+    await objects.changeAttributes({ account: 'demo', container: 'box', name: 'ab', change: { isPublic: true } });
+    const { publicUrl } = await share('ab');
+    expect(await (await fetch(publicUrl!)).text()).toBe('2');
+    expect(await share('ab', { revokes: true })).toMatchObject({ publicUrl: null });
+    expect((await fetch(publicUrl!)).status).toBe(401);
+  });
+
   it('adds to earlier grants, and revokes only what is named', async () => {
     const { share, download } = await startSharing();
     const { publicUrl } = await share('ab', { read: ['other'], isPublic: true });
