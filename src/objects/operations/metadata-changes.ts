@@ -67,6 +67,10 @@ async function addVersion(
   const { etag, modifiedAtMs, size, slo, snapshot, upload } = record;
   if (evaluateConditions(conditions, record) !== 'met') return { refused: 'unmet' };
   if (isLocked(record.attributes, context.wallMs)) return { refused: 'locked' };
+  // During a suspension the new version would replace an old `null` version, which the client does not intend.
+  const isSuspended = context.found.container?.versioning === 'suspended';
+  if (isSuspended && (await index.findVersion({ ...resource, version: 'null' })) !== null)
+    enforceEffect(context, 'destroy-version');
   const isPublic = record.attributes?.isPublic && mayWritePublic(context);
   const change = { ...described, isFresh: !isMerge, ...(isPublic && { attributes: { isPublic } }) };
   if (snapshot === null && !isManifest(record)) {
