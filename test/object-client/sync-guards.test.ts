@@ -1,11 +1,11 @@
 /** What `sync` must leave alone, and the metadata that it must not keep. */
 import { hash } from 'node:crypto';
-import { linkSync } from 'node:fs';
+import { linkSync, utimesSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
 import { text } from '../../src/gateway/object-http/exchange.ts';
 import { compileExclusions } from '../../src/object-client/sync/exclusions.ts';
-import { startGateway } from './support.ts';
+import { image, startGateway } from './support.ts';
 
 const BOX = 'object:/demo/box';
 const DELETE = { deletes: true };
@@ -127,4 +127,18 @@ it('an upload drops the metadata that describes the old bytes', async () => {
   };
   expect(await upload(gzipSync('new'))).toEqual(new Set([...kept, 'mtime', 'content-encoding']));
   expect(await upload('plain')).toEqual(new Set([...kept, 'mtime']));
+});
+
+it('an upload by hashmap renews the MD5s of rclone and s3cmd', async () => {
+  const { sync, store, write, path, request } = await startGateway();
+  const metadata = (content: string | Buffer, mtime: number) => ({
+    'x-object-meta-md5chksum': hash('md5', content, 'base64'),
+    'x-object-meta-s3cmd-attrs': `mode:33188/md5:${hash('md5', content)}/mtime:${mtime}`,
+  });
+  await store({});
+  await request('PUT', 'box/file', 'old', metadata('old', 1));
+  write({ file: image('a', 'b') });
+  utimesSync(path('file'), 2, 2);
+  await sync('file', BOX);
+  expect((await request('HEAD', 'box/file')).headers).toMatchObject(metadata(image('a', 'b'), 2));
 });

@@ -2,7 +2,7 @@
  * A local file that is read and hashed in blocks. Only blocks of large files go through the thread pool: for the other
  * calls, that round trip costs several times as much as the call.
  */
-import { hash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { closeSync, constants, fstatSync, lstatSync, openSync, read, readSync, type Stats } from 'node:fs';
 import { promisify } from 'node:util';
 import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/index.ts';
@@ -127,6 +127,14 @@ export class LocalFile {
       }),
     );
     return { bytes: this.bytes, hashes };
+  }
+
+  async md5(run: SyncRun): Promise<Buffer> {
+    const md5 = createHash('md5');
+    for (let index = 0; index < countBlocks(this.bytes); index++)
+      await run.withBuffer(async (buffer) => md5.update(await this.readBlock(index, buffer)));
+    this.checkUnchanged();
+    return md5.digest();
   }
 
   /** Throws unless all reads so far are of one version of the file. */

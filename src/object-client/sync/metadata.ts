@@ -3,6 +3,8 @@ import { extname } from 'node:path/posix';
 import type { Headers, RemoteObject } from '../container.ts';
 
 const USER_PREFIX = 'x-object-meta-';
+const RCLONE_MD5 = 'x-object-meta-md5chksum';
+const S3CMD_ATTRIBUTES = 'x-object-meta-s3cmd-attrs';
 const CONTENT_HEADERS = /^(content-(type|disposition|encoding|language)|cache-control|x-robots-tag)$/;
 /** The keys of user metadata that describe particular bytes. Other clients trust them more than the content. */
 const BYTE_KEYS = [
@@ -44,6 +46,22 @@ export function metadataAfterChange(object: RemoteObject, signature: string): He
     return BYTE_KEYS.some((pattern) => pattern.test(key)) || checksums.some((each) => value.includes(each));
   };
   return Object.fromEntries(Object.entries(metadataOf(object)).filter(([name, value]) => !isStale(name, value)));
+}
+
+/**
+ * Returns new values for the MD5s that s3cmd and rclone have stored. If neither these nor the ETag have an MD5,
+ * `s3cmd sync` and `rclone --checksum` take a file of the same size for unchanged.
+ */
+export async function renewMd5s(object: RemoteObject, mtimeMs: number, computeMd5: () => Promise<Buffer>) {
+  const { [RCLONE_MD5]: rclone, [S3CMD_ATTRIBUTES]: s3cmd } = metadataOf(object);
+  if (rclone === undefined && s3cmd === undefined) return {};
+  const md5 = await computeMd5();
+  const ownership = s3cmd?.split('/').filter((field) => /^([ug]id|[ug]name|mode):/.test(field)) ?? [];
+  const fields = [...ownership, `md5:${md5.toString('hex')}`, `mtime:${Math.floor(mtimeMs / 1000)}`];
+  return {
+    ...(rclone !== undefined && { [RCLONE_MD5]: md5.toString('base64') }),
+    ...(s3cmd !== undefined && { [S3CMD_ATTRIBUTES]: fields.join('/') }),
+  };
 }
 
 /** A copy on the server would keep the content type of the old extension. */

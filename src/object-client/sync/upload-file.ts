@@ -5,7 +5,7 @@ import { isFatal } from '../failures.ts';
 import { blockLength, type Hashmap, hashBlock, indexBlocks, isSameContent, merkleHash, trimZeros } from '../hashmap.ts';
 import { unexpectedResponse } from '../session.ts';
 import { type FileVersion, hasContent, isSameVersion, LocalFile, versionOf } from './local-file.ts';
-import { metadataAfterChange, metadataAfterRename, metadataOf } from './metadata.ts';
+import { metadataAfterChange, metadataAfterRename, metadataOf, renewMd5s } from './metadata.ts';
 import type { Content } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
@@ -197,11 +197,11 @@ export class FileUpload implements Content {
     await this.loadHeaders();
     const own = { 'x-object-meta-mtime': (file.stats.mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
     if (this.existing?.isFolderMarker !== false) return own;
-    const isSame = this.repaired !== null && isSameVersion(this.repaired, file.stats);
-    return {
-      ...(isSame ? metadataOf(this.existing) : metadataAfterChange(this.existing, file.readSignature())),
-      ...own,
-    };
+    const { existing, repaired } = this;
+    if (repaired !== null && isSameVersion(repaired, file.stats)) return { ...metadataOf(existing), ...own };
+    const md5s =
+      file.bytes > SMALL_FILE_BYTES && (await renewMd5s(existing, file.stats.mtimeMs, () => file.md5(this.run)));
+    return { ...metadataAfterChange(existing, file.readSignature()), ...md5s, ...own };
   }
 }
 
