@@ -1,7 +1,15 @@
 import { randomInt } from 'node:crypto';
 import { delimiter } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { FAST, LONG, LONG_ON_CEPH, OWNERSHIP_ON_CEPH, SYSTEM, SYSTEM_ON_CEPH } from './test/tiers.ts';
+import {
+  FAST_ISOLATED,
+  FAST_SHARED,
+  LONG,
+  LONG_ON_CEPH,
+  OWNERSHIP_ON_CEPH,
+  SYSTEM,
+  SYSTEM_ON_CEPH,
+} from './test/tiers.ts';
 
 /** The system's programs come first, because libnbd's Python binding is installed only for the system's Python. */
 const PATH = ['/usr/bin', process.env['PATH'] ?? '', '/usr/sbin', '/sbin'].join(delimiter);
@@ -19,8 +27,10 @@ const GROUPS = {
   long: { maxWorkers: 2, sequence: { groupOrder: 3 } },
 };
 
-function project(name: string, group: keyof typeof GROUPS, include: string[], env: Record<string, string> = {}) {
-  return { extends: true, test: { name, include, env, ...GROUPS[group] } } as const;
+type Options = { env?: Record<string, string>; isolate?: boolean };
+
+function project(name: string, group: keyof typeof GROUPS, include: string[], options: Options = {}) {
+  return { extends: true, test: { name, include, ...options, ...GROUPS[group] } } as const;
 }
 
 export default defineConfig({
@@ -32,11 +42,12 @@ export default defineConfig({
     testTimeout: 8 * 60_000,
     hookTimeout: 2 * 60_000,
     projects: [
-      project('fast', 'fast', FAST),
+      project('fast', 'fast', FAST_SHARED, { isolate: false }),
+      project('fast-isolated', 'fast', FAST_ISOLATED),
       project('system', 'system', SYSTEM),
-      project('system-ceph', 'system', SYSTEM_ON_CEPH, CEPH),
-      project('long', 'long', LONG, FRESH_SEED),
-      project('long-ceph', 'long', LONG_ON_CEPH, CEPH),
+      project('system-ceph', 'system', SYSTEM_ON_CEPH, { env: CEPH }),
+      project('long', 'long', LONG, { env: FRESH_SEED }),
+      project('long-ceph', 'long', LONG_ON_CEPH, { env: CEPH }),
       ...(process.env['ARCHIPELAGO_TEST_STORE'] === 'rados'
         ? [project('ownership-ceph', 'long', OWNERSHIP_ON_CEPH)]
         : []),

@@ -86,9 +86,14 @@ export const SYSTEM = [
 
 export const FAST = without(files('**/*'), SYSTEM, SYSTEM_ON_CEPH, LONG_ONLY);
 
-const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) =>
-  readFileSync(resolve(ROOT, file), 'utf8').includes("from 'fast-check'"),
-);
+const containing = (all: readonly string[], pattern: RegExp) =>
+  all.filter((file) => pattern.test(readFileSync(resolve(ROOT, file), 'utf8')));
+
+/** These replace modules or measure their process. The other files of the fast tier share processes and imports. */
+export const FAST_ISOLATED = containing(FAST, /vi\.mock\(|memoryUsage|getActiveResources|setFlagsFrom|\/proc\/self/);
+export const FAST_SHARED = without(FAST, FAST_ISOLATED);
+
+const PROPERTY_TESTS = containing([...FAST, ...SYSTEM], /from 'fast-check'/);
 
 /** Property tests run here a second time, with a fresh seed. */
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];

@@ -2,6 +2,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
+import { afterAll, vi } from 'vitest';
 import { SEED } from './seed.ts';
 
 fc.configureGlobal({ seed: SEED });
@@ -10,3 +11,8 @@ const nowhere = join(tmpdir(), `archipelago-none-${process.pid}`);
 delete process.env['ARCHIPELAGO_SOCKET'];
 process.env['ARCHIPELAGO_RUN_DIR'] = nowhere;
 process.env['ARCHIPELAGO_MAPPED'] = join(nowhere, 'mapped');
+
+// The next file may run in the same process.
+afterAll(() => {
+  vi.restoreAllMocks().unstubAllEnvs().unstubAllGlobals().useRealTimers();
+});
