@@ -226,11 +226,13 @@ export class NodeLeases {
   private tick(): void {
     const table = this.currentTable();
     if (table === null) return;
-    const { clock, registry, log } = this.options;
+    const { clock, registry, log, renewMs } = this.options;
     const revoked = Array.from(this.revoked, ([id, epoch]) => ({ id, epoch }));
     const ended = table.tick(clock.nowMs(), registry.nodes(), revoked);
     const { term } = table;
-    for (const { node, livenessEpoch } of ended.nodes) {
+    // Without a majority no node can renew. The expiries would commit at its return, and fail over healthy nodes.
+    const expired = this.rounds.stalledMs > renewMs ? [] : ended.nodes;
+    for (const { node, livenessEpoch } of expired) {
       this.proposeOnce(`node ${node}`, () => {
         log.warn({ expired: node, livenessEpoch }, "a lease has expired: the node's volumes fail over to other nodes");
         return propose<'expireNode', object>(

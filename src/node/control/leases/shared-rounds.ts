@@ -8,11 +8,17 @@ export class SharedRounds {
   private startedMs = Number.NEGATIVE_INFINITY;
   /** The round that has not started yet. A caller must never join one that has. */
   private planned: Promise<void> | null = null;
+  private waitingSinceMs: number | null = null;
 
   constructor(clock: Clock, intervalMs: number, barrier: () => Promise<void>) {
     this.clock = clock;
     this.intervalMs = intervalMs;
     this.barrier = barrier;
+  }
+
+  /** How long rounds have been running without any of them ending. */
+  get stalledMs(): number {
+    return this.waitingSinceMs === null ? 0 : this.clock.nowMs() - this.waitingSinceMs;
   }
 
   /** Settles with a round that starts after this call: at once, or one interval after the previous round started. */
@@ -27,6 +33,12 @@ export class SharedRounds {
   private start(): Promise<void> {
     this.planned = null;
     this.startedMs = this.clock.nowMs();
-    return this.barrier();
+    this.waitingSinceMs ??= this.startedMs;
+    const round = this.barrier();
+    const ended = () => {
+      this.waitingSinceMs = null;
+    };
+    round.then(ended, ended);
+    return round;
   }
 }

@@ -1,5 +1,5 @@
 /** How a leader responds to heartbeats while it may be losing leadership. */
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { type LivenessEpoch, nextTurn, silentLog } from '../../../../src/base/index.ts';
 import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
@@ -116,4 +116,22 @@ it.each([
   }
   node.stop();
   expect(heartbeats.at(-1)).toBe(most * TIMING.leaseMs);
+});
+
+it('proposes no expiry while its quorum round is stalled', async () => {
+  const clock = new ManualClock();
+  const story = new RegistryHarness();
+  const heartbeat = { node: 'far', livenessEpoch: story.startNode('far') };
+  const round = Promise.withResolvers<void>();
+  const propose = vi.fn(() => new Promise(() => undefined));
+  const status = () => ({ leader, role: 'leader', term: 1, appliedIndex: 0 });
+  const raft = { status, propose, readBarrier: () => round.promise, expedite: () => undefined } as unknown as RaftNode;
+  const isolated = new NodeLeases({ ...leases['options'], clock, raft, registry: story.registry });
+  const renewal = isolated.renew(heartbeat);
+  clock.advance(3 * TIMING.leaseMs);
+  expect(propose).not.toHaveBeenCalled();
+  round.resolve();
+  await renewal;
+  clock.advance(TIMING.driftMs);
+  expect(propose).toHaveBeenCalledOnce();
 });
