@@ -54,6 +54,8 @@ function uncountedText(nodes: readonly string[]): string {
   return `${nodes.join(', ')} did not respond, and may have clients that are not counted`;
 }
 
+const OUTDATED = ' (without the changes of an owner that has failed)';
+
 /** `attached` is present only in the response for a single volume, from feature level 3 on. */
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {
   return sheet([
@@ -62,7 +64,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['kind', volume.kind],
     ['size', exactSize(volume.size)],
     ['block size', formatSize(volume.blockSize)],
-    ['allocated', allocatedText(volume, exactSize)],
+    ['allocated', allocatedText(volume, exactSize) + (volume.allocatedBytesOutdated ? OUTDATED : '')],
     ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING)],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [clientCount(volume), ...(volume.attached ?? []).map(clientText)].join(', ')],
