@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SEED } from './support/seed.ts';
-import { FAST, LONG, ROOT, SYSTEM, SYSTEM_ON_CEPH } from './tiers.ts';
+import { FAST, LONG, LONG_ON_CEPH, ROOT, SYSTEM, SYSTEM_ON_CEPH } from './tiers.ts';
 
 it('every test file is in a tier, and CI runs none twice', () => {
   const inCi = [...FAST, ...SYSTEM, ...SYSTEM_ON_CEPH];
-  expect(new Set([...inCi, ...LONG])).toEqual(new Set(globSync('test/**/*.test.ts', { cwd: ROOT })));
+  expect(new Set([...inCi, ...LONG, ...LONG_ON_CEPH])).toEqual(new Set(globSync('test/**/*.test.ts', { cwd: ROOT })));
   expect(inCi).toHaveLength(new Set(inCi).size);
 });
 

@@ -21,8 +21,10 @@ const without = (all: readonly string[], ...excluded: readonly (readonly string[
 
 const MAIN_JOB = files('e2e/main-job');
 
+const LONG_ONLY_ON_CEPH = files('e2e/rados-{damage,faults,full,rbd}');
+
 /** They run with ARCHIPELAGO_TEST_STORE=rados, each file on a Ceph cluster of its own. */
-export const SYSTEM_ON_CEPH = files('e2e/rados-*');
+export const SYSTEM_ON_CEPH = without(files('e2e/rados-*'), LONG_ONLY_ON_CEPH);
 
 const LONG_ONLY = [
   ...files('chaos/cloud-full'),
@@ -47,15 +49,19 @@ const LONG_ONLY = [
     'e2e/{nbd-lifecycle,throttled-clients}',
     'e2e/{dashboard-trash,trash-faults}',
     'e2e/{bad-start,ganeti,images-formats}',
+    'e2e/s3-applications',
+    'e2e/{dashboard-access,dashboard-overview,host-devices,install,kubernetes,usage}',
+    'blocker/file-gluster',
+    'chaos/recorded-seeds/{command,fleet}',
     'raft/catch-up',
     'volume/random-operations',
   ),
 ];
 
-export const SYSTEM = [
-  ...without(files('e2e/*'), MAIN_JOB, SYSTEM_ON_CEPH, LONG_ONLY),
+const NOT_FAST = [
+  ...without(files('e2e/*'), MAIN_JOB),
   ...files(
-    'blocker/file-{gluster,remount,space,write-back}',
+    'blocker/file-{remount,space,write-back}',
     'chaos/recorded-seeds/*',
     'docs/{alerts,grafana}',
     'gateway/cli/{attaching-qemu,transfer-qcow2}',
@@ -84,7 +90,8 @@ export const SYSTEM = [
   ),
 ];
 
-export const FAST = without(files('**/*'), SYSTEM, SYSTEM_ON_CEPH, LONG_ONLY);
+export const SYSTEM = without(NOT_FAST, SYSTEM_ON_CEPH, LONG_ONLY, LONG_ONLY_ON_CEPH);
+export const FAST = without(files('**/*'), NOT_FAST, LONG_ONLY);
 
 const containing = (all: readonly string[], pattern: RegExp) =>
   all.filter((file) => pattern.test(readFileSync(resolve(ROOT, file), 'utf8')));
@@ -98,11 +105,11 @@ const PROPERTY_TESTS = containing([...FAST, ...SYSTEM], /from 'fast-check'/);
 /** Property tests run here a second time, with a fresh seed. */
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];
 
-/** Files of the system tier that run a second time, on Ceph. */
-export const LONG_ON_CEPH = files(
-  'e2e/lost-*',
-  'e2e/{pithos-cluster,s3-clients,sharing,sync-delta,usage,versions-and-quotas}',
-);
+export const LONG_ON_CEPH = [
+  ...LONG_ONLY_ON_CEPH,
+  // These also run on the file store.
+  ...files('e2e/lost-*', 'e2e/{pithos-cluster,s3-clients,sharing,sync-delta,usage,versions-and-quotas}'),
+];
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(
