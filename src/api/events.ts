@@ -54,6 +54,8 @@ export const EVENT_TYPES = [
   'scrub.finished',
   'scrub.damaged',
   'scrub.cancelled',
+  'scrub.blocksDamaged',
+  'scrub.blocksHealed',
   'schedule.created',
   'schedule.updated',
   'schedule.removed',

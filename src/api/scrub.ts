@@ -40,6 +40,16 @@ const scrubView = (z: Zod) =>
       .object({ ...findings(z), finishedAt: timestamp(z) })
       .nullable()
       .describe('the last complete run'),
+    damagedBlocks: z
+      .array(
+        z.object({
+          generation: z.number(),
+          index: z.number(),
+          sha256: z.string().nullable().describe('an upload of a block with this hash heals it'),
+        }),
+      )
+      .optional()
+      .describe('the block objects that are on record as damaged, and in use; absent below feature level 5'),
     canceledAt: timestamp(z).nullable().describe('set if the latest run was canceled'),
     nextAt: timestamp(z).nullable().describe('the start of the next periodic run'),
   });

@@ -6,8 +6,8 @@
 import type { AuditView, ClusterView, MembersView, NodeView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
-import type { PartName, StoreStatus } from '../blocker/index.ts';
-import type { GcProgress } from '../mapper/index.ts';
+import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
+import type { BlockSearch, GcProgress } from '../mapper/index.ts';
 import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type {
   Command,
@@ -219,6 +219,10 @@ const STORE_METHODS = {
   /** Returns the epoch under which a volume's log was written. */
   epochOf: method<ById, Epoch>(ESSENTIAL),
   blocksOf: method<MapSource, MapReport>(ESSENTIAL),
+  searchMap: method<{ root: PageRef | null; blocks: readonly ObjectName[] }, BlockSearch>({
+    ...QUERY,
+    timeoutMs: 10_000,
+  }),
   keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
   collect: method<GcCycleStart, GcResult>(ESSENTIAL),
   stopCollecting: method<None>(ESSENTIAL),
@@ -245,6 +249,8 @@ const PROCESS_METHODS = {
   ping: method<None>(ESSENTIAL),
   /** A GC cycle has ended on some node. */
   collected: method<None>(ESSENTIAL),
+  /** Some process has restored this block object in the store. */
+  healed: method<ObjectName>(ESSENTIAL),
   /** The node is draining. From now on it acquires the object index only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
   owned: method<None, OwnedVolume[]>(ESSENTIAL),

@@ -330,8 +330,13 @@ interface HashmapPage {
 export interface HashmapCalls {
   /** Returns null if the page is not stored. */
   hashmapPage(request: HashmapPage): Promise<readonly string[] | null>;
-  /** Returns the hashes that are stored afterwards. A page that is stored already stays as it is. */
-  storeHashmapPage(request: HashmapPage & { readonly hashes: readonly string[] }): Promise<readonly string[]>;
+  /**
+   * Returns the hashes that are stored afterwards. A page that is stored already stays as it is, except for the hash at
+   * the position `corrects`, which version 0.4.0 ignores.
+   */
+  storeHashmapPage(
+    request: HashmapPage & { readonly hashes: readonly string[]; readonly corrects?: number },
+  ): Promise<readonly string[]>;
   /** Replaces the content of the object with this upload id by the same content in hashed pieces. */
   convertObject(
     request: NewContent & Omit<Commit, 'conditions'> & { readonly merkle: string },

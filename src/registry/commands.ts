@@ -8,6 +8,7 @@ import { accessCommands } from './access.ts';
 import { adoptionCommands } from './adoption.ts';
 import { BASIS_LEVEL, type Basis, type BoundType, hasBasis } from './basis.ts';
 import { clientNodeCommands } from './client-nodes.ts';
+import { damageCommands } from './damage.ts';
 import { exportSnapshotCommands } from './export-snapshots.ts';
 import { gcCommands } from './gc.ts';
 import { groupSnapshotCommands } from './group-snapshots.ts';
@@ -48,6 +49,7 @@ export const COMMANDS = {
   ...logCommands,
   ...scheduleCommands,
   ...scrubCommands,
+  ...damageCommands,
   ...tokenCommands,
 };
 

@@ -1,6 +1,7 @@
 /** Maps registry records to the keys and packed values in Raft's storage. */
 import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
+import { type DamageEntry, damageEntry, damageKey } from './damage.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
 import {
   type Counters,
@@ -37,6 +38,7 @@ interface EntryFormat<Value> {
 export interface Entries {
   readonly counters: Counters;
   readonly collection: GcRecord;
+  readonly damage: DamageEntry;
   readonly invitation: Invitation;
   readonly node: NodeRecord;
   readonly removal: Removal;
@@ -54,6 +56,7 @@ export interface Entries {
 const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } = {
   counters: { schema: counters, keyOf: () => 'c' },
   collection: { schema: gcRecord, keyOf: () => 'g' },
+  damage: { schema: damageEntry, keyOf: damageKey },
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
   removal: { schema: removalRecord, keyOf: ({ id }) => `x/${hex16(id)}` },
@@ -70,6 +73,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
 
 const KINDS: Readonly<Record<string, keyof Entries>> = {
   c: 'counters',
+  d: 'damage',
   g: 'collection',
   h: 'scrub',
   i: 'invitation',

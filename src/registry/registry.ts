@@ -8,6 +8,7 @@ import { type AppliedCommand, previousRecords } from './applied.ts';
 import { advanceRevision, checkBasis, hasBasis } from './basis.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
+import { DAMAGE_LEVEL, type DamageEntry, isDamageInUse } from './damage.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
@@ -257,6 +258,16 @@ export class Registry implements StateMachine {
   /** The schedules for snapshots and backups, by id. */
   get schedules(): ReadonlyMap<string, Schedule> {
     return this.state.schedules;
+  }
+
+  /** Returns the whole damage record, or null at a feature level that has none. */
+  damageEntries(): DamageEntry[] | null {
+    if (this.level < DAMAGE_LEVEL) return null;
+    return [...this.state.damage.values()].sort((a, b) => a.generation - b.generation || a.index - b.index);
+  }
+
+  damageInUse(): DamageEntry[] {
+    return (this.damageEntries() ?? []).filter((entry) => isDamageInUse(entry, this.scrub()));
   }
 
   scrub(): ScrubRecord {

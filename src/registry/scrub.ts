@@ -1,6 +1,7 @@
 /** The state of the scrub, which verifies stored data. It is in the registry so that any leader can continue a run. */
 import { z } from 'zod';
 import { command } from './command.ts';
+import { dropUnusedDamage } from './damage.ts';
 import { refusal } from './lookup.ts';
 import { checkTime } from './names.ts';
 import { counter, errorBody, type Frozen, generation, time } from './records.ts';
@@ -103,6 +104,7 @@ export const scrubCommands = {
     (state, { run, finishedAt, findings }) => {
       checkTime(finishedAt);
       const last = { run, startedAt: runningScrub(state, run).startedAt, finishedAt, findings };
+      dropUnusedDamage(state);
       return state.putScrub({ ...state.scrub(), running: null, last }).run;
     },
     SCRUB_LEVEL,

@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
+import type { DamageEntry } from './damage.ts';
 import { decodeEntry, type Entries, type Entry, encodeEntry, keyOf } from './entries.ts';
 import { generationProblem } from './generations.ts';
 import { IdGroups } from './id-groups.ts';
@@ -56,6 +57,7 @@ export type RegistryChange =
   | { readonly kind: 'level'; readonly level: number }
   | { readonly kind: 'schedule'; readonly scheduleId: string }
   | { readonly kind: 'scrub' }
+  | { readonly kind: 'damage'; readonly entry: DamageEntry; readonly isDropped: boolean }
   | { readonly kind: 'users' }
   | { readonly kind: 'reset' };
 
@@ -74,6 +76,7 @@ export class State {
   private readonly tokens = new Map<string, Token>();
   private readonly removedMaps = new Map<VolumeId, Removal>();
   private readonly schedulesById = new Map<string, Schedule>();
+  private readonly damageEntries = new Map<string, DamageEntry>();
   private secret: string | null = null;
   private secretForS3: string | null = null;
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -102,6 +105,8 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'trash') state.trashRecord = freeze(value);
     for (const { kind, value } of stored) if (kind === 'removal') state.removedMaps.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'scrub') state.scrubs = freeze(value);
+    for (const { kind, value } of stored)
+      if (kind === 'damage') state.damageEntries.set(keyOf(kind, value), freeze(value));
     for (const { kind, value } of stored) if (kind === 'node') state.nodes.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'removedNode') state.loadRemoved(value);
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
@@ -129,6 +134,7 @@ export class State {
       { kind: 'collection', value: this.cycles },
       ...(this.trashRecord === null ? [] : [{ kind: 'trash', value: this.trashRecord } as const]),
       ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
+      ...Array.from(this.damageEntries.values(), (value) => ({ kind: 'damage', value }) as const),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
       ...Array.from(this.schedulesById.values(), (value) => ({ kind: 'schedule', value }) as const),
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
@@ -291,6 +297,24 @@ export class State {
     this.trashRecord = freeze(trash);
     this.write('trash', trash);
     return trash;
+  }
+
+  /** By entry key. Their order differs between replicas. */
+  get damage(): ReadonlyMap<string, DamageEntry> {
+    return this.damageEntries;
+  }
+
+  putDamage(entry: DamageEntry): DamageEntry {
+    this.damageEntries.set(keyOf('damage', entry), freeze(entry));
+    this.write('damage', entry);
+    this.pendingEvents.push({ kind: 'damage', entry, isDropped: false });
+    return entry;
+  }
+
+  dropDamage(entry: DamageEntry): void {
+    this.damageEntries.delete(keyOf('damage', entry));
+    this.pendingWrites.set(keyOf('damage', entry), null);
+    this.pendingEvents.push({ kind: 'damage', entry, isDropped: true });
   }
 
   scrub(): ScrubRecord {

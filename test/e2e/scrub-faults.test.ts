@@ -8,6 +8,8 @@ import { type Cluster, prepareCluster } from '../../chaos/process/cluster.ts';
 import { type FileService, requestObject, serveObjects, USER } from '../../chaos/process/file-service.ts';
 import { LAUNCHER, run } from '../../chaos/process/programs.ts';
 import type { ScrubView } from '../../src/api/admin.ts';
+import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { earlierVersion } from '../support/released.ts';
 import { nodePaths } from '../../src/node/local/layout.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
@@ -59,40 +61,101 @@ async function damageAndRepair(cluster: Cluster, damage: DamageBlock): Promise<v
   await damage(files.rclone, (block) => block.subarray(0, 4096));
   await damage(files.sync, () => null);
   await damage(Buffer.alloc(MIB, 0x11), flipBit);
-  const objects = (...names: string[]) => [...names.map((name) => `/demo/box/${name}`), 'monday'];
+  const objects = (...names: string[]) => [...names.map((name) => `/demo/box/${name}`), 'monday', 'disk'];
   expect((await scrub(cluster, 'n3')).names).toEqual(objects('rclone', 'swift', 'sync', 'twin'));
 
   await uploadAll();
-  expect((await scrub(cluster)).names).toEqual(objects('twin'));
+  expect((await scrub(cluster)).names).toEqual(objects());
   for (const [name, content] of Object.entries(files)) {
     const response = await request(service, 'GET', name, undefined, 2);
     expect(typeof response !== 'string' && response.body.equals(content), name).toBe(true);
   }
 }
 
-requireTools(['swift', 'rclone', 'qemu-io'])('damaged blocks', () => {
-  daemonTest('are named, and repaired by swift, rclone and sync', async () => {
-    const cluster = await startCluster({ store: 'file' });
-    await damageAndRepair(cluster, damageFiles(cluster));
+/** Attaches a guest to a new clone of the image. It reads in small requests, which fill the node's cache. */
+async function attachClone(cluster: Cluster, name: string, node: string) {
+  await cluster.json('volume', 'clone', 'object:/demo/box/image', name);
+  const client = await NbdClient.connect(cluster.uri(name, node));
+  atTestEnd(() => client.close());
+  const has = async (content: Buffer) => content.subarray(0, 16_384).equals(await client.read(0, 16_384));
+  return { client, has };
+}
+
+async function healUnderGuests(cluster: Cluster, damage: DamageBlock): Promise<void> {
+  const service = await serveObjects(cluster, 'box');
+  const image = randomBytes(MIB);
+  expect(await request(service, 'PUT', 'image', image)).toMatchObject({ status: 201 });
+  const running = await attachClone(cluster, 'running', 'n2');
+  const paused = await attachClone(cluster, 'paused', 'n3');
+  const written = await attachClone(cluster, 'written', 'n1');
+  // An open descriptor keeps the shorter length.
+  await damage(image, (block) => flipBit(block).subarray(0, 8192));
+  expect([await running.has(image), await paused.has(image)]).toEqual([false, false]);
+  await written.client.write(0, image.subarray(0, 512), { fua: true });
+  expect((await scrub(cluster)).names).toEqual(['/demo/box/image', 'running', 'paused', 'written']);
+  await request(service, 'DELETE', 'image');
+  await cluster.json('gc', 'run', '--now');
+  expect((await scrub(cluster)).names).toEqual(['running', 'paused', 'written']);
+
+  cluster.signal('n3', 'SIGSTOP');
+  await eventually('an upload heals the block', async () => {
+    await request(service, 'PUT', 'other', image);
+    return running.has(image);
   });
+  cluster.signal('n3', 'SIGCONT');
+  await eventually('the paused node evicts the block', () => paused.has(image));
+  const copied = { kind: 'volume', name: 'written', problem: 'a write has copied damaged data to byte 4608' };
+  expect((await scrub(cluster)).damaged).toEqual([copied]);
+  await written.client.write(0, image, { fua: true });
+  expect((await scrub(cluster)).ok).toBe(true);
+}
+
+const REPAIRS = Object.entries({
+  'are named, and repaired by swift, rclone and sync': damageAndRepair,
+  'are healed under attached guests, also on a paused node': healUnderGuests,
+});
+
+daemonTest('an upload heals the clone on a node of version 0.4.0', async () => {
+  const cluster = await startCluster({ store: 'file', launcher: join(await earlierVersion(4), 'bin/archipelago.js') });
+  await cluster.terminate('n1');
+  cluster.launcher = LAUNCHER;
+  await cluster.start('n1');
+  await cluster.ready('n1');
+  const service = await serveObjects(cluster, 'box');
+  const image = randomBytes(MIB);
+  expect(await request(service, 'PUT', 'image', image, 1)).toMatchObject({ status: 201 });
+  const guest = await attachClone(cluster, 'vm', 'n2');
+  await damageFiles(cluster)(image, flipBit);
+  expect(await guest.has(image)).toBe(false);
+  expect(await request(service, 'PUT', 'other', image)).toMatchObject({ status: 201 });
+  expect([await guest.has(image), (await scrub(cluster)).ok]).toEqual([true, true]);
+});
+
+requireTools(['swift', 'rclone', 'qemu-io'])('damaged blocks', () => {
+  for (const [title, repair] of REPAIRS)
+    daemonTest(title, async () => {
+      const cluster = await startCluster({ store: 'file' });
+      await repair(cluster, damageFiles(cluster));
+    });
 });
 
 requireTools([...CEPH_TOOLS, 'swift', 'rclone', 'qemu-io'])('damaged blocks on Ceph', () => {
-  daemonTest('are named, and repaired by swift, rclone and sync', async () => {
-    const { confFile, user } = await sharedCeph();
-    const raw = new SweptRados(await sharedCeph());
-    atTestEnd(() => raw.dispose());
-    const cluster = await prepareCluster(atTestEnd);
-    const place = ['--ceph-conf', confFile, '--ceph-user', `client.${user}`, '--ceph-namespace', raw.namespace];
-    await cluster.up('--store', 'rados', ...place);
-    await damageAndRepair(cluster, async (start, change) => {
-      const found = [...(await raw.save())].filter(([, { data }]) => data.subarray(0, start.length).equals(start));
-      expect(found).toHaveLength(1);
-      const [name, object] = found[0]!;
-      const data = change(object.data);
-      await raw.set(name, data && { ...object, data });
+  for (const [title, repair] of REPAIRS)
+    daemonTest(title, async () => {
+      const { confFile, user } = await sharedCeph();
+      const raw = new SweptRados(await sharedCeph());
+      atTestEnd(() => raw.dispose());
+      const cluster = await prepareCluster(atTestEnd);
+      const place = ['--ceph-conf', confFile, '--ceph-user', `client.${user}`, '--ceph-namespace', raw.namespace];
+      await cluster.up('--store', 'rados', ...place);
+      await repair(cluster, async (start, change) => {
+        const found = [...(await raw.save())].filter(([, { data }]) => data.subarray(0, start.length).equals(start));
+        expect(found).toHaveLength(1);
+        const [name, object] = found[0]!;
+        const data = change(object.data);
+        await raw.set(name, data && { ...object, data });
+      });
     });
-  });
 });
 
 daemonTest('a scrub continues after the death of its leader and a restart, and can be canceled', async () => {

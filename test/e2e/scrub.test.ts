@@ -13,7 +13,7 @@ const MIB = 1 << 20;
 const sha256 = (...parts: Buffer[]) => createHash('sha256').update(Buffer.concat(parts)).digest();
 
 requireTools(['qemu-io', 'curl'])('a scrub', () => {
-  daemonTest('names damaged objects, hashed snapshots and clones, and an upload repairs an object', async () => {
+  daemonTest('names damaged objects, hashed snapshots and clones, and an upload heals them', async () => {
     const cluster = await startCluster({ nodes: 1, store: 'file' });
     const damage = damageFiles(cluster);
     const written = Buffer.alloc(MIB, 0x11);
@@ -32,7 +32,7 @@ requireTools(['qemu-io', 'curl'])('a scrub', () => {
     await cluster.json('volume', 'clone', 'object:/demo/box/image', 'vm');
     await damage(content, flipBit);
     await damage(written, (block) => block.subarray(0, 4096));
-    expect((await scrub(cluster)).names).toEqual(['/demo/box/image', 'monday', 'vm']);
+    expect((await scrub(cluster)).names).toEqual(['/demo/box/image', 'monday', 'disk', 'vm']);
     expect(await request('GET', 'image')).not.toMatchObject({ status: 200 });
     const metrics = await await run('curl', [
       '-sf',
@@ -40,11 +40,14 @@ requireTools(['qemu-io', 'curl'])('a scrub', () => {
       cluster.node('n1').adminSocket,
       'http://node/metrics',
     ]);
-    expect(metrics).toMatch(/^archipelago_scrub_damaged 3$/m);
+    expect(metrics).toMatch(/^archipelago_scrub_damaged 4$/m);
+    expect(metrics).toMatch(/^archipelago_damaged_blocks 2$/m);
     expect(metrics).toMatch(/^archipelago_object_checksum_mismatches_total 1$/m);
 
     expect(await request('PUT', 'image', content)).toMatchObject({ status: 201 });
-    await cluster.json('volume', 'rm', 'monday');
-    expect(await scrub(cluster)).toMatchObject({ ok: true, objects: 1, bytes: MIB });
+    const warnings = [expect.stringMatching(/^monday is damaged.* at byte 0;/)];
+    expect(await cluster.json('volume', 'clone', 'monday', 'late')).toMatchObject({ warnings });
+    expect(await request('PUT', 'disk', written)).toMatchObject({ status: 201 });
+    expect(await scrub(cluster)).toMatchObject({ ok: true, objects: 2, snapshots: 1 });
   });
 });

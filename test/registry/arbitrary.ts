@@ -370,6 +370,9 @@ const TYPES: [Command['type'], number][] = [
   ['recordScrub', 2],
   ['finishScrub', 1],
   ['cancelScrub', 1],
+  ['recordDamage', 1],
+  ['keepDamage', 1],
+  ['recordHealing', 1],
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
@@ -629,6 +632,11 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, run: registry.scrub().run, progress: SCRUB_START, error: null };
     case 'finishScrub':
       return { type, run: registry.scrub().run, finishedAt: NOON, findings: SCRUB_START.findings };
+    case 'recordDamage':
+    case 'recordHealing':
+      return { type, blocks: [{ generation: generation(1), index: Number(flag), sha256: 'ab', failedDigest: null }] };
+    case 'keepDamage':
+      return { type, blocks: [{ generation: generation(1), index: Number(flag) }] };
     case 'cancelScrub':
       return { type, run: registry.scrub().run, canceledAt: NOON };
     case 'createTable':

@@ -124,12 +124,12 @@ function report(findings: Findings): string {
   const lines = [
     `${summary(findings)}.`,
     ...(unhashedSnapshots === 0 ? [] : [unhashed]),
-    ...(ok ? [] : ['To repair an object, upload it again. Volumes and snapshots must be restored or cloned again.']),
+    ...(ok ? [] : ['Upload the original files again, which also heals their clones. Restore the rest from backups.']),
   ];
   return [...damageTable(findings), lines.join('\n')].join('\n\n');
 }
 
-function statusReport({ running, last, canceledAt, nextAt }: ScrubView): string {
+function statusReport({ running, last, canceledAt, nextAt, damagedBlocks }: ScrubView): string {
   const idle = canceledAt === null ? 'nothing' : `nothing; a scrub was canceled at ${canceledAt}`;
   const rows: [string, string][] = [
     ['running', running === null ? idle : `scrub ${running.run} since ${running.startedAt}: ${summary(running)}`],
@@ -137,6 +137,9 @@ function statusReport({ running, last, canceledAt, nextAt }: ScrubView): string 
     ['last', last === null ? 'none yet' : `scrub ${last.run}, ${last.finishedAt}: ${summary(last)}`],
     ...(last?.unhashedSnapshots
       ? [['not hashed', counted(last.unhashedSnapshots, 'snapshot')] as [string, string]]
+      : []),
+    ...(damagedBlocks?.length || (damagedBlocks && last?.ok === false)
+      ? [['damaged now', counted(damagedBlocks.length, 'block')] as [string, string]]
       : []),
     ['next', nextAt ?? 'not scheduled'],
   ];

@@ -38,7 +38,7 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
   // Verification costs the client nothing, and serves only a client that can repair the object.
   if (verifies) core.enforce(context, 'write');
   const chunks = verifies
-    ? verificationText(object)
+    ? verificationText(context.core, object)
     : hashmapText(object.bytes, context.core.data.hashmaps.of(context.resource, object));
   const body = withBlanks(chunks, context.core.clock);
   return { status: 200, headers: { ...Object.fromEntries(headers), 'content-type': FORMS.json }, body };
@@ -57,22 +57,23 @@ async function* hashmapText(bytes: number, hashes: AsyncIterable<string>): Async
   yield Buffer.from(`${chunk}]}`);
 }
 
-/** Reads the object, which verifies its checksums. The blanks let a disconnect end the work. */
-async function* verificationText(object: core.StoredObject): AsyncGenerator<Uint8Array> {
-  let intact = true;
-  let bytes = 0;
+/** The blanks let a disconnect end the work. */
+async function* verificationText({ data }: core.ObjectCore, object: core.StoredObject): AsyncGenerator<Uint8Array> {
+  let [bytes, isAbandoned, blank] = [0, false, Promise.withResolvers<null>()];
+  const verifying = data.verify(object, (verifiedBytes) => {
+    if (isAbandoned) throw new ArchipelagoError('cancelled', 'the client has disconnected');
+    bytes += verifiedBytes;
+    if (bytes >= VERIFIED_BYTES_PER_BLANK) blank.resolve(null);
+  });
   try {
-    for await (const chunk of object.read(0, object.bytes)) {
-      bytes += chunk.byteLength;
-      if (bytes < VERIFIED_BYTES_PER_BLANK) continue;
-      bytes = 0;
+    while ((await Promise.race([verifying, blank.promise])) === null) {
+      [bytes, blank] = [0, Promise.withResolvers()];
       yield Buffer.from(' ');
     }
-  } catch (error) {
-    if (!(error instanceof ArchipelagoError) || (error.code !== 'corrupt' && error.code !== 'not-found')) throw error;
-    intact = false;
+    yield Buffer.from(JSON.stringify({ intact: await verifying }));
+  } finally {
+    isAbandoned = true;
   }
-  yield Buffer.from(JSON.stringify({ intact }));
 }
 
 export async function putHashmap(
@@ -98,6 +99,7 @@ export async function putHashmap(
       ...metadata,
       conditions: conditionsOf(headers),
       etag: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
+      verifies: query.has('verify'),
       readHashmap: async () => parseHashmap(await readBody(request, admitLong)),
       progress: () => request.keepAlive?.(context.core.clock.nowMs()),
     });

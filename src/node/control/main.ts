@@ -211,7 +211,7 @@ class ControlProcess {
     });
     const [{ request }, { jobs }] = [this.child, this];
     this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
-    this.objectGateway = new ObjectGateway({ ...shared, barrier });
+    this.objectGateway = new ObjectGateway({ ...shared, barrier }, (command) => propose<typeof command.type>(command));
     this.liveness = new NodeLiveness({
       ...shared,
       leases: () => this.leases,
@@ -534,6 +534,7 @@ class ControlProcess {
     if (change.kind === 'nodeRemoved') this.fanout.reports.forget(change.name);
     this.initialLevel?.registryChanged(change);
     this.scrubSchedule.registryChanged(change);
+    this.objectGateway.registryChanged(change);
     if (change.kind === 'collection') this.gcSchedule.changed();
     if (change.kind === 'collection') this.objectGateway.collected();
     if (change.kind === 'level') this.links.replan();

@@ -2,8 +2,8 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { ArchipelagoError, Clock, Log } from '../../base/index.ts';
-import type { RequestBudgets } from '../../objects/index.ts';
-import { type Registry, refuseDoubtful } from '../../registry/index.ts';
+import type { DamageCommand, RequestBudgets } from '../../objects/index.ts';
+import { type Registry, type RegistryChange, refuseDoubtful } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../objects/methods.ts';
@@ -26,6 +26,7 @@ interface GatewayGroup {
   readonly socket: GatewaySocket;
   /** Null without a rate limit. */
   readonly budgets: RequestBudgets | null;
+  readonly changeDamage: (command: DamageCommand) => Promise<unknown>;
   /** Called after a process has exited and released the socket. */
   readonly exited: (child: ObjectChild) => void;
 }
@@ -34,6 +35,8 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   protected readonly peer = OBJECT_GATEWAY;
   private readonly options: ObjectChildOptions;
   private readonly group: GatewayGroup | null;
+  /** Unlike `channel`, it is set together with the first notice, so that the process misses no change. */
+  private notified: Channel<GatewayControlMethods, GatewayMethods> | null = null;
 
   /** Without a group, it only serves queries. */
   constructor(options: ObjectChildOptions, group: GatewayGroup | null = null) {
@@ -79,6 +82,14 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
         this.kill();
       },
     );
+    this.notified = channel;
+    this.registryChanged({ kind: 'reset' });
+  }
+
+  registryChanged(change: RegistryChange): void {
+    if (change.kind === 'damage') this.notified?.notify('damageChanged', change);
+    if (change.kind === 'reset' || change.kind === 'level')
+      this.notified?.notify('damageEntries', { entries: this.options.registry.damageEntries() });
   }
 
   stop(): void {
@@ -94,6 +105,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret };
     },
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
+    changeDamage: (command) => this.group!.changeDamage(command),
     level: () => this.options.registry.level,
     hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
     tokenSecret: async () => (await this.current()).tokenSecret,

@@ -1,7 +1,8 @@
 /** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
 import type { JobControl } from '../../api/job.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { RequestBudgets } from '../../objects/index.ts';
+import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
+import type { RegistryChange } from '../../registry/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../objects/methods.ts';
 import { runTask } from '../tasks.ts';
 import { GatewaySocket } from './gateway-socket.ts';
@@ -14,7 +15,7 @@ export class ObjectGateway {
   private readonly children: readonly ObjectChild[] = [];
   private isStarted = false;
 
-  constructor(options: ObjectChildOptions) {
+  constructor(options: ObjectChildOptions, changeDamage: (command: DamageCommand) => Promise<unknown>) {
     this.options = options;
     const { objects } = options.config;
     if (objects === null) return;
@@ -22,7 +23,10 @@ export class ObjectGateway {
     const socket = new GatewaySocket(objects);
     const budgets = rate === null ? null : new RequestBudgets(rate, processes, options.clock);
     const exited = (child: ObjectChild) => (socket.isOpen ? this.totals.retire(child) : this.totals.reset());
-    this.children = Array.from({ length: processes }, () => new ObjectChild(options, { socket, budgets, exited }));
+    this.children = Array.from(
+      { length: processes },
+      () => new ObjectChild(options, { socket, budgets, exited, changeDamage }),
+    );
   }
 
   /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
@@ -69,6 +73,10 @@ export class ObjectGateway {
   /** Must be called after each GC cycle: a removed block takes space while a process has it open. */
   collected(): void {
     for (const child of this.children) child.channel?.notify('collected', {});
+  }
+
+  registryChanged(change: RegistryChange): void {
+    for (const child of this.children) child.registryChanged(change);
   }
 
   /** Makes all processes reload the certificate. */

@@ -5,7 +5,7 @@
 
 import type { VolumeId } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
-import { PageCache } from '../../mapper/index.ts';
+import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
 import { BASIS_LEVEL, type Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
@@ -121,8 +121,18 @@ export function serviceMethods(
     epochOf: ({ id }) => epochOf(data().store, id),
     blocksOf: (source) => blocksOf(data().store, source),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
-    table: (table) => data().notices.table(table),
-    registry: (notice) => data().notices.registry(notice),
+    table: (table) => {
+      // The changes that the table replaces may have healed any block.
+      data().store.evictAll?.();
+      data().notices.table(table);
+    },
+    registry: (notice) => {
+      // Below feature level 5, blocks are healed without a notice.
+      if ('level' in notice) data().store.evictAll?.();
+      data().notices.registry(notice);
+    },
+    healed: (block) => data().store.evict?.(block),
+    searchMap: ({ root, blocks }) => searchFor(data().store, blocks)(root, null),
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),
     ping: () => undefined,

@@ -5,6 +5,7 @@
 
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
 import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
 import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
@@ -14,6 +15,7 @@ import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
   Authentication,
+  DamageRecord,
   DigestThreads,
   GatewayGenerations,
   ObjectData,
@@ -51,7 +53,8 @@ const tasks = new Tasks();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
 let rateLimiter: RateLimiter | undefined;
-let closeIdle = (): void => undefined;
+let store: BlockStore | undefined;
+const damage: DamageRecord = new DamageRecord((command) => channel.request('changeDamage', command));
 let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
@@ -72,7 +75,15 @@ const handlers: Handlers<GatewayMethods> = {
       operations: monitor.statistics(),
     };
   },
-  collected: () => closeIdle(),
+  collected: () => store?.closeIdle(),
+  damageEntries({ entries }) {
+    damage.replace(entries);
+    store?.evictAll?.();
+  },
+  damageChanged({ entry, isDropped }) {
+    damage.update(entry, isDropped);
+    if (entry.isHealed) store?.evict?.(entry);
+  },
   releaseGenerations: () => releaseGenerations(),
   layOut: ({ task, ...request }) => tasks.run({ task }, async (job) => (await disks.promise).layOut(request, job)),
   task: (query) => tasks.status(query),
@@ -92,7 +103,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
   becomeDaemonProcess(log);
   const blockStore = await openStore(config, true, log, { reserve: 'use', servesGuests: false });
-  closeIdle = () => blockStore.closeIdle();
+  store = blockStore;
   const send = channel.request;
   const users = {
     user: (account: string, name: string) => send('user', { account, name }),
@@ -111,6 +122,8 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     isUpgraded: upgradeCheck(files),
     threads: new DigestThreads(),
     names: generations,
+    damage,
+    log,
     clock: systemClock,
     uploadBytes: UPLOAD_BYTES,
   });

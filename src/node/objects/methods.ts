@@ -1,8 +1,8 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 
 import type { OperationStatistics } from '../../gateway/object-http/monitor.ts';
-import type { DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../../objects/index.ts';
-import type { User, VolumeRecord } from '../../registry/index.ts';
+import type { DamageCommand, DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../../objects/index.ts';
+import type { DamageEntry, User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { ESSENTIAL } from '../protocol.ts';
@@ -29,6 +29,8 @@ export const GATEWAY_CONTROL = {
     level: method<None, number>(LOOKUP),
     /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */
     takeRequests: method<{ budget: string }, RequestGrant>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    /** An upload that heals a block waits for this call, and continues after its timeout. */
+    changeDamage: method<DamageCommand, unknown>({ timeoutMs: 10_000 }),
     hasUsers: method<{ account: string }, boolean>(LOOKUP),
     /** Returns null while the cluster has no user. */
     tokenSecret: method<None, string | null>(LOOKUP),
@@ -58,6 +60,9 @@ export const OBJECT_GATEWAY = {
     reload: method<None>(ESSENTIAL),
     /** A GC cycle has ended on some node. */
     collected: method<None>(ESSENTIAL),
+    /** The whole damage record. Any block may have been healed since the previous notice. */
+    damageEntries: method<{ entries: DamageEntry[] | null }>(ESSENTIAL),
+    damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
     /** Responds once the owner of the object index has all generations that no upload is using. */
     releaseGenerations: method<None>({ timeoutMs: 1000, idempotent: true }),
     /** Fails with `unavailable` until the gateway listens. */

@@ -3,12 +3,15 @@
  * priority, away from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
  */
 import { join } from 'node:path';
+import type { VolumeId } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
 import { PageCache, type ScanProgress } from '../../mapper/index.ts';
 import {
   BLOCK_BYTES,
+  DamageRecord,
   HashmapPages,
   type HashmapPagesOptions,
+  Healer,
   MerkleHash,
   objectCalls,
   Scrub,
@@ -27,6 +30,7 @@ import { runSpaceScan } from './space-scan.ts';
 
 /** Stands in for an object index that does not exist or must not be used. Any call would create it. */
 const NO_INDEX = {
+  findBlock: async () => null,
   hashmapPage: async () => null,
   storeHashmapPage: async ({ hashes }) => hashes,
   scanContents: async () => ({ contents: [], next: null }),
@@ -48,7 +52,13 @@ const handlers: Handlers<ScrubProcessMethods> = {
       clock,
     };
     const report = throttled((progress: typeof from) => channel.notify('scrubbed', progress));
-    return new Scrub({ ...options, volumes: (id) => channel.request('volumes', { from: id }), report }, from).run();
+    const damage: DamageRecord = new DamageRecord(async (command) => {
+      for (const entry of await channel.request('changeDamage', command)) damage.update(entry, false);
+    });
+    const healer = new Healer({ ...options, damage });
+    const volumes = (id: VolumeId) => channel.request('volumes', { from: id });
+    const damageEntries = () => channel.request('damageEntries', {});
+    return new Scrub({ ...options, healer, damageEntries, volumes, report }, from).run();
   },
   async hash({ config, map, usesIndex }) {
     const { call, ...parts } = await open(config);

@@ -2,8 +2,8 @@
 import type { VolumeId } from '../../base/index.ts';
 import type { StoreStatus } from '../../blocker/index.ts';
 import type { GroupSpace, RegistryState, ScanProgress, SpaceReport, VolumeSpace } from '../../mapper/index.ts';
-import type { SnapshotMap } from '../../objects/index.ts';
-import type { ScrubProgress, VolumeRecord } from '../../registry/index.ts';
+import type { DamageCommand, SnapshotMap } from '../../objects/index.ts';
+import type { DamageEntry, ScrubProgress, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { ESSENTIAL } from '../protocol.ts';
@@ -41,7 +41,9 @@ export const SCRUB_PARENT = {
   name: 'the control process of this node',
   methods: {
     /** See `ScrubOptions.volumes`. */
-    volumes: method<{ from: VolumeId }, VolumeRecord[]>(ESSENTIAL),
+    volumes: method<{ from: VolumeId }, readonly VolumeRecord[]>(ESSENTIAL),
+    damageEntries: method<None, DamageEntry[] | null>(ESSENTIAL),
+    changeDamage: method<DamageCommand, readonly DamageEntry[]>(ESSENTIAL),
     /** Captures all records at one registry index, for `capturedRecords`. */
     captureRegistry: method<None, Omit<RegistryState, 'records'> & { count: number }>(ESSENTIAL),
     capturedRecords: method<{ from: number }, VolumeRecord[]>(ESSENTIAL),

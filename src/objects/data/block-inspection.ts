@@ -1,9 +1,9 @@
 /** Hashes a stored block object, for a piece whose checksums are not known. */
 import { createHash } from 'node:crypto';
-import { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import { checksumsOf, withoutTrailingZeros } from '../core/hashes.ts';
 import { runsOf } from '../core/pieces.ts';
+import { isDamageError } from '../damage/healer.ts';
 import type { ContentReader } from './content-reader.ts';
 
 const ZEROS = Buffer.alloc(64 << 10);
@@ -36,7 +36,7 @@ export async function checksumsIfIntact(
       zeros += chunk.byteLength - data.byteLength;
     }
   } catch (error) {
-    if (error instanceof ArchipelagoError && (error.code === 'not-found' || error.code === 'corrupt')) return null;
+    if (isDamageError(error)) return null;
     throw error;
   }
   return hash.digest('hex') === sha256 ? Buffer.concat(checksums).toString('base64') : null;

@@ -26,16 +26,19 @@ export interface ContentReaderOptions {
 /** A piece at its offset in the content. A block of version 0.3.0 has no checksums. */
 interface Extent {
   readonly start: number;
-  readonly piece: Pick<Piece, 'length' | 'block'> & { readonly checksums: string | null };
+  readonly piece: Piece | (Pick<Piece, 'length' | 'block'> & { readonly checksums: null });
 }
 
 export class ContentReader {
   /** The number of reads that have failed a checksum. */
   mismatches = 0;
   private readonly options: ContentReaderOptions;
+  private readonly onDamage: ((piece: Piece) => void) | undefined;
   private downloads = 0;
 
-  constructor(options: ContentReaderOptions) {
+  /** `onDamage` receives each piece whose block is missing or fails a checksum. */
+  constructor(options: ContentReaderOptions, onDamage?: (piece: Piece) => void) {
+    this.onDamage = onDamage;
     this.options = options;
   }
 
@@ -119,23 +122,25 @@ export class ContentReader {
 
   /** Returns the first chunk of the piece's bytes from `start` to `end`. */
   private async readChunk(
-    { length, block, checksums }: Extent['piece'],
+    piece: Extent['piece'],
     start: number,
     end: number,
     nextBuffer: (length: number) => Uint8Array,
   ): Promise<Uint8Array> {
+    const { length, block } = piece;
     const chunkBytes = this.chunkBytes();
     const chunkEnd = Math.min(end, start - (start % chunkBytes) + chunkBytes);
     if (block === null) return ZEROS.subarray(0, chunkEnd - start);
-    if (checksums === null) return this.fill(block, start, nextBuffer(chunkEnd - start));
+    if (piece.checksums === null) return this.fill(block, start, nextBuffer(chunkEnd - start));
     const from = start - (start % CHECKSUM_BYTES);
     const to = Math.min(length, Math.ceil(chunkEnd / CHECKSUM_BYTES) * CHECKSUM_BYTES);
-    const units = await this.fill(block, from, nextBuffer(to - from));
-    const mismatch = findMismatch(checksums, from, units);
+    const units = await this.fill(block, from, nextBuffer(to - from), piece);
+    const mismatch = findMismatch(piece.checksums, from, units);
     if (mismatch === null) return units.subarray(start - from, chunkEnd - from);
     this.mismatches++;
     // Otherwise the damaged bytes would outlast a repair of the store.
     this.evict(block);
+    this.onDamage?.(piece);
     throw new ArchipelagoError(
       'corrupt',
       `block object ${block.index} of generation ${block.generation} fails its checksum at byte ${mismatch}`,
@@ -148,12 +153,18 @@ export class ContentReader {
     return Math.min(LARGEST_CHUNK_BYTES, Math.max(CHECKSUM_BYTES, 2 ** Math.floor(Math.log2(share))));
   }
 
-  private async fill({ generation, index }: ObjectName, offset: number, into: Uint8Array): Promise<Uint8Array> {
+  private async fill(
+    { generation, index }: ObjectName,
+    offset: number,
+    into: Uint8Array,
+    piece?: Piece,
+  ): Promise<Uint8Array> {
     const object = this.options.blockStore.immutableObject(generation, index);
     try {
       await storeCall((waiter) => object.read(offset, into, waiter));
     } catch (cause) {
       if (!(cause instanceof ArchipelagoError) || cause.code !== 'not-found') throw cause;
+      if (piece !== undefined) this.onDamage?.(piece);
       // `not-found` would mean that the object itself does not exist.
       const message = `block object ${index} of generation ${generation} is missing`;
       throw new ArchipelagoError('corrupt', message, { cause, hint: DAMAGE_HINT });

@@ -115,7 +115,7 @@ export class Hashmaps {
   /** Yields the hash of each block in hex. Any of them may take minutes. Needs feature level 4. */
   async *of({ account, container, name }: ObjectKey, object: StoredObject): AsyncGenerator<string> {
     const { data, index } = this;
-    const { record, large, etag, bytes } = object;
+    const { record, large } = object;
     const key = { account, container, name };
     const map = object.snapshotMap ?? (record && snapshotMapOf(record));
     if (map) yield* this.pages.ofSnapshot(map);
@@ -124,9 +124,18 @@ export class Hashmaps {
       yield* splitHashes(await this.conversions.share(record.upload, () => convert({ data, index }, key, record)));
     else if (large !== undefined && (await hasEvenSegments(large)))
       for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object);
-    else {
-      const upload = (record ?? large?.manifest.record)?.upload ?? '';
-      yield* this.pages.ofContent({ ...key, upload, tag: `${etag}/${bytes}` }, object);
+    else yield* this.pages.ofContent(contentIdOf(key, object), object);
+  }
+
+  /** Yields the hashes that `of` has stored in pages, each with its range. It reads no data. */
+  async *stored(key: ObjectKey, object: StoredObject): AsyncGenerator<ByteRange & { readonly sha256: string }> {
+    const subject = object.snapshotMap ?? (object.record && snapshotMapOf(object.record)) ?? contentIdOf(key, object);
+    for (const range of pageRanges(object.bytes)) {
+      const hashes = (await this.index.hashmapPage({ subject, page: range.page })) ?? [];
+      for (const [place, sha256] of hashes.entries()) {
+        const start = range.start + place * BLOCK_BYTES;
+        yield { sha256, start, end: Math.min(range.end, start + BLOCK_BYTES) };
+      }
     }
   }
 
@@ -139,6 +148,16 @@ export class Hashmaps {
     }
     return true;
   }
+}
+
+function contentIdOf({ account, container, name }: ObjectKey, { record, large, etag, bytes }: StoredObject) {
+  return {
+    account,
+    container,
+    name,
+    upload: (record ?? large?.manifest.record)?.upload ?? '',
+    tag: `${etag}/${bytes}`,
+  };
 }
 
 /**

@@ -4,6 +4,9 @@ import type { Clock, Generation } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
+import { Healer } from '../damage/healer.ts';
+import { verifyObject } from '../damage/verification.ts';
+import type { StoredObject } from '../operations/types.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
 import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
@@ -45,6 +48,9 @@ export interface UploadTarget {
 /** Stores one block of a body, and calls `release` when it no longer needs the bytes. */
 type StoreBlock = (block: ObjectName, bytes: Uint8Array, release: () => void) => Promise<void>;
 
+/** Stores `length` bytes, at most one block, as a new piece. `fill` must set all of them. */
+export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<void>) => Promise<NewPiece>;
+
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
   readonly index: HashmapCalls & PieceCalls;
@@ -59,6 +65,7 @@ export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOpti
 
 export class ObjectData {
   readonly reader: ContentReader;
+  readonly healer: Healer;
   readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
   readonly isUpgraded: () => Promise<boolean>;
@@ -70,9 +77,10 @@ export class ObjectData {
   constructor(options: ObjectDataOptions) {
     this.options = options;
     this.isUpgraded = options.isUpgraded;
-    this.reader = new ContentReader(options);
+    this.healer = new Healer(options);
+    this.reader = new ContentReader(options, (piece) => void this.healer.suspect(piece));
     this.hashmaps = new Hashmaps(options, this);
-    this.writer = new PieceWriter(options, this.reader);
+    this.writer = new PieceWriter(options, this.reader, this.healer);
     this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
     this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES, options.threads !== undefined);
   }
@@ -189,6 +197,26 @@ export class ObjectData {
     });
   }
 
+  /** Like `assemble`, for content of which some blocks must be written. */
+  assembleWriting<Result extends object>(
+    { account, tenancy, tenant }: UploadTarget,
+    pieces: (write: WritePiece) => AsyncIterable<NewPiece>,
+    commit: (assembled: NewContent & CommitIds) => Promise<Result | Refused>,
+  ): Promise<Result | Refused> {
+    return this.withIds(Number.POSITIVE_INFINITY, async ({ upload, generation, first }) => {
+      const draft = new PieceDraft(this.options.index, { account, tenancy, list: upload, generation });
+      let index = first;
+      const write: WritePiece = async (length, fill) => {
+        const block = { generation, index: index++ };
+        const bytes = await this.memory.take(length, tenant);
+        const writing = fill(bytes).then(() => this.writer.write(block, bytes, true));
+        return this.writer.deduplicate(await writing.finally(() => this.memory.give(bytes, tenant)), account, draft);
+      };
+      for await (const piece of pieces(write)) await draft.add(piece);
+      return commit({ upload, generation, ...(await draft.finish()) });
+    });
+  }
+
   /** Calls `commit` for an object that needs no new blocks. */
   copy<Result extends object>(commit: (names: CommitIds) => Promise<Result | Refused>): Promise<Result | Refused> {
     return this.withIds(0, ({ upload, generation }) => commit({ upload, generation }));
@@ -226,6 +254,13 @@ export class ObjectData {
   /** See `BlockIdAllocator.retireShared`. */
   retireSharedGeneration(): Promise<void> {
     return this.names.retireShared();
+  }
+
+  /** See `verifyObject`. */
+  async verify(object: StoredObject, progress: (bytes: number) => void): Promise<boolean> {
+    const isIntact = await verifyObject({ ...this.options, healer: this.healer }, object, progress);
+    if (!isIntact) this.reader.mismatches++;
+    return isIntact;
   }
 
   /** See `ContentReader.read`. */

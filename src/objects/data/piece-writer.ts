@@ -1,6 +1,7 @@
 /**
  * Stores the blocks of an upload as pieces. Every block with data is written, so the upload never depends on another
  * object. If the store has the same content already, the piece offers that block instead, and GC removes the new one.
+ * Each new block heals the damaged ones that should have its content.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
@@ -10,26 +11,30 @@ import {
   type HashedPiece,
   type HeldBlock,
   isDeduplicated,
+  isSameBlock,
   type NewPiece,
   type Piece,
   zeroPiece,
 } from '../core/pieces.ts';
+import { Healer, type HealerOptions, isDamageError } from '../damage/healer.ts';
 import type { ContentReader } from './content-reader.ts';
 import type { DigestThreads } from './digest-threads.ts';
 import type { PieceDraft } from './piece-draft.ts';
 
-export interface PieceWriterOptions {
-  readonly blockStore: Pick<BlockStore, 'writeBlock'>;
+export interface PieceWriterOptions extends HealerOptions {
+  readonly blockStore: HealerOptions['blockStore'] & Pick<BlockStore, 'writeBlock'>;
   readonly index: Pick<PieceCalls, 'findBlock' | 'claimBlocks' | 'forgetBlock'>;
   /** Without them, the calling thread hashes the blocks. */
   readonly threads?: Pick<DigestThreads, 'digest'>;
 }
 
 export class PieceWriter {
+  private readonly healer: Healer;
   private readonly options: PieceWriterOptions;
   private readonly reader: Pick<ContentReader, 'verify'>;
 
-  constructor(options: PieceWriterOptions, reader: Pick<ContentReader, 'verify'>) {
+  constructor(options: PieceWriterOptions, reader: Pick<ContentReader, 'verify'>, healer = new Healer(options)) {
+    this.healer = healer;
     this.options = options;
     this.reader = reader;
   }
@@ -40,9 +45,12 @@ export class PieceWriter {
     const data = withoutTrailingZeros(bytes);
     if (data.byteLength === 0) return zeroPiece(bytes.byteLength);
     const writing = blockStore.writeBlock(block.generation, block.index, data);
-    const digesting = (threads?.digest ?? digestOf)(bytes, isHashed);
+    const { hasDamage } = this.healer.record;
+    const digesting = (threads?.digest ?? digestOf)(bytes, isHashed || hasDamage);
     await writing;
-    return { length: bytes.byteLength, block, ...(await digesting) };
+    const { sha256, checksums } = await digesting;
+    if (hasDamage) await this.healer.offer(sha256!, block);
+    return { length: bytes.byteLength, block, sha256: isHashed ? sha256 : null, checksums };
   }
 
   /** Returns the piece with the block that it should share, if there is one. */
@@ -51,7 +59,7 @@ export class PieceWriter {
     const twin = draft.findPending(piece.sha256);
     if (twin !== undefined) return { ...twin, length: piece.length, checksums: piece.checksums };
     const shared = await this.options.index.findBlock({ account, sha256: piece.sha256 });
-    return shared !== null && (await this.isIntact({ ...piece, block: shared.block })) ? { ...piece, shared } : piece;
+    return shared !== null && (await this.mayShare(piece, shared.block, account)) ? { ...piece, shared } : piece;
   }
 
   /** Looks again for the pieces that share no block yet, because a concurrent upload may have the same content. */
@@ -63,7 +71,7 @@ export class PieceWriter {
     const verified = new Map<string | null, HeldBlock>();
     for (const [place, piece] of distinct.entries()) {
       const shared = found[place];
-      if (shared && (await this.isIntact({ ...piece, block: shared.block }))) verified.set(piece.sha256, shared);
+      if (shared && (await this.mayShare(piece, shared.block, account))) verified.set(piece.sha256, shared);
     }
     return pieces.map((piece) => {
       const shared = piece.shared ?? verified.get(piece.sha256);
@@ -71,14 +79,19 @@ export class PieceWriter {
     });
   }
 
-  /** A block that fails leaves the hash index, so that the next upload's block takes its place. */
-  private async isIntact(stored: HashedPiece): Promise<boolean> {
+  /** A block that fails and cannot be healed leaves the hash index, so that the upload's block takes its place. */
+  private async mayShare(piece: HashedPiece, block: ObjectName, account: string): Promise<boolean> {
+    const { index } = this.options;
+    const { sha256 } = piece;
     try {
-      await this.reader.verify(stored);
+      await this.reader.verify({ ...piece, block });
       return true;
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
-      await this.options.index.forgetBlock({ sha256: stored.sha256, block: stored.block });
+      // A block that has left the hash index since the lookup may be missing because of GC.
+      const held = isDamageError(error) ? await index.findBlock({ account, sha256 }) : null;
+      if (held && isSameBlock(held.block, block) && (await this.healer.heal(block, sha256, piece.block))) return true;
+      await index.forgetBlock({ sha256, block });
       return false;
     }
   }

@@ -36,13 +36,15 @@ export class StoredHashmaps {
     return stored?.tag === tagOf(subject) ? stored.hashes : null;
   }
 
-  store({ subject, page, hashes }: Request<'storeHashmapPage'>): Promise<readonly string[]> {
+  store({ subject, page, hashes: sent, corrects }: Request<'storeHashmapPage'>): Promise<readonly string[]> {
     const [key, tag] = [hashmapKey(subject, page), tagOf(subject)];
     return this.steps.run(null, [key], (step) => {
       const stored = hashmapPageOf(step.get(key));
+      const isStored = stored?.tag === tag;
       // The data may have been damaged since the first computation.
-      if (stored?.tag === tag) return stored.hashes;
-      step.grow();
+      if (isStored && corrects === undefined) return stored.hashes;
+      if (!isStored) step.grow();
+      const hashes = isStored ? stored.hashes.with(corrects!, sent[corrects!]!) : sent;
       const bytes = hashes.map((hash) => Buffer.from(hash === ZERO_HASH ? '' : hash, 'hex'));
       step.put({ key, value: pages.encode({ tag, hashes: bytes }), blocks: [] });
       return hashes;

@@ -3,24 +3,25 @@
  * has posted, or that it may read anyway.
  */
 import { hash } from 'node:crypto';
-import { ArchipelagoError } from '../../base/index.ts';
+import type { ObjectName } from '../../blocker/index.ts';
 import type { Identity } from '../auth/authentication.ts';
 import { objectKey } from '../core/keys.ts';
 import {
   BLOCK_BYTES,
   type HeldBlock,
-  hasPieces,
-  holderOf,
   isSameBlock,
   type NewPiece,
   PAGE_PIECES,
   ZERO_HASH,
   zeroPiece,
 } from '../core/pieces.ts';
+import { hashedReport } from '../damage/healer.ts';
 import { checksumsIfIntact } from '../data/block-inspection.ts';
+import type { WritePiece } from '../data/object-data.ts';
 import type { Uploader } from '../index/posted-blocks.ts';
-import { type RequestContext, verdictOf } from './context.ts';
+import type { RequestContext } from './context.ts';
 import type { ObjectContext } from './objects.ts';
+import { RetainedBlocks } from './retained-blocks.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The blocks that one request reads concurrently. */
@@ -35,7 +36,7 @@ export interface Hashmap {
 interface Sources {
   /** The uploader's own entry, which no other client can release. */
   posted: HeldBlock | null;
-  /** From the account's hash index and from the object being replaced. */
+  /** From the object being replaced and from the account's hash index. */
   readable: HeldBlock[];
   /** How often the hashmap has the hash. */
   uses: number;
@@ -67,12 +68,16 @@ export class HashmapBlocks {
   private readonly sources = new Map<string, Sources>();
   /** The hashes for which the uploader has an entry. */
   private readonly entries: string[] = [];
+  private readonly retained: RetainedBlocks;
+  /** Whether the pieces of the replaced object are shared without being read. */
+  private trustsRetained = false;
 
   /** `progress` is called after each short part of the work. */
   constructor(context: ObjectContext, hashmap: Hashmap, progress: () => void) {
     this.context = context;
     this.hashmap = hashmap;
     this.progress = progress;
+    this.retained = new RetainedBlocks(context, (sha256) => this.sources.has(sha256), progress);
     const upload = hash('sha256', objectKey(context.resource), 'base64url').slice(0, 8);
     this.page = { uploader: uploaderOf(requireUser(context)), upload };
     for (const sha256 of hashmap.hashes) {
@@ -87,8 +92,13 @@ export class HashmapBlocks {
     return this.sources.size - this.entries.length;
   }
 
+  /** Whether `pieces` may have to write blocks. */
+  get mayCopy(): boolean {
+    return this.retained.hasRanges;
+  }
+
   /** Reads no data. Returns whether each hash has a block. */
-  async find(): Promise<boolean> {
+  async find(verifies: boolean): Promise<boolean> {
     const { core, principal, resource } = this.context;
     const { uploader } = this.page;
     const usesIndex = principal.identity?.isMember === false;
@@ -101,22 +111,19 @@ export class HashmapBlocks {
         if (hasEntry) this.entries.push(hashes[place]!);
       }
     }
-    await this.findInReplaced().catch((error: unknown) => {
-      // The replaced object has lost a page of its list, or was purged meanwhile. The client posts those blocks.
-      if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
-    });
-    return [...this.sources.values()].every(({ posted, readable }) => posted !== null || readable.length > 0);
-  }
-
-  private async findInReplaced(): Promise<void> {
-    const { core, found, resource } = this.context;
-    const verdict = verdictOf(this.context, 'read');
-    if (found.object === null || !hasPieces(found.object) || (verdict !== 'owner' && verdict !== 'granted')) return;
-    for await (const { sha256, shared } of core.data.reader.pieces(found.object, holderOf(objectKey(resource)))) {
-      const readable = this.sources.get(sha256 ?? '')?.readable;
-      if (shared !== undefined && readable !== undefined && readable.length < 2) readable.push(shared);
-      this.progress();
+    const { retained } = this;
+    const damage = core.data.healer.record;
+    await retained.find(this.hashmap.bytes, this.hashmap.hashes);
+    // A client sends unchanged content to repair it.
+    this.trustsRetained = !verifies && !retained.isUnchanged && damage.isComplete;
+    let isComplete = true;
+    for (const [sha256, sources] of this.sources) {
+      const piece = retained.pieces.get(sha256);
+      if (piece !== undefined) sources.readable.unshift(piece.shared);
+      sources.readable = sources.readable.filter(({ block }) => !damage.isDamaged(block));
+      isComplete &&= sources.posted !== null || sources.readable.length > 0 || retained.canCopy(sha256);
     }
+    return isComplete;
   }
 
   /** Keeps the blocks that were found for the next request, and returns the other hashes. */
@@ -127,7 +134,7 @@ export class HashmapBlocks {
       const request = { ...this.page, pending: this.pending, blocks };
       missing.push(...unlessRefused(await this.context.core.index.reserveBlocks(request)));
     }
-    return missing;
+    return missing.filter((sha256) => !this.retained.canCopy(sha256));
   }
 
   /** Must follow the commit, or its refusal. */
@@ -143,14 +150,16 @@ export class HashmapBlocks {
       await this.context.core.index.takeBlocks({ ...this.page, pending: this.pending, hashes, isRefused });
   }
 
-  /** Yields the verified pieces. After a damaged block it verifies the rest, so that one response names all of them. */
-  async *pieces(): AsyncGenerator<NewPiece> {
+  /** Yields the pieces. After a damaged block it verifies the rest, so that one response names all of them. */
+  async *pieces(write: WritePiece | null): AsyncGenerator<NewPiece> {
     const { bytes, hashes } = this.hashmap;
     let isDamaged = false;
     for (let first = 0; first < hashes.length; first += VERIFIED_AT_ONCE) {
       const verifying = hashes
         .slice(first, first + VERIFIED_AT_ONCE)
-        .map((sha256, place) => this.pieceOf(sha256, Math.min(BLOCK_BYTES, bytes - (first + place) * BLOCK_BYTES)));
+        .map((sha256, place) =>
+          this.pieceOf(sha256, Math.min(BLOCK_BYTES, bytes - (first + place) * BLOCK_BYTES), write),
+        );
       for (const piece of await Promise.all(verifying)) {
         if (piece === null) isDamaged = true;
         else if (!isDamaged) yield piece;
@@ -160,31 +169,53 @@ export class HashmapBlocks {
     if (isDamaged) throw new DamagedBlocks();
   }
 
-  private async pieceOf(sha256: string, length: number): Promise<NewPiece | null> {
+  private async pieceOf(sha256: string, length: number, write: WritePiece | null): Promise<NewPiece | null> {
     const sources = this.sources.get(sha256);
     if (sources === undefined) return zeroPiece(length);
-    if (sources.uses === 1 || length < BLOCK_BYTES) return this.verify(sha256, length, sources);
-    sources.fullPiece ??= this.verify(sha256, length, sources);
+    const obtain = async () =>
+      (await this.share(sha256, length, sources)) ?? (write && this.retained.copy(sha256, length, write));
+    if (sources.uses === 1 || length < BLOCK_BYTES) return obtain();
+    sources.fullPiece ??= obtain();
     return sources.fullPiece;
   }
 
-  /** Tries each source of a hash. A damaged block leaves the sources, the hash index and the posted blocks. */
-  private async verify(sha256: string, length: number, sources: Sources): Promise<NewPiece | null> {
+  /** Tries each source of a hash. A damaged block goes on record, and leaves the sources and the posted blocks. */
+  private async share(sha256: string, length: number, sources: Sources): Promise<NewPiece | null> {
     const { index, data } = this.context.core;
+    const retained = this.trustsRetained ? this.retained.pieces.get(sha256) : undefined;
     for (;;) {
       const shared = sources.posted ?? sources.readable[0];
       if (shared === undefined) return null;
       const { block } = shared;
+      if (
+        retained?.length === length &&
+        isSameBlock(retained.shared.block, block) &&
+        !data.healer.record.isDamaged(block)
+      )
+        return { ...retained, block, sha256, shared };
       const checksums = await checksumsIfIntact(data.reader, { block, length, sha256 });
-      if (checksums !== null) return { length, block, sha256, checksums, shared };
+      if (checksums !== null) {
+        await this.healOthers(sha256, block);
+        return { length, block, sha256, checksums, shared };
+      }
       if (length < BLOCK_BYTES && (await checksumsIfIntact(data.reader, { block, length: BLOCK_BYTES, sha256 })))
         throw new ObjectError('block-length');
       data.reader.mismatches++;
-      await index.forgetBlock({ sha256, block });
+      await data.healer.report(hashedReport(block, sha256));
       await index.forgetPosted({ uploader: this.page.uploader, sha256, block });
       sources.posted = null;
       sources.readable = sources.readable.filter((each) => !isSameBlock(each.block, block));
     }
+  }
+
+  /** Clones may use the block that the replaced object has for this hash, and nothing would verify it again. */
+  private async healOthers(sha256: string, intact: ObjectName): Promise<void> {
+    const { healer, reader } = this.context.core.data;
+    await healer.offer(sha256, intact);
+    const block = this.retained.pieces.get(sha256)?.shared.block;
+    if (block === undefined || isSameBlock(block, intact)) return;
+    if ((await checksumsIfIntact(reader, { block, length: BLOCK_BYTES, sha256 })) === null)
+      await healer.heal(block, sha256, intact);
   }
 }
 

@@ -1,11 +1,12 @@
 /** Uploads by hashmap: the client posts the blocks that the server lacks, and describes the object by their hashes. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Identity } from '../auth/authentication.ts';
-import type { Committed, Refused } from '../calls.ts';
+import type { Committed, NewContent, Refused } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
 import { MerkleHash } from '../core/hashes.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
+import type { CommitIds } from '../data/object-data.ts';
 import { confirmAuthorized, type ObjectCore, openOther, requireUpgrade } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
@@ -23,6 +24,8 @@ export interface HashmapUpload extends Metadata {
   /** The ETag or the Merkle hash that the client expects. */
   readonly etag: string | undefined;
   readonly conditions: Conditions;
+  /** Whether to verify the blocks that the replaced object has, too. */
+  readonly verifies: boolean;
   /** Called often while the server works. It may throw to end the work. */
   readonly progress: () => void;
 }
@@ -31,7 +34,7 @@ export type HashmapResult = (Committed & { readonly merkle: string }) | { readon
 
 export async function putHashmap(
   opened: ObjectContext,
-  { readHashmap, etag: expected, progress, ...upload }: HashmapUpload,
+  { readHashmap, etag: expected, verifies, progress, ...upload }: HashmapUpload,
 ): Promise<HashmapResult> {
   const { core, resource } = opened;
   const fields = { ...upload, conditions: await prepareWrite(opened, upload) };
@@ -48,7 +51,7 @@ export async function putHashmap(
     const context = attempt === 0 ? opened : await openOther(opened, 'write', resource);
     const blocks = new HashmapBlocks(context, hashmap, progress);
     try {
-      const isComplete = await blocks.find();
+      const isComplete = await blocks.find(verifies);
       const newHashes = isComplete ? 0 : blocks.newHashes;
       blocks.pending = await admitHashmap(context, blocks, { bytes: hashmap.bytes, merkle, newHashes });
       const result = isComplete ? await assemble(opened, blocks, { ...fields, etag }) : null;
@@ -82,17 +85,15 @@ async function assemble(
   fields: Metadata & { readonly conditions: Conditions; readonly etag: string },
 ): Promise<Committed | Refused | null> {
   const { core, resource } = context;
+  const commit = async (content: NewContent & CommitIds) => {
+    await confirmAuthorized(context);
+    const charges = { takenPostedBytes: blocks.takenPostedBytes, pending: blocks.pending };
+    return core.index.commit({ ...resource, ...content, ...fields, ...charges, ...writerOf(context) });
+  };
   try {
-    return await core.data.assemble<Committed>(
-      resource.account,
-      blocks.pieces(),
-      async (content) => {
-        await confirmAuthorized(context);
-        const charges = { takenPostedBytes: blocks.takenPostedBytes, pending: blocks.pending };
-        return core.index.commit({ ...resource, ...content, ...fields, ...charges, ...writerOf(context) });
-      },
-      targetOf(context),
-    );
+    return await (blocks.mayCopy
+      ? core.data.assembleWriting<Committed>(targetOf(context), (write) => blocks.pieces(write), commit)
+      : core.data.assemble<Committed>(resource.account, blocks.pieces(null), commit, targetOf(context)));
   } catch (error) {
     if (error instanceof DamagedBlocks) return null;
     throw error;

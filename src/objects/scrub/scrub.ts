@@ -1,13 +1,19 @@
 /**
- * One run of the scrub: objects with their older versions, then snapshots, then the clones of damaged objects. It holds
+ * One run of the scrub: objects with their older versions, then snapshots, then the users of damaged blocks. It holds
  * no data against GC. A failed read therefore counts as damage only if the holder of the data still exists afterwards.
  */
 import { abbreviate, type Log, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
-import type { ScrubDamage, ScrubProgress, VolumeRecord } from '../../registry/index.ts';
-import { isSameBlock } from '../core/pieces.ts';
+import { type BlockSearch, searchFor } from '../../mapper/index.ts';
+import { damageKey, MAX_DAMAGE_ENTRIES } from '../../registry/damage.ts';
+import { logOf } from '../../registry/generations.ts';
+import type { DamageEntry, DamageReport, ScrubDamage, ScrubProgress, VolumeRecord } from '../../registry/index.ts';
+import { isHidden } from '../../registry/names.ts';
+import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
+import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
+import { nameOf } from '../damage/record.ts';
+import { findSample } from '../damage/samples.ts';
 import { positionAfter, type ScanCalls, type ScannedContent } from '../index/content-scan.ts';
-import { findDamagedBlock } from './clones.ts';
 import { type Advance, type Verdict, Verifier, type VerifierOptions } from './verifier.ts';
 
 const SCANNED_RECORDS = 100;
@@ -18,8 +24,10 @@ const MAX_PROBLEM_LENGTH = 200;
 
 export interface ScrubOptions extends VerifierOptions {
   readonly index: VerifierOptions['index'] & ScanCalls;
-  /** Returns some of the current volumes and snapshots with ids from `from` on, ascending; none after the last. */
+  /** Returns some volumes and snapshots, also hidden ones, with ids from `from` on, ascending; none after the last. */
   readonly volumes: (from: VolumeId) => Promise<readonly VolumeRecord[]>;
+  /** See `Registry.damageEntries`. */
+  readonly damageEntries: () => Promise<readonly DamageEntry[] | null>;
   /** Called after each block. A new run that starts from this progress continues the work. */
   readonly report: (progress: ScrubProgress) => void;
   readonly log: Log;
@@ -28,10 +36,17 @@ export interface ScrubOptions extends VerifierOptions {
 type Stage = ScrubProgress['position']['stage'];
 type Findings = ScrubProgress['findings'];
 
+function itemOf({ account, container, name, version }: ScannedContent): Omit<ScrubDamage, 'problem'> {
+  const path = `/${account}/${container}/${name}`;
+  return version === null ? { kind: 'object', name: path } : { kind: 'version', version, name: path };
+}
+
 export class Scrub {
   private readonly options: ScrubOptions;
   private readonly verifier: Verifier;
   private progress: ScrubProgress;
+  /** The keys of the damaged blocks that this process has recorded as in use. */
+  private readonly recorded = new Set<string>();
 
   constructor(options: ScrubOptions, from: ScrubProgress) {
     this.options = options;
@@ -40,10 +55,14 @@ export class Scrub {
   }
 
   async run(): Promise<Findings> {
+    const { healer, damageEntries } = this.options;
     await this.options.expectStore();
+    healer.record.replace(await damageEntries());
     if (this.stage === 'objects') await this.verifyObjects();
     if (this.stage === 'snapshots') await this.verifySnapshots();
-    if (this.progress.damagedBlocks.length > 0) await this.findClones();
+    healer.record.replace(await damageEntries());
+    if (this.progress.position.key === '') await this.healRecorded();
+    await this.findUsers();
     return this.progress.findings;
   }
 
@@ -51,24 +70,34 @@ export class Scrub {
     return this.progress.position.stage;
   }
 
-  private async verifyObjects(): Promise<void> {
-    for (let from: string | null = this.progress.position.key; from !== null; ) {
+  private async *contentsFrom(position: string): AsyncGenerator<ScannedContent> {
+    for (let from: string | null = position; from !== null; ) {
       const { contents, next } = await this.options.index.scanContents({ from, limit: SCANNED_RECORDS });
-      for (const content of contents) await this.verifyObject(content);
-      await this.verifier.admit(0);
+      yield* contents;
+      await this.pace(0);
       from = next;
     }
+  }
+
+  /** The report shows that the scrub is not stalled. */
+  private async pace(bytes: number): Promise<void> {
+    await this.verifier.admit(bytes);
+    this.options.report(this.progress);
+  }
+
+  private async verifyObjects(): Promise<void> {
+    for await (const content of this.contentsFrom(this.progress.position.key)) await this.verifyObject(content);
     this.moveTo('snapshots', '');
   }
 
   private async verifyObject(content: ScannedContent): Promise<void> {
-    const { account, container, name, version, part, position, record } = content;
+    const { part, position, record } = content;
     const verdict = await this.verifier.object(record, this.offsetIn(position), this.advanceIn(position));
-    const path = `/${account}/${container}/${name}`;
-    if (verdict.problem !== null && (await this.isUnchanged(content))) {
-      const item = version === null ? ({ kind: 'object' } as const) : ({ kind: 'version', version } as const);
+    if (verdict.problem !== null) {
+      const exists = await this.isUnchanged(content);
+      await this.recordBlocks(verdict.blocks, exists);
       const where = part === undefined ? '' : `part ${part.number} of the unfinished upload ${part.id}: `;
-      this.addDamage({ ...item, name: path, problem: where + verdict.problem }, verdict.blocks);
+      if (exists) this.addDamage({ ...itemOf(content), problem: where + verdict.problem }, verdict.blocks.map(nameOf));
     }
     this.count(part === undefined ? 'objects' : null, verdict);
     this.moveTo('objects', positionAfter(position));
@@ -82,42 +111,117 @@ export class Scrub {
 
   private async verifySnapshots(): Promise<void> {
     for await (const record of this.remainingVolumes()) {
-      if (record.kind !== 'snapshot') continue;
+      if (record.kind !== 'snapshot' || isHidden(record.name)) continue;
       const key = String(record.id);
       const verdict = await this.verifier.snapshot(record, this.offsetIn(key), this.advanceIn(key));
-      if (verdict.problem !== null) await this.addVolumeDamage(record, verdict.problem);
+      if (verdict.problem !== null) {
+        await this.recordBlocks(verdict.blocks, (await this.current(record)) !== null);
+        await this.addVolumeDamage(record, verdict.problem);
+      }
       this.count(verdict.isUnhashed ? null : 'snapshots', verdict);
       this.moveTo('snapshots', String(record.id + 1));
     }
     this.moveTo('clones', '');
   }
 
-  private async findClones(): Promise<void> {
-    const idOf = ({ generation, index }: ObjectName) => `${generation}/${index}`;
-    const blocks = new Set(this.progress.damagedBlocks.map(idOf));
-    const isDamaged = (block: ObjectName) => blocks.has(idOf(block));
-    const pace = () => this.verifier.admit(0).then(() => this.options.report(this.progress));
-    for await (const record of this.remainingVolumes()) {
-      const isNamed = this.progress.findings.damaged.some(({ name }) => name === record.name);
-      const offset = isNamed ? null : await findDamagedBlock(this.options.blockStore, record, isDamaged, pace);
-      if (offset !== null)
-        await this.addVolumeDamage(record, `shares the block at byte ${offset} with a damaged object`);
-      this.moveTo('clones', String(record.id + 1));
+  /** Without their holder, missing blocks may be garbage. The others are damaged, and clones may still use them. */
+  private async recordBlocks(blocks: readonly DamageReport[], hasHolder: boolean): Promise<void> {
+    const { blockStore, healer } = this.options;
+    const damaged: DamageReport[] = [];
+    for (const block of blocks) if (hasHolder || (await blockStore.objectExists(block))) damaged.push(block);
+    await healer.record.add(this.unrecorded(damaged));
+  }
+
+  private unrecorded<Block extends ObjectName>(blocks: readonly Block[]): Block[] {
+    const { recorded } = this;
+    if (recorded.size > MAX_DAMAGE_ENTRIES) recorded.clear();
+    return blocks.filter((block) => !recorded.has(damageKey(block)) && recorded.add(damageKey(block)));
+  }
+
+  /** A block on record is intact if an operator has restored it, or if its healing was interrupted. */
+  private async healRecorded(): Promise<void> {
+    const { healer } = this.options;
+    for (const entry of healer.record.damaged()) {
+      if (entry.sha256 === null) continue;
+      await this.pace(BLOCK_BYTES);
+      if (!(await healer.heal(entry, entry.sha256, entry))) await healer.healFromIndex(entry);
     }
+  }
+
+  /** A volume in the trash keeps its blocks on record, and is named once it is restored. */
+  private async findUsers(): Promise<void> {
+    const damage = this.options.healer.record;
+    const ofObjects = this.progress.damagedBlocks.filter((block) => !damage.entryOf(block)?.isHealed);
+    const blocks = [...ofObjects, ...damage.damaged()];
+    const wanted = [...blocks, ...damage.sampled()];
+    if (wanted.length === 0) return;
+    const search = searchFor(this.options.blockStore, wanted, () => this.pace(0));
+    const hiddenMaps = new Map<string, string>();
+    for await (const record of this.remainingVolumes()) {
+      const found = await search(record.root, record.kind === 'snapshot' ? null : logOf(record));
+      const uses = found.uses.filter(({ name }) => !damage.entryOf(name)?.isHealed);
+      // An unreadable map may use any block.
+      await damage.keep(this.unrecorded(found.isComplete ? uses.map(({ name }) => name) : blocks));
+      const problem = uses[0]
+        ? this.describeUse(uses[0].name, uses[0].block * record.blockSizeBytes)
+        : await this.findCopiedDamage(found);
+      if (problem && isHidden(record.name) && record.kind === 'snapshot')
+        hiddenMaps.set(hashmapPrefix(record), problem);
+      else if (problem && !this.isNamed(record)) await this.addVolumeDamage(record, problem);
+      // A run that continues from here must find the hidden maps again.
+      if (hiddenMaps.size === 0) this.moveTo('clones', String(record.id + 1));
+    }
+    if (hiddenMaps.size > 0) await this.findSnapshotCopies(hiddenMaps);
+  }
+
+  private async findCopiedDamage({ partials }: BlockSearch): Promise<string | null> {
+    const { healer } = this.options;
+    for (const { base, own } of partials) {
+      await this.pace(BLOCK_BYTES);
+      const bytes = await healer.read(own);
+      const offset = bytes === null ? undefined : findSample(bytes, healer.record.entryOf(base)?.samples ?? []);
+      if (offset !== undefined) return `a write has copied damaged data to byte ${own.index * BLOCK_BYTES + offset}`;
+    }
+    return null;
+  }
+
+  /** Names the objects that hidden snapshots back. `problems` is keyed by `hashmapPrefix`. */
+  private async findSnapshotCopies(problems: ReadonlyMap<string, string>): Promise<void> {
+    for await (const content of this.contentsFrom('')) {
+      const map = snapshotMapOf(content.record);
+      const problem = map && problems.get(hashmapPrefix(map));
+      if (problem && !this.isNamed(itemOf(content))) this.addDamage({ ...itemOf(content), problem });
+    }
+  }
+
+  private describeUse(block: ObjectName, offset: number): string {
+    if (this.progress.damagedBlocks.some((each) => isSameBlock(each, block)))
+      return `shares the block at byte ${offset} with a damaged object`;
+    const isCertain = this.options.healer.record.entryOf(block)?.sha256 !== null;
+    return `the block at byte ${offset} is on record as ${isCertain ? '' : 'possibly '}damaged`;
+  }
+
+  private isNamed(item: Pick<ScrubDamage, 'name' | 'version'>): boolean {
+    return this.progress.findings.damaged.some(({ name, version }) => name === item.name && version === item.version);
   }
 
   private async *remainingVolumes(): AsyncGenerator<VolumeRecord> {
     for (let from = Number(this.progress.position.key); ; ) {
       const records = await this.options.volumes(from as VolumeId);
       if (records.length === 0) return;
-      yield* records;
+      yield* records.filter(({ kind }) => kind !== 'table');
       from = records.at(-1)!.id + 1;
     }
   }
 
-  private async addVolumeDamage({ id }: VolumeRecord, problem: string): Promise<void> {
+  private async current({ id }: VolumeRecord): Promise<VolumeRecord | null> {
     const [now] = await this.options.volumes(id);
-    if (now?.id === id)
+    return now?.id === id ? now : null;
+  }
+
+  private async addVolumeDamage(record: VolumeRecord, problem: string): Promise<void> {
+    const now = await this.current(record);
+    if (now !== null && !isHidden(now.name))
       this.addDamage({ kind: now.kind === 'snapshot' ? 'snapshot' : 'volume', name: now.name, problem });
   }
 

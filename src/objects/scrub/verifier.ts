@@ -1,28 +1,33 @@
-/** Reads the data of one object or snapshot at a limited rate, and compares it with its checksums or hashes. */
+/**
+ * Reads the data of one object or snapshot at a limited rate, and compares it with its checksums or hashes. It heals
+ * the damaged blocks of which it finds an intact copy.
+ */
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { BlockStore, ObjectName } from '../../blocker/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
 import { type PageCache, RateLimiter } from '../../mapper/index.ts';
+import type { DamageReport } from '../../registry/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { HashmapCalls, PieceCalls } from '../calls.ts';
-import { hashmapPrefix, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
-import { BLOCK_BYTES, hasPieces, type Piece } from '../core/pieces.ts';
+import { HASHMAP_PAGE_BYTES, hashmapPrefix, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
+import { BLOCK_BYTES, hasPieces, includesBlock, isSameBlock, type Piece } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { type Healer, isDamageError, pieceReport } from '../damage/healer.ts';
+import { examineRange, type HashedRange, objectsIn } from '../damage/snapshot-ranges.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges } from '../data/block-hashing.ts';
-import { ContentReader } from '../data/content-reader.ts';
+import { blockAt, ContentReader } from '../data/content-reader.ts';
 import { md5Mismatch } from '../data/conversion.ts';
 
 /** A smaller read counts as this size, which also limits the operations per second. */
 const MIN_READ_BYTES = 64 << 10;
 /** Shared blocks and maps are read once, as long as no more than this many others lie between their holders. */
 const MAX_REMEMBERED = 100_000;
-/** The errors of a read that damage can cause. */
-const DAMAGE_CODES: readonly string[] = ['corrupt', 'not-found', 'io-error'];
 
 export interface VerifierOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
-  readonly index: Pick<PieceCalls, 'pieces' | 'forgetBlock'> & Pick<HashmapCalls, 'hashmapPage'>;
+  readonly index: Pick<PieceCalls, 'pieces'> & Pick<HashmapCalls, 'hashmapPage' | 'storeHashmapPage'>;
+  readonly healer: Healer;
   /** Rejects if the whole store is unreachable. In an unmounted directory, every block would seem to be missing. */
   readonly expectStore: () => Promise<void>;
   readonly bytesPerSecond: number;
@@ -32,8 +37,8 @@ export interface VerifierOptions {
 export interface Verdict {
   /** The first problem, or null. It is damage only if the holder of the data still exists afterwards. */
   readonly problem: string | null;
-  /** The damaged blocks, where they are known. */
-  readonly blocks: readonly ObjectName[];
+  /** The blocks for the damage record. */
+  readonly blocks: readonly DamageReport[];
   /** Some data has no hash to compare with. */
   readonly isUnhashed: boolean;
 }
@@ -66,10 +71,10 @@ export class Verifier {
     return hasPieces(record) ? this.pieces(record, offset, advance) : this.md5(record, advance);
   }
 
-  /** Continues after a damaged piece, so that every damaged block leaves the hash index. */
+  /** Continues after a damaged piece, so that every damaged block is recorded. */
   private async pieces(record: ObjectRecord, offset: number, advance: Advance): Promise<Verdict> {
     let problem: string | null = null;
-    const blocks: ObjectName[] = [];
+    const blocks: DamageReport[] = [];
     const pieces = this.reader.pieces(record, '');
     for (let start = 0; ; ) {
       const step = await pieces.next().catch((error: unknown) => {
@@ -78,12 +83,11 @@ export class Verifier {
         return { done: true } as const;
       });
       if (step.done) return { ...INTACT, problem, blocks };
-      const { length, block, sha256 } = step.value;
+      const { length, block } = step.value;
       const error = start < offset ? null : await this.piece(step.value);
       if (error !== null && block !== null) {
         problem ??= describe(error, start);
-        blocks.push(block);
-        if (sha256 !== null) await this.options.index.forgetBlock({ sha256, block });
+        blocks.push(pieceReport(step.value));
       }
       start += length;
       if (start > offset) advance(block === null ? 0 : length, problem === null ? start : null);
@@ -96,8 +100,13 @@ export class Verifier {
     const id = `${block.generation}/${block.index}/${length}/${checksums}`;
     if (this.intact.has(id)) return null;
     const error = await this.attempt(() => this.admit(length).then(() => this.reader.verify(piece)));
-    if (error === null) this.remember(id);
-    return error;
+    const { healer } = this.options;
+    if (error !== null && !(await healer.healFromIndex(pieceReport(piece)))) return error;
+    if (healer.record.isDamaged(block) && healer.record.entryOf(block)?.sha256 === null)
+      await healer.record.markHealed([pieceReport(piece)]);
+    if (piece.sha256 !== null) await healer.offer(piece.sha256, block);
+    this.remember(id);
+    return null;
   }
 
   /** An object of version 0.3.0. The store reads zeros beyond the end of a block, so the MD5 covers its length too. */
@@ -105,6 +114,7 @@ export class Verifier {
     const { size, blockBytes, blocks, etag } = record;
     const count = blocks.reduce((sum, run) => sum + run.count, 0);
     if (count !== Math.ceil(size / blockBytes)) return { ...INTACT, problem: `${count} blocks do not fit its length` };
+    const reportAt = (start: number) => ({ ...blockAt(record, start).piece.block!, sha256: null, failedDigest: etag });
     let md5 = createHash('md5');
     for (let start = 0; start < size; start += blockBytes) {
       const [end, before] = [Math.min(size, start + blockBytes), md5];
@@ -113,24 +123,31 @@ export class Verifier {
         md5 = before.copy();
         for await (const chunk of this.reader.read(record, start, end)) md5.update(chunk);
       });
-      if (error !== null) return { ...INTACT, problem: describe(error, start) };
+      if (error !== null) return { ...INTACT, problem: describe(error, start), blocks: [reportAt(start)] };
       advance(end - start, null);
     }
-    return size === 0 || md5.digest('hex') === etag ? INTACT : { ...INTACT, problem: md5Mismatch().message };
+    if (size > 0 && md5.digest('hex') !== etag) {
+      const all = Array.from({ length: count }, (_, place) => reportAt(place * blockBytes));
+      return { ...INTACT, problem: md5Mismatch().message, blocks: all };
+    }
+    const damage = this.options.healer.record;
+    await damage.markHealed(damage.withDigest(etag).filter((entry) => includesBlock(blocks, entry)));
+    return INTACT;
   }
 
-  /** Stops at the first damaged block. */
   async snapshot({ root, sizeBytes, blockSizeBytes }: SnapshotMap, offset: number, advance: Advance): Promise<Verdict> {
     const map = { root, sizeBytes, blockSizeBytes };
     if (this.intact.has(hashmapPrefix(map))) return INTACT;
-    const read = (start: number, end: number) => readSnapshot(map, this.options, start, end);
     const allocated = new AllocatedBlocks(this.options.blockStore, map);
     let isUnhashed = false;
+    let problem: string | null = null;
+    const damaged: DamageReport[] = [];
     for (const range of pageRanges(sizeBytes, offset)) {
       const rest = { start: Math.max(offset, range.start), end: range.end };
       const blocks: (typeof rest)[] = [];
       const mapError = await this.attempt(async () => void blocks.push(...(await allocated.within(rest))));
-      if (mapError !== null) return { ...INTACT, problem: `its block map is damaged: ${mapError.message}` };
+      if (mapError !== null)
+        return { ...INTACT, problem: `its block map is damaged: ${mapError.message}`, blocks: damaged };
       if (blocks.length === 0) continue;
       const hashes = await this.options.index.hashmapPage({ subject: map, page: range.page });
       if (hashes === null) {
@@ -140,18 +157,48 @@ export class Verifier {
         continue;
       }
       for (const block of blocks) {
-        const error = await this.attempt(async () => {
-          await this.admit(block.end - block.start);
-          for await (const hash of hashBlocks(read, block))
-            if (hash !== hashes[(block.start - range.start) / BLOCK_BYTES])
-              throw new ArchipelagoError('corrupt', 'a block differs from its hash');
-        });
-        if (error !== null) return { ...INTACT, problem: describe(error, block.start) };
-        advance(block.end - block.start, isUnhashed ? null : block.end);
+        const verdict = await this.range({ ...block, map, sha256: hashes[(block.start - range.start) / BLOCK_BYTES]! });
+        problem ??= verdict.problem;
+        damaged.push(...verdict.blocks);
+        advance(block.end - block.start, isUnhashed || problem !== null ? null : block.end);
       }
     }
+    if (problem !== null) return { ...INTACT, problem, blocks: damaged };
     if (!isUnhashed && offset === 0) this.remember(hashmapPrefix(map));
     return { ...INTACT, isUnhashed };
+  }
+
+  private async range(range: HashedRange): Promise<Verdict> {
+    const { blockStore, healer } = this.options;
+    const error = await this.attempt(async () => {
+      await this.admit(range.end - range.start);
+      for await (const hash of hashBlocks((start, end) => readSnapshot(range.map, this.options, start, end), range))
+        if (hash !== range.sha256) throw new ArchipelagoError('corrupt', 'a block differs from its hash');
+    });
+    if (error === null) return this.useIntact(range).then(() => INTACT);
+    const found = await examineRange(blockStore, healer, range);
+    if (typeof found === 'string') return this.correctHash(range, found).then(() => INTACT);
+    if (found.length === 1 && (await healer.healFromIndex(found[0]!))) return INTACT;
+    return { ...INTACT, problem: describe(error, range.start), blocks: found };
+  }
+
+  /** Clears the blocks that had failed this very hash, and heals those that should have the same content. */
+  private async useIntact(range: HashedRange): Promise<void> {
+    const { blockStore, healer } = this.options;
+    const entries = healer.record.withDigest(range.sha256);
+    if (entries.length === 0) return;
+    const names = (await objectsIn(blockStore, range)).flat();
+    const isCleared = (entry: DamageReport) => entry.sha256 === null && names.some((name) => isSameBlock(name, entry));
+    await healer.record.markHealed(entries.filter(isCleared));
+    if (names.length === 1) await healer.offer(range.sha256, names[0]!);
+  }
+
+  private async correctHash({ map: subject, start, sha256 }: HashedRange, right: string): Promise<void> {
+    const { index } = this.options;
+    const [page, place] = [Math.floor(start / HASHMAP_PAGE_BYTES), (start % HASHMAP_PAGE_BYTES) / BLOCK_BYTES];
+    const stored = right === sha256 ? null : await index.hashmapPage({ subject, page });
+    if (stored !== null)
+      await index.storeHashmapPage({ subject, page, hashes: stored.with(place, right), corrects: place });
   }
 
   /** Returns the error of a read that fails twice although the store is reachable. Throws other errors. */
@@ -161,7 +208,7 @@ export class Verifier {
         await read();
         return null;
       } catch (error) {
-        if (!(error instanceof ArchipelagoError) || !DAMAGE_CODES.includes(error.code)) throw error;
+        if (!isDamageError(error)) throw error;
         await this.options.expectStore();
         if (isRetry) return error;
       }

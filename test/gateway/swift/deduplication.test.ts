@@ -132,14 +132,13 @@ describe('deduplication', () => {
     ['a flipped bit', flipped(DATA.length - 1)],
     ['a truncated block', DATA.subarray(0, 4096)],
     ['a missing block', null],
-  ])('does not spread %s, and a new upload repairs the object', async (_, damaged) => {
+  ])('does not spread %s, and a new upload heals all its objects', async (_, damaged) => {
     await put('demo/box/a', DATA);
     await put('other/box/b', DATA);
     await overwrite(keptBlocks()[0]!, damaged);
     expect((await request('GET', 'other/box/b')).status).toBe(500);
     await put('other/box/b', DATA);
     await expectContent('other/box/b', DATA);
-    await put('demo/box/a', DATA);
     await expectContent('demo/box/a', DATA);
     await purgeTombstones();
     expect(keptBlocks()).toHaveLength(1);

@@ -268,9 +268,8 @@ describe('a damaged block', () => {
     const hashmap = { bytes: 2 * BLOCK, hashes: [SECRET, SMALL].map(hashOf) };
     expect(await anna.putHashmap('demo/box/b', hashmap)).toEqual(hashmap.hashes);
     expect(core.data.reader.mismatches).toBe(2);
-    expect(await core.index.findBlock({ account: 'other', sha256: hashOf(SECRET) })).toBeNull();
     expect(await bob.upload('other/box/a', SECRET)).toBe(201);
-    expect(await bob.read('other/box/a')).toBe(String(SECRET));
+    expect([await bob.read('other/box/a'), await anna.read('demo/box/a')]).toEqual([String(SECRET), String(SECRET)]);
   });
 
   it('or page in the replaced object does not prevent its repair', async () => {

@@ -7,6 +7,7 @@ import { PageCache } from '../../../src/mapper/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import { hashKey } from '../../../src/objects/auth/keys.ts';
+import type { DamageRecord } from '../../../src/objects/damage/record.ts';
 import type { ObjectCore, VirtualContainers } from '../../../src/objects/index.ts';
 import {
   type GenerationSource,
@@ -80,6 +81,7 @@ export interface WorldParts {
   readonly names: GenerationSource;
   readonly isOpen: ObjectServiceOptions['isOpen'];
   readonly uploadBytes: number;
+  readonly damage: DamageRecord;
   readonly isUpgraded: () => Promise<boolean>;
   /** Applies while `isUpgraded` is true. The default is 5. */
   readonly level: () => number;
@@ -111,6 +113,7 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     clock,
     uploadBytes: parts.uploadBytes ?? 64 << 20,
     pageCache: new PageCache(),
+    ...(parts.damage && { damage: parts.damage }),
   });
   const core = {
     authentication: parts.authentication ?? authentication,

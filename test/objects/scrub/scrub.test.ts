@@ -1,12 +1,9 @@
 /** What a scrub reports, and what it must not mistake for damage. */
 import { beforeEach, expect, it } from 'vitest';
-import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
-import { PageCache } from '../../../src/mapper/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import { BLOCK_BYTES, zeroPiece } from '../../../src/objects/core/pieces.ts';
-import { scanContents } from '../../../src/objects/index/content-scan.ts';
 import { objectEntry } from '../../../src/objects/object-codec.ts';
-import { Scrub, type ScrubOptions } from '../../../src/objects/scrub/scrub.ts';
+import type { ScrubOptions } from '../../../src/objects/scrub/scrub.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { SCRUB_START, type ScrubProgress } from '../../../src/registry/scrub.ts';
 import { keyOf, MIB, StoreFixture } from './store.ts';
@@ -20,20 +17,7 @@ beforeEach(async () => {
 });
 
 function scrub(options: Partial<ScrubOptions> = {}, from = SCRUB_START) {
-  const { index, store, clock, world } = fixture;
-  const scan: ScrubOptions['index']['scanContents'] = (request) => scanContents(world.table, clock.wallMs(), request);
-  const defaults: ScrubOptions = {
-    blockStore: store,
-    pageCache: new PageCache(),
-    index: { pieces: index.pieces, forgetBlock: index.forgetBlock, hashmapPage: index.hashmapPage, scanContents: scan },
-    volumes: async (first) => fixture.records.filter(({ id }) => id >= first).slice(0, 2),
-    expectStore: async () => undefined,
-    report: (progress) => void reports.push(progress),
-    bytesPerSecond: 2 ** 40,
-    clock: systemClock,
-    log: silentLog,
-  };
-  return new Scrub({ ...defaults, ...options }, from).run();
+  return fixture.scrub({ report: (progress) => void reports.push(progress), ...options }, from);
 }
 
 const named = async (...args: Parameters<typeof scrub>) =>
@@ -47,7 +31,7 @@ async function hashedSnapshot(name: string, blocks: Record<number, string>) {
   return snapshotMap;
 }
 
-it('names each holder of a damaged block, and removes the block from the hash index', async () => {
+it('names each holder of a damaged block, and records the block', async () => {
   for (const name of ['a', 'b']) await fixture.put(name, SHARED);
   for (const name of ['empty', 'intact', 'missing']) await fixture.put(name, Buffer.from(name === 'empty' ? '' : name));
   const [block] = await fixture.blocks('a');
@@ -55,7 +39,6 @@ it('names each holder of a damaged block, and removes the block from the hash in
   const clone = await fixture.snapshot('clone', 2 * BLOCK_BYTES, BLOCK_BYTES, { 1: block! });
   fixture.records[1] = { ...clone, kind: 'volume' };
   expect(await scrub()).toMatchObject({ objects: 5, damagedCount: 0, unhashedSnapshots: 1 });
-  expect(fixture.entries('h')).toHaveLength(1);
 
   await fixture.damage(block, 'shared, but cut');
   await damageObject('missing', null);
@@ -65,7 +48,7 @@ it('names each holder of a damaged block, and removes the block from the hash in
     'object /demo/box/missing: the block at byte 0 is missing',
     'volume clone: shares the block at byte 4194304 with a damaged object',
   ]);
-  expect(fixture.entries('h')).toEqual([]);
+  expect(fixture.registry.damageInUse()).toHaveLength(2);
 });
 
 it('verifies objects of version 0.3.0 by their MD5, and converts none', async () => {
@@ -98,9 +81,7 @@ it('verifies hashed snapshots and their copies, and counts the others', async ()
   await hashedSnapshot('intact', { 64: 'a' });
   const unhashed = await fixture.snapshot('unhashed', MIB, BLOCK_BYTES, { 0: 'a' });
   await fixture.snapshot('holes', MIB, BLOCK_BYTES, {});
-  Object.assign(fixture.index.options.snapshots, { keep: async () => flipped });
-  const copy = { upload: 'u', generation: 1 as never, conditions: {}, headers: {}, deleteAt: null, contentType: '' };
-  await fixture.index.copySnapshot({ ...keyOf('copy'), ...copy, snapshotId: flipped.id });
+  await fixture.copySnapshot('copy', flipped);
   expect(await scrub()).toMatchObject({ objects: 1, snapshots: 4, unhashedSnapshots: 1, damagedCount: 0 });
 
   await fixture.damage(flipped.block(64), 'b');
@@ -127,9 +108,10 @@ it('finds no damage in what was deleted, replaced or collected while it was bein
     if (probes === 6) fixture.records = [];
   };
   expect([await named({ expectStore }), probes]).toEqual([[], 7]);
+  expect(fixture.registry.damageEntries()).toEqual([]);
 });
 
-it('fails if the store is unreachable, and leaves the hash index as it is', async () => {
+it('fails if the store is unreachable, and records no damage', async () => {
   await fixture.put('a', SHARED);
   fixture.onRead = () => {
     throw new ArchipelagoError('timeout', 'no response');
@@ -142,7 +124,7 @@ it('fails if the store is unreachable, and leaves the hash index as it is', asyn
     if (fixture.reads > 0) throw new ArchipelagoError('not-found', 'there is no store');
   };
   await expect(scrub({ expectStore })).rejects.toThrow('there is no store');
-  expect(fixture.entries('h')).toHaveLength(1);
+  expect(fixture.registry.damageEntries()).toEqual([]);
 });
 
 it('reads again after an I/O error, and names a block that stays unreadable', async () => {
@@ -170,7 +152,7 @@ it('gives the same findings when it continues from any progress that it has repo
     {},
     all.find(({ position }) => position.stage === 'clones'),
   );
-  expect(fixture.reads).toBe(0);
+  expect(fixture.reads, 'only the block on record').toBe(1);
 });
 
 it('reads no faster than its rate', async () => {

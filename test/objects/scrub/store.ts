@@ -1,13 +1,21 @@
 /** Objects and snapshots in memory, with the means to damage their blocks. */
 import { expect } from 'vitest';
-import type { Generation, VolumeId } from '../../../src/base/index.ts';
+import { type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
 import { MapBuilder } from '../../../src/mapper/core/new-map.ts';
+import { PageCache } from '../../../src/mapper/index.ts';
+import { systemClock } from '../../../src/node/clock.ts';
 import { runsOf } from '../../../src/objects/core/pieces.ts';
+import { Healer } from '../../../src/objects/damage/healer.ts';
+import { type DamageCommand, DamageRecord } from '../../../src/objects/damage/record.ts';
+import { scanContents } from '../../../src/objects/index/content-scan.ts';
 import type { ObjectService, StoredObject } from '../../../src/objects/index.ts';
+import { Scrub, type ScrubOptions } from '../../../src/objects/scrub/scrub.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { SCRUB_START } from '../../../src/registry/scrub.ts';
 import { type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld, signedIn } from '../../gateway/swift/world.ts';
+import { NOON, RegistryHarness } from '../../registry/harness.ts';
 import { TestClock } from '../support.ts';
 
 const tokens = await signedIn();
@@ -17,7 +25,15 @@ export const keyOf = (name: string) => ({ account: 'demo', container: 'box', nam
 export class StoreFixture {
   isUpgraded = true;
   readonly clock = new TestClock();
-  readonly world = newWorld(this.clock, { isUpgraded: async () => this.isUpgraded });
+  readonly harness = new RegistryHarness();
+  readonly registry = this.harness.registry;
+  /** Runs before each command for the damage record. */
+  onCommand: (command: DamageCommand) => void | Promise<void> = () => undefined;
+  private readonly damageRecord = new DamageRecord(async (command) => {
+    await this.onCommand(command);
+    this.harness.do<DamageCommand['type']>(command);
+  });
+  readonly world = newWorld(this.clock, { damage: this.damageRecord, isUpgraded: async () => this.isUpgraded });
   readonly store = this.world.blockStore;
   readonly index: ObjectService = this.world.objects;
   /** The registry's volumes and snapshots. */
@@ -28,7 +44,13 @@ export class StoreFixture {
   onRead: () => void = () => undefined;
   private lastId = 1_000_000;
 
-  private constructor() {
+  private constructor(level: number) {
+    this.harness.startNode('n1');
+    this.harness.do({ type: 'raiseLevel', level });
+    this.damageRecord.replace(this.registry.damageEntries());
+    this.registry.onChange((change) => {
+      if (change.kind === 'damage') this.damageRecord.update(change.entry, change.isDropped);
+    });
     const open = this.store.immutableObject.bind(this.store);
     this.store.immutableObject = (...name) => {
       this.reads++;
@@ -37,8 +59,8 @@ export class StoreFixture {
     };
   }
 
-  static async create(): Promise<StoreFixture> {
-    const fixture = new StoreFixture();
+  static async create(level = 5): Promise<StoreFixture> {
+    const fixture = new StoreFixture(level);
     await fixture.request('PUT', '');
     return fixture;
   }
@@ -109,6 +131,34 @@ export class StoreFixture {
     const record = { id, name, kind: 'snapshot', root, sizeBytes, blockSizeBytes } as VolumeRecord;
     this.records.push(record);
     return { ...record, block: (index: number) => ({ generation, index }) };
+  }
+
+  /** Stores an object that is a copy of the snapshot. */
+  async copySnapshot(name: string, snapshot: VolumeRecord): Promise<void> {
+    Object.assign(this.index.options.snapshots, { keep: async () => snapshot });
+    const copy = { upload: name, generation: 1 as never, conditions: {}, headers: {}, deleteAt: null, contentType: '' };
+    await this.index.copySnapshot({ ...keyOf(name), ...copy, snapshotId: snapshot.id });
+  }
+
+  async scrub(options: Partial<ScrubOptions> = {}, from = SCRUB_START) {
+    const { index, store: blockStore, clock, world, harness } = this;
+    const defaults: ScrubOptions = {
+      blockStore,
+      pageCache: new PageCache(),
+      index: { ...index, scanContents: (request) => scanContents(world.table, clock.wallMs(), request) },
+      healer: new Healer({ blockStore, index, damage: this.damageRecord }),
+      damageEntries: async () => this.registry.damageEntries(),
+      volumes: async (first) => this.records.filter(({ id }) => id >= first).slice(0, 2),
+      expectStore: async () => undefined,
+      report: () => undefined,
+      bytesPerSecond: 2 ** 40,
+      clock: systemClock,
+      log: silentLog,
+    };
+    const run = harness.do({ type: 'beginScrub', startedAt: NOON, isPeriodic: false });
+    const findings = await new Scrub({ ...defaults, ...options }, from).run();
+    harness.do({ type: 'finishScrub', run, finishedAt: NOON, findings });
+    return findings;
   }
 
   entries(letter: string) {

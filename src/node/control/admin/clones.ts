@@ -12,7 +12,9 @@ import type { DiskQuery, IndexCaller, ObjectKey } from '../../../objects/index.t
 import { isExposed } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, LINEAGE_LEVEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest, ObjectDisk } from '../../objects/methods.ts';
+import type { DataChild } from '../data-child.ts';
 import type { ClusterAccess } from './cluster-access.ts';
+import { damageWarnings } from './damage-warnings.ts';
 import { createIfMissing } from './if-missing.ts';
 
 /** From this feature level on, one command creates a clone together with its account. */
@@ -22,28 +24,36 @@ const MAX_LAYOUTS = 5;
 
 export interface CloneOptions {
   readonly files: IndexCaller;
+  readonly request: DataChild['request'];
   readonly layOut: (request: LayoutRequest, job: JobControl) => Promise<ObjectDisk | null>;
 }
 
 export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
   return {
-    cloneSnapshot: (input) => createClone(cluster, input, input.name, () => cloneSnapshot(cluster, input)),
+    cloneSnapshot: (input) => createClone(cluster, options, input, input.name, () => cloneSnapshot(cluster, input)),
     cloneFile: (input) =>
       startJob('clone', input.body.name, (job) =>
-        createClone(cluster, input, null, (warnings) => cloneObject(cluster, options, input.body, warnings, job)),
+        createClone(cluster, options, input, null, (warnings) =>
+          cloneObject(cluster, options, input.body, warnings, job),
+        ),
       ),
   } satisfies Partial<AdminHandlers>;
 }
 
 async function createClone(
   cluster: ClusterAccess,
+  { request }: CloneOptions,
   { query, body }: Omit<Input<'cloneSnapshot'>, 'name'>,
   origin: string | null,
   create: (warnings: string[]) => Promise<VolumeRecord>,
 ): Promise<CloneView> {
   const spec = { name: body.name, kind: 'volume', origin, sizeBytes: body.size, account: body.account } as const;
   const warnings: string[] = [];
-  const view = await createIfMissing(cluster, spec, query, () => create(warnings));
+  const view = await createIfMissing(cluster, spec, query, async () => {
+    const clone = await create(warnings);
+    warnings.push(...(await damageWarnings(cluster.registry, request, clone, origin ?? clone.image)));
+    return clone;
+  });
   const account = view.labels[ACCOUNT_LABEL] || null;
   // The account may be created later, so an unknown name is not an error.
   if (body.account !== undefined && !cluster.registry.users().some((user) => user.account === account))

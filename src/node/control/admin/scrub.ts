@@ -62,6 +62,9 @@ function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
       error: running.error,
     },
     last: last && { run: last.run, startedAt: last.startedAt, finishedAt: last.finishedAt, ...viewOf(last.findings) },
+    ...(registry.damageEntries() && {
+      damagedBlocks: registry.damageInUse().map(({ generation, index, sha256 }) => ({ generation, index, sha256 })),
+    }),
     canceledAt,
     nextAt: nextMs === null ? null : new Date(nextMs).toISOString(),
   };

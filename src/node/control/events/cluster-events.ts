@@ -145,6 +145,23 @@ const MAINTENANCE_EVENTS = {
       details: { run, bytes, damagedCount },
     };
   },
+  recordDamage: ({ value: { length: blocks } }) =>
+    blocks === 0
+      ? null
+      : {
+          type: 'scrub.blocksDamaged',
+          message: `Damage was found in ${counted(blocks, 'block')}`,
+          details: { blocks },
+        },
+  keepDamage: null,
+  recordHealing: ({ value: { length: blocks } }) =>
+    blocks === 0
+      ? null
+      : {
+          type: 'scrub.blocksHealed',
+          message: `Damage was healed in ${counted(blocks, 'block')}`,
+          details: { blocks },
+        },
   cancelScrub: ({ command: { run } }) => ({
     type: 'scrub.cancelled',
     message: `Scrub ${run} was cancelled`,

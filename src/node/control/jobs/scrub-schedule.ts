@@ -4,22 +4,9 @@
  */
 import { type Job, type JobControl, startJob } from '../../../api/job.ts';
 import type { VolumeId } from '../../../base/index.ts';
-import {
-  ArchipelagoError,
-  abbreviate,
-  type Clock,
-  type Log,
-  nextTurn,
-  pause,
-  type Timer,
-} from '../../../base/index.ts';
-import {
-  isHidden,
-  type Registry,
-  type RegistryChange,
-  SCRUB_LEVEL,
-  type ScrubProgress,
-} from '../../../registry/index.ts';
+import { ArchipelagoError, abbreviate, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
+import type { DamageCommand } from '../../../objects/index.ts';
+import { type Registry, type RegistryChange, SCRUB_LEVEL, type ScrubProgress } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { GcScheduleOptions } from './gc-options.ts';
 import { runScrubProcess } from './scrub-child.ts';
@@ -150,7 +137,12 @@ export class ScrubSchedule {
         recording = null;
       });
     };
-    const handlers = { scrubbed, volumes: ({ from }: { from: VolumeId }) => this.volumes(from) };
+    const handlers = {
+      scrubbed,
+      volumes: ({ from }: { from: VolumeId }) => this.volumes(from),
+      damageEntries: () => this.options.registry.damageEntries(),
+      changeDamage: (command: DamageCommand) => propose<DamageCommand['type']>(command),
+    };
     for (let attempt = 1; !signal.aborted; attempt++) {
       const outcome = await this.hasIndex()
         .then((hasIndex) => runProcess('scrub', { config, from: progress, hasIndex }, { handlers, clock, signal }))
@@ -190,13 +182,7 @@ export class ScrubSchedule {
 
   private async volumes(from: VolumeId) {
     await this.options.barrier();
-    // An empty result ends the scrub's stage, so a batch of hidden records is skipped.
-    for (let after = (from - 1) as VolumeId; ; await nextTurn()) {
-      const batch = this.options.registry.recordsById(after, VOLUMES_AT_ONCE);
-      const visible = batch.filter(({ name }) => !isHidden(name));
-      if (visible.length > 0 || batch.length === 0) return visible;
-      after = batch.at(-1)!.id;
-    }
+    return this.options.registry.recordsById((from - 1) as VolumeId, VOLUMES_AT_ONCE);
   }
 
   private now(): string {

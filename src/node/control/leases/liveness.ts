@@ -98,6 +98,9 @@ export class NodeLiveness {
         // This includes the GC cycles of other nodes, because each process has its own open descriptors.
         channel?.notify('collected', {});
         break;
+      case 'damage':
+        if (change.entry.isHealed) channel?.notify('healed', change.entry);
+        break;
       case 'reset':
         channel?.notify('table', this.table());
         this.checkOwnRecord();

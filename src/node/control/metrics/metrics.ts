@@ -38,7 +38,7 @@ export interface MetricSources {
   readonly clock: Clock;
   readonly registry: Pick<
     Registry,
-    'byId' | 'collection' | 'removals' | 'nodes' | 'schedules' | 'scrub' | 'byIds' | 'indexes' | 'table'
+    'byId' | 'collection' | 'removals' | 'nodes' | 'schedules' | 'scrub' | 'damageInUse' | 'byIds' | 'indexes' | 'table'
   >;
   readonly accounts: Pick<AccountList, 'list'>;
   readonly schedule: Pick<GcSchedule, 'seen'>;
@@ -107,7 +107,7 @@ export class NodeMetrics {
       ...ofAccounts(remote.accounts),
       ...this.gcMetrics(),
       ...scheduleMetrics([...this.sources.registry.schedules.values()]),
-      ...scrubMetrics(this.sources.registry.scrub()),
+      ...scrubMetrics(this.sources.registry),
     ];
   }
 

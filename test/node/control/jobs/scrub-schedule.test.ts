@@ -83,7 +83,7 @@ it('starts one interval after the first object request, and after each end or ca
   node.cancel();
   expect([await node.pass(HOUR_MS - 1), await node.pass(1)]).toEqual([2, 3]);
   expect(node.processes[1]!.signal.aborted).toBe(true);
-  const damaged = scrubMetrics(node.registry.scrub()).find(({ name }) => name.endsWith('scrub_damaged'));
+  const damaged = scrubMetrics(node.registry).find(({ name }) => name.endsWith('scrub_damaged'));
   expect(damaged, 'the last result stays').toMatchObject({ values: [{ value: 2 }] });
 });
 

@@ -18,6 +18,7 @@ const REQUEST_EVENTS = 1000;
 const TONES: Partial<Record<EventView['type'], Tone>> = {
   'volume.writesLost': 'danger',
   'scrub.damaged': 'danger',
+  'scrub.blocksDamaged': 'danger',
   'node.failed': 'danger',
   'gc.failed': 'warning',
   'schedule.failed': 'warning',

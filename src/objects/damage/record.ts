@@ -1,0 +1,107 @@
+/** One process's copy of the registry's damage record. It may lag, so it only selects the blocks to verify. */
+import type { ObjectName } from '../../blocker/index.ts';
+import { damageKey, MAX_DAMAGE_ENTRIES } from '../../registry/damage.ts';
+import type { Command, DamageEntry, DamageReport } from '../../registry/index.ts';
+import type { Samples } from './samples.ts';
+
+/** This many fit into a registry command. */
+const BLOCKS_PER_COMMAND = 256;
+
+export type DamageCommand = Extract<Command, { type: 'recordDamage' | 'keepDamage' | 'recordHealing' }>;
+
+export class DamageRecord {
+  private readonly propose: (command: DamageCommand) => Promise<unknown>;
+  /** False below feature level 5. Nothing is proposed then. */
+  private exists = false;
+  private readonly entries = new Map<string, DamageEntry>();
+  /** The entries that are not healed, by their hash or failed digest. */
+  private readonly byDigest = new Map<string | null, Set<DamageEntry>>();
+  private damagedCount = 0;
+
+  constructor(propose: DamageRecord['propose']) {
+    this.propose = propose;
+  }
+
+  /** Whether all damage that was found is on record. */
+  get isComplete(): boolean {
+    return this.exists && this.damagedCount < MAX_DAMAGE_ENTRIES;
+  }
+
+  get hasDamage(): boolean {
+    return this.damagedCount > 0;
+  }
+
+  /** `entries` is the result of `Registry.damageEntries`. */
+  replace(entries: readonly DamageEntry[] | null): void {
+    this.exists = entries !== null;
+    for (const entry of this.entries.values()) this.update(entry, true);
+    for (const entry of entries ?? []) this.update(entry, false);
+  }
+
+  update(entry: DamageEntry, isDropped: boolean): void {
+    const before = this.entryOf(entry);
+    if (before?.isHealed === false) {
+      const same = this.byDigest.get(digestOf(before))!;
+      same.delete(before);
+      if (same.size === 0) this.byDigest.delete(digestOf(before));
+      this.damagedCount--;
+    }
+    if (isDropped) this.entries.delete(damageKey(entry));
+    else this.entries.set(damageKey(entry), entry);
+    if (isDropped || entry.isHealed) return;
+    this.byDigest.set(digestOf(entry), (this.byDigest.get(digestOf(entry)) ?? new Set<DamageEntry>()).add(entry));
+    this.damagedCount++;
+  }
+
+  entryOf(block: ObjectName): DamageEntry | undefined {
+    return this.entries.size === 0 ? undefined : this.entries.get(damageKey(block));
+  }
+
+  isDamaged(block: ObjectName): boolean {
+    return this.entryOf(block)?.isHealed === false;
+  }
+
+  damaged(): DamageEntry[] {
+    return [...this.entries.values()].filter(({ isHealed }) => !isHealed);
+  }
+
+  sampled(): DamageEntry[] {
+    return [...this.entries.values()].filter(({ samples }) => samples !== undefined);
+  }
+
+  /** Returns the damaged blocks whose hash or failed digest is `digest`. */
+  withDigest(digest: string): DamageEntry[] {
+    return [...(this.byDigest.get(digest) ?? [])];
+  }
+
+  async add(reports: readonly DamageReport[]): Promise<void> {
+    for (const blocks of this.batches(reports.map(reportOf))) await this.propose({ type: 'recordDamage', blocks });
+  }
+
+  async addSampled(report: DamageReport, samples: Samples): Promise<void> {
+    const block = { ...reportOf(report), ...(samples.length > 0 && { samples }) };
+    if (this.exists) await this.propose({ type: 'recordDamage', blocks: [block] });
+  }
+
+  async keep(names: readonly ObjectName[]): Promise<void> {
+    for (const blocks of this.batches(names.map(nameOf))) await this.propose({ type: 'keepDamage', blocks });
+  }
+
+  async markHealed(reports: readonly DamageReport[]): Promise<void> {
+    for (const blocks of this.batches(reports.map(reportOf))) await this.propose({ type: 'recordHealing', blocks });
+  }
+
+  private *batches<Block>(blocks: readonly Block[]): Generator<Block[]> {
+    const count = this.exists ? Math.min(blocks.length, MAX_DAMAGE_ENTRIES) : 0;
+    for (let at = 0; at < count; at += BLOCKS_PER_COMMAND) yield blocks.slice(at, at + BLOCKS_PER_COMMAND);
+  }
+}
+
+const digestOf = ({ sha256, failedDigest }: DamageReport) => sha256 ?? failedDigest;
+
+/** Registry commands allow no further fields. */
+export const nameOf = ({ generation, index }: ObjectName): ObjectName => ({ generation, index });
+
+function reportOf({ generation, index, sha256, failedDigest }: DamageReport): DamageReport {
+  return { generation, index, sha256, failedDigest };
+}

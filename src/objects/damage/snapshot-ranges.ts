@@ -1,0 +1,54 @@
+/** Relates the hashes of a snapshot, which cover ranges, to the block objects of its map. */
+import { isZero } from '../../base/index.ts';
+import type { BlockStore, ObjectName } from '../../blocker/index.ts';
+import { objectsOfEntries } from '../../mapper/index.ts';
+import type { DamageReport } from '../../registry/index.ts';
+import { blockHash } from '../core/hashes.ts';
+import type { SnapshotMap } from '../core/hashmaps.ts';
+import type { ByteRange } from '../core/manifests.ts';
+import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
+import { type Healer, hashedReport, isDamageError } from './healer.ts';
+
+export interface HashedRange extends ByteRange {
+  readonly map: SnapshotMap;
+  readonly sha256: string;
+}
+
+/** See `objectsOfEntries`. Returns none if GC has removed the map meanwhile. */
+export function objectsIn(store: BlockStore, { map, start, end }: HashedRange): Promise<ObjectName[][]> {
+  const [first, last] = [Math.floor(start / map.blockSizeBytes), Math.ceil(end / map.blockSizeBytes)];
+  return objectsOfEntries(store, map.root, first, last).catch((error: unknown) => {
+    if (!isDamageError(error)) throw error;
+    return [];
+  });
+}
+
+/**
+ * Returns the blocks to record for a range that has failed its hash. If the block is proven intact, the snapshot was
+ * hashed while it was damaged, and the result is the right hash. Healing by the stored one would restore the damage.
+ */
+export async function examineRange(
+  store: BlockStore,
+  healer: Healer,
+  range: HashedRange,
+): Promise<DamageReport[] | string> {
+  const { record } = healer;
+  const entries = await objectsIn(store, range);
+  const [block, ...others] = entries.flat();
+  const length = range.end - range.start;
+  if (block !== undefined && others.length === 0 && range.map.blockSizeBytes === BLOCK_BYTES) {
+    const known = record.entryOf(block)?.sha256;
+    const bytes = await healer.read(block);
+    if (bytes !== null) {
+      const actual = blockHash(bytes);
+      const indexed = await healer.indexed(actual);
+      if (actual === (known ?? range.sha256) || (indexed !== null && isSameBlock(indexed, block)))
+        return blockHash(bytes.subarray(0, length));
+    }
+    // Data beyond the end of this snapshot may belong to a longer one.
+    if (bytes === null || isZero(bytes.subarray(length))) return [hashedReport(block, known ?? range.sha256)];
+  }
+  if (entries.flat().some((name) => record.isDamaged(name) && record.entryOf(name)?.sha256)) return [];
+  // A base is left out: its other users would be named for damage that may well be in this snapshot's own object.
+  return entries.map(([own]) => ({ ...own!, sha256: null, failedDigest: range.sha256 }));
+}
