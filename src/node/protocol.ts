@@ -8,7 +8,7 @@ import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { BlockSearch, GcProgress } from '../mapper/index.ts';
-import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
+import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences, UserRoles } from '../objects/index.ts';
 import type {
   Command,
   CommandValues,
@@ -195,7 +195,11 @@ const VOLUME_METHODS = {
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
   diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true, replyBytes: 1 << 20 }),
   /** `record` is that of the object index. */
-  checkIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, replyBytes: 16 << 20, level: 4 }),
+  checkIndex: method<{ record: VolumeRecord; roles?: UserRoles } & TaskName, IndexReport>({
+    ...SCAN,
+    replyBytes: 16 << 20,
+    level: 4,
+  }),
   repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, replyBytes: 16 << 20, level: 4 }),
 };
 

@@ -101,6 +101,7 @@ export {
   withConditionValues,
 } from './operations/context.ts';
 export { copyObject } from './operations/copy.ts';
+export { enforceSharing } from './operations/effects.ts';
 export { deleteFolder } from './operations/folders.ts';
 export type { Hashmap } from './operations/hashmap-blocks.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
@@ -117,6 +118,7 @@ export {
 } from './operations/large/static.ts';
 export * from './operations/listing-pages.ts';
 export { getLockConfiguration, putLockConfiguration } from './operations/locks.ts';
+export { updateObject } from './operations/metadata-changes.ts';
 export { completeUpload } from './operations/multipart/complete.ts';
 export { copyPart } from './operations/multipart/part-copies.ts';
 export {
@@ -127,6 +129,7 @@ export {
   openUpload,
   putPart,
 } from './operations/multipart/uploads.ts';
+export { getObjectAccess, hasPublicObjects, setObjectAccess } from './operations/object-access.ts';
 export {
   checkManifestWriter,
   DEDUPLICATION_POLICY,
@@ -137,7 +140,6 @@ export {
   type ObjectContext,
   putObject,
   targetOf,
-  updateObject,
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
 export { abortHashmaps, abortOwnHashmap, listHashmaps } from './operations/pending-uploads.ts';
@@ -154,6 +156,7 @@ export { InvalidPolicy, POLICY_LIMITS } from './policy/document.ts';
 export type { Permission } from './policy/permissions.ts';
 export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';
 export { IndexRepairs } from './repair/index-repairs.ts';
+export type { UserRoles } from './repair/manifests.ts';
 export type { IndexProgress } from './repair/survey.ts';
 export { Scrub } from './scrub/scrub.ts';
 export { SHARING_LEVEL, type Sharer, type SharingChange } from './sharing/calls.ts';

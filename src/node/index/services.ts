@@ -56,7 +56,7 @@ export function serveIndex(
     release: () => index().owner.release(),
     owned: () => index().owner.owned(),
     avoidIndex: () => index().owner.stopAcquiring(),
-    checkIndex: (request) => tasks.run(request, (task) => index().repairs.check(request.record, task)),
+    checkIndex: (request) => tasks.run(request, (task) => index().repairs.check(request.record, task, request.roles)),
     repairIndex: (request) => tasks.run(request, (task) => index().repairs.repair(request.record, task)),
     task: (query) => tasks.status(query),
     indexProgress: () => index().repairs.progress,

@@ -20,6 +20,7 @@ import { checksumsIfIntact } from '../data/block-inspection.ts';
 import type { WritePiece } from '../data/object-data.ts';
 import type { Uploader } from '../index/posted-blocks.ts';
 import type { RequestContext } from './context.ts';
+import { mayUseHashIndex } from './hash-access.ts';
 import type { ObjectContext } from './objects.ts';
 import { RetainedBlocks } from './retained-blocks.ts';
 import { ObjectError, unlessRefused } from './types.ts';
@@ -99,9 +100,9 @@ export class HashmapBlocks {
 
   /** Reads no data. Returns whether each hash has a block. */
   async find(verifies: boolean): Promise<boolean> {
-    const { core, principal, resource } = this.context;
+    const { core, resource } = this.context;
     const { uploader } = this.page;
-    const usesIndex = principal.identity?.isMember === false;
+    const usesIndex = await mayUseHashIndex(this.context);
     for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
       const found = await core.index.findHashes({ uploader, usesIndex, target: resource, hashes });
       for (const [place, { posted, indexed, countedBytes, paidBytes = 0, hasEntry }] of found.entries()) {

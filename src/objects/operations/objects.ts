@@ -161,5 +161,3 @@ export async function prepareWrite(
   }
   return conditionsOnRecord(context, conditions);
 }
-
-export { updateObject } from './metadata-changes.ts';

@@ -204,6 +204,3 @@ export async function isExposed(
   entries.push(...readers.map((reader) => (reader === ANYONE ? '.r:*' : reader)));
   return isReadableByOthers({ 'x-container-read': entries.join(',') }, key.account, users);
 }
-
-export { enforceSharing } from './effects.ts';
-export { getObjectAccess, hasPublicObjects, setObjectAccess } from './object-access.ts';
