@@ -208,7 +208,9 @@ describe('at feature level 4', () => {
     await putSegments(TAIL);
     await post('images', { 'x-container-write': 'other' });
     await put('images/disk', '');
+    await post('segments', { 'x-container-read': 'other' });
     await post('images/disk', DYNAMIC, bob);
+    await post('segments', { 'x-container-read': '' });
     await expect(clone()).rejects.toMatchObject({ message: expect.stringContaining('must not') });
   });
 });
