@@ -1,0 +1,182 @@
+/**
+ * The state that each request of the rights matrix starts from. Every stored value is recognizable in a response.
+ *
+ *     bucket   the objects below `d/`, and every configuration. The policy under test applies
+ *     empty    no objects. The policy under test applies
+ *     drop     no policy; every client reads, and every user writes
+ */
+import { createHmac, hash } from 'node:crypto';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { openMemoryStore } from '../../../src/blocker/index.ts';
+import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
+import { S3 } from '../../../src/gateway/s3/s3.ts';
+import type { TableEntry } from '../../../src/mapper/index.ts';
+import { SortedTable } from '../../objects/sorted-table.ts';
+import type { Caller } from '../s3/access.ts';
+import type { RequestHeaders } from '../swift/client.ts';
+import { Users } from '../swift/users.ts';
+import { newWorld, type World } from '../swift/world.ts';
+
+export const SWIFT = '/v1/AUTH_demo';
+export const URL_KEY = 'account-key';
+/** Large enough for the hash index. */
+export const BLOCK = 'current-content.'.repeat(4096);
+const STAMP = '20260101T000000Z';
+const USERS = { anna: 'demo:anna', carl: 'demo:carl', bob: 'other:bob' };
+
+/** The method with the URL, the headers and the body. */
+export type Call = readonly [line: string, headers?: RequestHeaders, body?: string];
+
+/** Returns nested elements, as in `xml('A/B', 'text')`. */
+export const xml = (path: string, ...content: string[]): string =>
+  path.split('/').reduceRight((inner, name) => `<${name}>${inner}</${name}>`, content.join(''));
+
+export const tagging = (value: string) => xml('Tagging/TagSet/Tag', xml('Key', 'k'), xml('Value', value));
+export const cors = (origin: string) =>
+  xml('CORSConfiguration/CORSRule', xml('AllowedOrigin', origin), xml('AllowedMethod', 'GET'));
+export const lifecycle = (prefix: string) =>
+  xml(
+    'LifecycleConfiguration/Rule',
+    xml('Status', 'Enabled'),
+    xml('Filter/Prefix', prefix),
+    xml('Expiration/Days', '9'),
+  );
+export const hashmap = (block: string) => JSON.stringify({ bytes: block.length, hashes: [hash('sha256', block)] });
+export const RETAINED = {
+  'x-amz-object-lock-mode': 'GOVERNANCE',
+  'x-amz-object-lock-retain-until-date': '2030-01-01T00:00:00Z',
+};
+export const HELD = { 'x-amz-object-lock-legal-hold': 'ON' };
+
+export const formField = ([name, value]: readonly [string, string]): string =>
+  `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`;
+
+export const isSwift = (url: string): boolean => /^\/(v1|auth|info|healthcheck)/.test(url);
+
+export class Fixture {
+  /** The values of the placeholders in a call, such as `{old}`. */
+  private readonly ids: Record<string, string> = {};
+  private readonly clock = new ManualClock();
+  private readonly users = new Users(this.clock);
+  private readonly blockStore = openMemoryStore();
+  private readonly tokens: Partial<Record<Caller, RequestHeaders>> = {};
+  private readonly signatures = new Map<string, RequestHeaders>();
+  world!: World;
+  private handler!: ReturnType<typeof eitherProtocol>;
+
+  /** A versioned bucket also has object lock. */
+  static async create(isVersioned: boolean): Promise<Fixture> {
+    const fixture = new Fixture();
+    fixture.clock.advance(Date.UTC(2026, 0, 1));
+    for (const user of ['anna', 'carl', 'bob'] as const)
+      fixture.tokens[user] = await fixture.users.add(USERS[user], user === 'carl' ? 'member' : 'owner');
+    fixture.restore([]);
+    await fixture.fill(isVersioned);
+    return fixture;
+  }
+
+  restore(entries: readonly TableEntry[]): void {
+    if (this.world?.table.entries === entries) return;
+    const { blockStore, users } = this;
+    const table = new SortedTable(entries);
+    this.world = newWorld(this.clock, { authentication: users.authentication, blockStore, table });
+    this.handler = eitherProtocol(new S3(this.world.core, { domain: null }), this.world.swift);
+  }
+
+  async setPolicy(statements: readonly object[] | null): Promise<void> {
+    const text = statements && JSON.stringify({ Statement: statements });
+    for (const container of ['bucket', 'empty'])
+      await this.world.objects.changeConfiguration({ account: 'demo', container, kind: 'policy', text });
+  }
+
+  async send(caller: Caller, [line, given = {}, template = '']: Call) {
+    const expand = (text: string) => text.replace(/\{(\w+)\}/g, (_, name) => this.ids[name]!);
+    const [method = '', url = ''] = expand(line).split(' ');
+    const content = Buffer.from(template.startsWith('--b') ? this.signForm(caller, template) : expand(template));
+    const own = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, expand(value)]));
+    const credentials = isSwift(url) ? this.tokens[caller] : this.sign(caller, method, url, own);
+    const headers = { ...own, ...credentials, 'content-length': String(content.byteLength) };
+    async function* body() {
+      if (content.byteLength > 0) yield content;
+    }
+    const response = await this.handler.handle({ method, url, origin: 'http://gateway.test', headers, body: body() });
+    let text = typeof response.body === 'string' ? response.body : '';
+    if (typeof response.body === 'object') for await (const chunk of response.body) text += Buffer.from(chunk);
+    return { status: response.status, headers: response.headers, text };
+  }
+
+  /** Sends a request of the owner that must succeed. */
+  async must(...call: Call) {
+    const response = await this.send('anna', call);
+    if (response.status >= 300) throw new Error(`${call[0]}: ${response.status} ${response.text}`);
+    return response;
+  }
+
+  /** The SDK's signer would take most of the test's time. The clock is fixed, so a signature stays valid. */
+  private sign(caller: Caller, method: string, url: string, own: RequestHeaders): RequestHeaders {
+    if (caller === 'anonymous') return {};
+    const id = JSON.stringify([caller, method, url, own]);
+    if (this.signatures.has(id)) return this.signatures.get(id)!;
+    const { accessKeyId, secretAccessKey } = this.users.s3Keys(USERS[caller]);
+    const { pathname, searchParams } = new URL(url, 'http://gateway.test');
+    searchParams.sort();
+    const added = { host: 'gateway.test', 'x-amz-date': STAMP, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
+    const all: RequestHeaders = { ...own, ...added };
+    const names = Object.keys(all).sort();
+    const lines = names.map((name) => `${name}:${all[name]}`);
+    const canonical = [method, pathname, searchParams, ...lines, '', names.join(';'), 'UNSIGNED-PAYLOAD'].join('\n');
+    const scope = `${STAMP.slice(0, 8)}/us-east-1/s3/aws4_request`;
+    const signature = [...scope.split('/'), `AWS4-HMAC-SHA256\n${STAMP}\n${scope}\n${hash('sha256', canonical)}`]
+      .reduce((key, part) => createHmac('sha256', key).update(part).digest(), Buffer.from(`AWS4${secretAccessKey}`))
+      .toString('hex');
+    const fields = `Credential=${accessKeyId}/${scope}, SignedHeaders=${names.join(';')}, Signature=${signature}`;
+    this.signatures.set(id, { ...added, authorization: `AWS4-HMAC-SHA256 ${fields}` });
+    return this.signatures.get(id)!;
+  }
+
+  private signForm(caller: Caller, form: string): string {
+    if (caller === 'anonymous') return form;
+    const { accessKeyId, secretAccessKey } = this.users.s3Keys(USERS[caller]);
+    const names = ['key', 'acl', 'tagging'].filter((name) => form.includes(`name="${name}"`));
+    const conditions = ['bucket', ...names].map((name) => ['starts-with', `$${name}`, '']);
+    const policy = btoa(JSON.stringify({ expiration: '2026-01-02T00:00:00Z', conditions }));
+    const signature = createHmac('sha1', secretAccessKey).update(policy).digest('base64');
+    return Object.entries({ AWSAccessKeyId: accessKeyId, policy, signature }).map(formField).join('') + form;
+  }
+
+  private async fill(isVersioned: boolean): Promise<void> {
+    const put = async (name: string, headers: RequestHeaders, body: string) =>
+      String((await this.must(`PUT /bucket/d/${name}`, headers, body)).headers['x-amz-version-id']);
+    const described = (age: string) => ({ 'x-amz-meta-note': `${age}-content`, 'x-amz-tagging': `k=${age}-tag` });
+    await this.must('PUT /bucket', { 'x-amz-bucket-object-lock-enabled': String(isVersioned) });
+    await this.must('PUT /empty');
+    await this.must(`POST ${SWIFT}`, { 'x-account-meta-temp-url-key': URL_KEY });
+    await this.must(`POST ${SWIFT}/bucket`, { 'x-container-read': 'named-reader' });
+    await this.must(`PUT ${SWIFT}/drop`, { 'x-container-read': '.r:*,.rlistings', 'x-container-write': '*:*' });
+    await this.must('PUT /drop/plain', {}, 'free');
+    await this.must('PUT /drop/tagged', { 'x-amz-tagging': 'k=free' }, 'free');
+    await this.must(`PUT ${SWIFT}/drop/expiring`, { 'x-delete-after': '9' }, 'free');
+    await this.must('PUT /bucket?tagging', {}, tagging('bucket-tag'));
+    await this.must('PUT /bucket?cors', {}, cors('https://app.test'));
+    await this.must('PUT /bucket?lifecycle', {}, lifecycle('tmp/'));
+    this.ids['old'] = await put('key', described('old'), 'old-content');
+    this.ids['current'] = await put('key', described('current'), 'current-content');
+    if (isVersioned) this.ids['retained'] = await put('retained', RETAINED, 'current-content');
+    if (isVersioned) await put('held', HELD, 'current-content');
+    await put('block', {}, BLOCK);
+    await put('public', { 'x-amz-acl': 'public-read' }, 'free');
+    for (const name of ['part', 'listed-name']) await put(name, {}, 'current-content');
+    for (const folder of ['bucket/d', 'drop']) {
+      await this.must(`PUT ${SWIFT}/${folder}/dynamic`, { 'x-object-manifest': 'bucket/d/part' });
+      await this.must(`PUT ${SWIFT}/${folder}/static?multipart-manifest=put`, {}, '[{"path":"bucket/d/part"}]');
+    }
+    const linked = `${SWIFT}/bucket/d/listed-name`;
+    await this.must(`POST ${linked}?update`, { 'x-object-public': 'true' });
+    this.ids['link'] = String((await this.must(`HEAD ${linked}`)).headers['x-object-public']).slice(-40);
+    this.ids['upload'] = /<UploadId>(\w+)/.exec((await this.must('POST /bucket/d/new?uploads')).text)![1]!;
+    await this.must('PUT /bucket/d/new?uploadId={upload}&partNumber=1', {}, 'part');
+    // Every user may abort an upload by hashmap of their own, so this one belongs to none of the callers.
+    const token = await this.users.add('demo:dora', 'owner');
+    await this.send('anonymous', [`PUT ${SWIFT}/bucket/d/pending?hashmap`, token, hashmap('pending')]);
+  }
+}

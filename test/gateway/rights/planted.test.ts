@@ -1,0 +1,52 @@
+/** The rights matrix detects mistakes in the authorization. */
+import { afterEach, expect, it, vi } from 'vitest';
+import * as context from '../../../src/objects/operations/context.ts';
+import * as effects from '../../../src/objects/operations/effects.ts';
+import * as hashes from '../../../src/objects/operations/hash-access.ts';
+import * as reach from '../../../src/objects/operations/large/reach.ts';
+import { unlessRefused } from '../../../src/objects/operations/types.ts';
+import * as versions from '../../../src/objects/operations/versions.ts';
+import { CLIENTS, runMatrix } from './matrix.ts';
+
+const { openOther } = context;
+const { allowsEffect } = effects;
+
+const underAllow = (permission: string) => runMatrix(CLIENTS['a member with one Allow'], true, [permission]);
+const underDeny = (permission: string) => runMatrix(CLIENTS['an owner with one Deny'], true, [permission]);
+const violation = (shape: RegExp) => ({ violations: expect.arrayContaining([expect.stringMatching(shape)]) });
+
+function alwaysAllow(planted: Parameters<typeof allowsEffect>[1]): void {
+  vi.spyOn(effects, 'allowsEffect').mockImplementation((on, effect) => effect === planted || allowsEffect(on, effect));
+}
+
+afterEach(() => vi.restoreAllMocks());
+
+it('detects a bulk deletion of versions with only s3:DeleteObject', async () => {
+  vi.spyOn(context, 'openOther').mockImplementation((opened, action, resource, permission) =>
+    openOther(opened, action, resource, permission === 's3:DeleteObjectVersion' ? 's3:DeleteObject' : permission),
+  );
+  vi.spyOn(versions, 'deleteVersion').mockImplementation(async ({ core, resource }, version, conditions) =>
+    unlessRefused(await core.index.removeVersion({ ...resource, version, conditions })),
+  );
+  expect(await underAllow('DeleteObject')).toMatchObject(violation(/POST \/bucket\?delete.*needs DeleteObjectVersion/));
+});
+
+it('detects a manifest that reaches what its writer may not read', async () => {
+  vi.spyOn(reach, 'enforcePrefixReach').mockResolvedValue();
+  expect(await underAllow('PutObject')).toMatchObject(violation(/x-object-manifest.*needs GetObject/));
+});
+
+it('detects a POST that rewrites a version', async () => {
+  alwaysAllow('destroy-version');
+  expect(await underAllow('PutObject')).toMatchObject(violation(/POST \/v1.*needs DeleteObjectVersion/));
+});
+
+it('detects a copy that inherits tags against a Deny', async () => {
+  alwaysAllow('set-tags');
+  expect(await underDeny('PutObjectTagging')).toMatchObject(violation(/x-amz-copy-source.*needs PutObjectTagging/));
+});
+
+it('detects a hashmap that takes the blocks of a denied object', async () => {
+  vi.spyOn(hashes, 'mayUseHashIndex').mockResolvedValue(true);
+  expect(await underDeny('GetObject')).toMatchObject(violation(/hashmap.*needs GetObject/));
+});
