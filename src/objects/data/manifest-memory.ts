@@ -1,6 +1,6 @@
 /**
- * Bounds the documents that a gateway holds in memory: static manifests, hashmaps and the XML of S3 requests. A download
- * holds its manifest until it ends.
+ * Bounds the documents that a gateway holds in memory: static manifests, hashmaps and the XML of S3 requests.
+ * A download holds its manifest until it ends.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 
