@@ -2,6 +2,7 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import { blockHash } from '../../../src/objects/core/hashes.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
+import { newPithos } from '../../gateway/swift/pithos.ts';
 import { StoreFixture, sparse } from '../scrub/store.ts';
 
 const SIZE = BLOCK_BYTES + 512;
@@ -69,6 +70,18 @@ it.each([
   expect(await upload([first, 'b'], query)).toEqual(rounds);
   expect(await has(first, 'b')).toBe(true);
   expect(blockHash((await fixture.world.core.data.healer.read(block))!)).toBe(blockHash(Buffer.from('b')));
+});
+
+it('gives nothing of a segment to a client that may read only the manifest', async () => {
+  const { anna, bob } = await newPithos();
+  await anna.request('PUT', 'demo/private');
+  for (const name of ['a', 'b']) await anna.request('PUT', `demo/private/part/${name}`, {}, name);
+  await anna.request('PUT', 'demo/box/image', { 'x-object-manifest': 'private/part/' }, '');
+  await anna.request('POST', 'demo/box', { 'x-container-read': 'other', 'x-container-write': 'other' });
+  await anna.request('GET', 'demo/box/image?hashmap&format=json');
+  const hashmap = { bytes: SIZE, hashes: ['a', 'ab'].map((text) => blockHash(Buffer.from(text))) };
+  expect(await bob.putHashmap('demo/box/image', hashmap)).toEqual(hashmap.hashes);
+  expect(await anna.putHashmap('demo/box/image', hashmap)).toBe(201);
 });
 
 it('asks for a block on record in the first response', async () => {
