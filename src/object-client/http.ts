@@ -67,7 +67,9 @@ export class HttpClient {
   constructor(options: HttpOptions) {
     this.options = options;
     this.secure = new TlsAgent({ keepAlive: true, ...(options.ca && { ca: options.ca }) });
-    // Each request in flight listens, and the callers bound their number.
+    // Closing the connections fails the requests in flight, and is cheaper than a listener for each.
+    options.signal.addEventListener('abort', this.close);
+    // Each pause before a retry listens, and the callers bound their number.
     setMaxListeners(0, options.signal);
   }
 
@@ -89,19 +91,24 @@ export class HttpClient {
     }
   }
 
-  close(): void {
+  readonly close = (): void => {
+    this.options.signal.removeEventListener('abort', this.close);
     this.plain.destroy();
     this.secure.destroy();
-  }
+  };
 
   private attempt({ method, origin, path, headers, body = EMPTY, maxBodyBytes }: Request): Promise<Response> {
     return new Promise((resolve, reject) => {
-      const outgoing = startRequest(origin, {
+      const outgoing = startRequest({
+        protocol: origin.protocol,
+        // Given a URL, Node copies all of its fields several times for each request.
+        hostname: origin.hostname.replace(/^\[|\]$/g, ''),
+        port: origin.port,
+        auth: origin.username ? decodeURIComponent(`${origin.username}:${origin.password}`) : undefined,
         method,
         path,
         headers: { ...headers, ...((method === 'PUT' || method === 'POST') && { 'content-length': body.byteLength }) },
         agent: origin.protocol === 'https:' ? this.secure : this.plain,
-        signal: this.options.signal,
         timeout: IDLE_TIMEOUT_MS,
         maxHeaderSize: MAX_HEADER_BYTES,
       });
@@ -121,21 +128,22 @@ export class HttpClient {
   }
 }
 
-async function receive(incoming: IncomingMessage, maxBodyBytes: number): Promise<Response> {
+function receive(incoming: IncomingMessage, maxBodyBytes: number): Promise<Response> {
   const { statusCode: status = 0, headers } = incoming;
   const limit = status < 300 ? maxBodyBytes : Math.max(maxBodyBytes, MAX_ERROR_BYTES);
   const chunks: Buffer[] = [];
   let bytes = 0;
-  try {
-    for await (const chunk of incoming as AsyncIterable<Buffer>) {
+  return new Promise((resolve, reject) => {
+    incoming.on('data', (chunk: Buffer) => {
       bytes += chunk.byteLength;
-      if (bytes > limit || Number(headers['content-length']) > limit) return { status, headers, body: null };
-      chunks.push(chunk);
-    }
-  } catch (cause) {
-    throw new TruncatedResponse('the response ended early', { cause });
-  }
-  return { status, headers, body: Buffer.concat(chunks, bytes) };
+      if (bytes > limit || Number(headers['content-length']) > limit) {
+        resolve({ status, headers, body: null });
+        incoming.destroy();
+      } else chunks.push(chunk);
+    });
+    incoming.on('end', () => resolve({ status, headers, body: Buffer.concat(chunks, bytes) }));
+    incoming.on('error', (cause) => reject(new TruncatedResponse('the response ended early', { cause })));
+  });
 }
 
 function isTransient(error: unknown): boolean {

@@ -137,6 +137,18 @@ describe('a session', () => {
     await expect(sync('in', 'object:/demo/box')).rejects.toMatchObject({ code: 'unavailable' });
   });
 
+  it('ends at an abort, also if the server does not respond', async () => {
+    const { sync, write, intercept } = await startGateway();
+    write({ file: '1' });
+    const [controller, response] = [new AbortController(), Promise.withResolvers<HttpResponse>()];
+    intercept(() => {
+      controller.abort(new Error('stopped'));
+      return response.promise;
+    });
+    await expect(sync('file', DISK, { signal: controller.signal })).rejects.toThrow('stopped');
+    response.resolve(text(503, 'Late.'));
+  });
+
   it('refuses a server without hashmaps before it changes anything', async () => {
     const { sync, write, requests, intercept } = await startGateway();
     write({ file: '1' });

@@ -96,7 +96,8 @@ export class FileDownload implements Content {
     if (this.bytes === 0) await this.loadHeaders();
     if (this.replaced?.bytes !== this.bytes) return false;
     if (this.bytes <= SMALL_FILE_BYTES) {
-      const isSame = (file: LocalFile) => file.bytes === this.bytes && hasContent(this.object, file.read());
+      const isSame = async (file: LocalFile) =>
+        file.bytes === this.bytes && hasContent(this.object, await file.readAll(this.run));
       if (await LocalFile.use(this.path, isSame)) return true;
       if (this.object.merkleHash !== null) return false;
     }

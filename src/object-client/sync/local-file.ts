@@ -1,6 +1,6 @@
 /**
- * A local file that is read and hashed in blocks. Only blocks of large files go through the thread pool: for the other
- * calls, that round trip costs several times as much as the call.
+ * A local file that is read and hashed in blocks. Only reads go through the thread pool, because they may wait for the
+ * disk. The other calls find the inode cached, and the round trip would cost several times as much as the call.
  */
 import { createHash, hash } from 'node:crypto';
 import { closeSync, constants, fstatSync, lstatSync, openSync, read, readSync, type Stats } from 'node:fs';
@@ -100,25 +100,21 @@ export class LocalFile {
     return block;
   }
 
-  /** Reads a small file, or the start of any file. */
-  read(bytes = this.bytes): Buffer {
-    const content = Buffer.allocUnsafe(bytes);
-    for (let done = 0; done < bytes; ) {
-      const bytesRead = readSync(this.descriptor, content, done, bytes - done, done);
-      if (bytesRead === 0) throw this.changedError();
-      done += bytesRead;
-    }
-    return content;
+  /** Reads a small file. */
+  readAll(run: SyncRun): Buffer | Promise<Buffer> {
+    const content = Buffer.allocUnsafe(this.bytes);
+    const bytesRead = run.readIfCached(() => readSync(this.descriptor, content, 0, this.bytes, 0));
+    return bytesRead === this.bytes ? content : this.readBlock(0, content);
   }
 
   /** Returns the first bytes in hex. */
-  readSignature(): string {
-    return this.read(Math.min(SIGNATURE_BYTES, this.bytes)).toString('hex');
+  async readSignature(): Promise<string> {
+    return (await this.readBlock(0, Buffer.alloc(SIGNATURE_BYTES))).toString('hex');
   }
 
   async hash(run: SyncRun, advance: Advance = () => {}): Promise<Hashmap> {
     if (this.bytes > 0 && this.bytes <= SMALL_FILE_BYTES)
-      return { bytes: this.bytes, hashes: [hashBlock(this.read())] };
+      return { bytes: this.bytes, hashes: [hashBlock(await this.readAll(run))] };
     const hashes = new Array<string>(countBlocks(this.bytes));
     await forEachBounded(hashes.keys(), PARALLEL_READS, (index) =>
       run.withBuffer(async (buffer) => {

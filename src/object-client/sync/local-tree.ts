@@ -26,6 +26,7 @@ export async function listTree(run: SyncRun, root: string, descends = (_name: st
   const entries: LocalEntry[] = [];
   const folders: LocalEntry[] = [{ path: root, name: '', kind: 'folder', bytes: 0, version: null }];
   for (const folder of folders) {
+    if (folder.name !== '' && !descends(folder.name)) continue;
     const children = await readdir(folder.path, { encoding: 'buffer' }).catch((error) => {
       if (folder.name === '') throw localError(root, error);
       folder.kind = 'unreadable';
@@ -39,7 +40,7 @@ export async function listTree(run: SyncRun, root: string, descends = (_name: st
       const ownName = child.toString();
       const entry = examine(run, directory + ownName, above + ownName, isUtf8(child));
       entries.push(entry);
-      if (entry.kind === 'folder' && descends(entry.name)) folders.push(entry);
+      if (entry.kind === 'folder') folders.push(entry);
     }
   }
   return entries;

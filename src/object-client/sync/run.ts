@@ -1,6 +1,6 @@
 /** The state that the transfers of one `sync` share: options, buffers, progress, totals and failures. */
 import { setImmediate } from 'node:timers/promises';
-import { ArchipelagoError, forEachBounded, isOutOfSpace } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, forEachBounded, isOutOfSpace } from '../../base/index.ts';
 import { Failures } from '../failures.ts';
 import { BLOCK_BYTES } from '../hashmap.ts';
 import { compileExclusions, type IsExcluded } from './exclusions.ts';
@@ -11,6 +11,9 @@ export const SMALL_FILE_BYTES = 1 << 20;
 export const PARALLEL_BLOCKS = 6;
 const PARALLEL_FILES = 16;
 const FILES_PER_TURN = 64;
+/** A longer read has probably waited for the disk, and this many of the next reads use the thread pool. */
+const CACHED_READ_MS = 0.1;
+const POOLED_READS = 64;
 
 export interface SyncOptions {
   readonly deletes: boolean;
@@ -19,6 +22,7 @@ export interface SyncOptions {
   readonly verifies: boolean;
   readonly excludes?: readonly string[];
   readonly maxDeletions?: number | undefined;
+  readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called before a run that would delete every file of the destination. */
   confirmEmptying?(deletions: number): Promise<boolean>;
@@ -60,6 +64,7 @@ export class SyncRun {
   readonly result: SyncResult;
   readonly isExcluded: IsExcluded;
   private readonly failures = new Failures();
+  private pooledReads = 0;
   private checkpoints = 0;
   private turn: Promise<void> | undefined;
   private readonly buffers: Buffer[] = [];
@@ -119,11 +124,20 @@ export class SyncRun {
     });
   }
 
-  /** Small files are examined with blocking calls, so loops must leave time for signals, timers and sockets. */
+  /** Files are listed and deleted with blocking calls, so loops must leave time for signals, timers and sockets. */
   checkpoint(): Promise<void> | undefined {
     this.options.signal.throwIfAborted();
     if (++this.checkpoints % FILES_PER_TURN === 0) this.turn = setImmediate();
     return this.turn;
+  }
+
+  /** A blocking read is the fastest from the page cache. Returns null while concurrent reads would be faster. */
+  readIfCached(read: () => number): number | null {
+    if (this.pooledReads-- > 0) return null;
+    const startMs = this.options.clock.nowMs();
+    const bytesRead = read();
+    if (this.options.clock.nowMs() - startMs > CACHED_READ_MS) this.pooledReads = POOLED_READS;
+    return bytesRead;
   }
 
   /** Runs `work` for several items at a time, and records its failures. */

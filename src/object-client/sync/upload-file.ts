@@ -99,8 +99,7 @@ export class FileUpload implements Content {
   }
 
   private async isStoredWhole(file: LocalFile): Promise<boolean> {
-    const content = file.read();
-    file.checkUnchanged();
+    const content = await file.readAll(this.run);
     // A listing shows a dynamic large object as empty.
     if (file.bytes === 0 || this.verifies) await this.loadHeaders();
     if (this.existing?.bytes !== file.bytes) return false;
@@ -135,7 +134,7 @@ export class FileUpload implements Content {
   }
 
   private async sendWhole(file: LocalFile): Promise<void> {
-    const content = file.read();
+    const content = await file.readAll(this.run);
     file.checkUnchanged();
     if (!this.run.options.isDryRun) await this.container.put(this.name, content, await this.headersOf(file));
     this.run.result.transferredBytes += content.byteLength;
@@ -201,7 +200,7 @@ export class FileUpload implements Content {
     if (repaired !== null && isSameVersion(repaired, file.stats)) return { ...metadataOf(existing), ...own };
     const md5s =
       file.bytes > SMALL_FILE_BYTES && (await renewMd5s(existing, file.stats.mtimeMs, () => file.md5(this.run)));
-    return { ...metadataAfterChange(existing, file.readSignature()), ...md5s, ...own };
+    return { ...metadataAfterChange(existing, await file.readSignature()), ...md5s, ...own };
   }
 }
 

@@ -25,8 +25,14 @@ export async function upload(run: SyncRun, source: string, container: Container,
   if (isNew && !run.options.isDryRun) await container.create();
   const prefix = to.name === '' ? '' : `${to.name}/`;
   if (stats.isDirectory()) {
-    const objects = isNew ? [] : (await container.list(prefix)).objects;
-    return new FolderUpload(run, container, prefix, await listTree(run, source), objects).perform();
+    let hasFailed = false;
+    const listing = isNew ? Promise.resolve({ objects: [] }) : container.list(prefix);
+    // The command must not wait for the rest of a large tree before it reports the failure.
+    listing.catch(() => {
+      hasFailed = true;
+    });
+    const [{ objects }, entries] = await Promise.all([listing, listTree(run, source, () => !hasFailed)]);
+    return new FolderUpload(run, container, prefix, entries, objects).perform();
   }
   const name = to.isFolder ? prefix + basename(source) : to.name;
   const existing = await findReplaced(container, name);
