@@ -61,7 +61,7 @@ describe('a rename', () => {
     expect(read('out')).toEqual({ 'a/x': 'one', b: 'one' });
   });
 
-  it('keeps user metadata and the local inode, but neither an expiry time nor the type of another extension', async () => {
+  it('keeps user metadata and the local inode, but not the expiry or the type of another extension', async () => {
     const { sync, request, path } = await changedTree({ 'a.txt': 'one' }, { 'a.html': 'one' });
     await request('POST', 'box/a.txt', undefined, { 'x-object-meta-os': 'linux', 'x-delete-after': '1000' });
     await sync('in', BOX, DELETE);

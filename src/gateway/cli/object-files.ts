@@ -109,7 +109,9 @@ function addVersioningCommand(objects: Command, session: CliSession): void {
   addLeaf(objects, session, {
     usage: 'versioning <container> [state]',
     summary: 'Show or set whether a container keeps replaced and deleted objects',
-    details: `The state is on or off. Old versions count towards the quota, and stay until you delete them. ${CREDENTIALS}`,
+    details:
+      'The state is on or off. Old versions count towards the quota, ' +
+      `and stay until you delete them. ${CREDENTIALS}`,
     local: true,
     examples: ['objects versioning object:/demo/plans on'],
     async run({ args: [given = '', state], clock }) {
