@@ -11,7 +11,7 @@ export { acceptsBasis, BASIS_LEVEL, type Basis, type BoundType } from './basis.t
 export { propose } from './client.ts';
 export { CLIENT_NODES_LEVEL } from './client-nodes.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
-export type { DamageEntry, DamageReport } from './damage.ts';
+export { type DamageEntry, type DamageReport, damageKey, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
 export { withMember } from './entries.ts';
 export { EXPORT_LABEL, EXPORT_SNAPSHOT_LEVEL } from './export-snapshots.ts';

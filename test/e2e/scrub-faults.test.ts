@@ -9,8 +9,8 @@ import { type FileService, requestObject, serveObjects, USER } from '../../chaos
 import { LAUNCHER, run } from '../../chaos/process/programs.ts';
 import type { ScrubView } from '../../src/api/admin.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
-import { earlierVersion } from '../support/released.ts';
 import { nodePaths } from '../../src/node/local/layout.ts';
+import { earlierVersion } from '../support/released.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 import { qemuIo, temporaryDirectory } from './support/clients.ts';

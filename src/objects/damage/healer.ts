@@ -5,8 +5,7 @@
 import { hash } from 'node:crypto';
 import { ArchipelagoError, type Log, silentLog } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
-import { damageKey } from '../../registry/damage.ts';
-import type { DamageReport } from '../../registry/index.ts';
+import { type DamageReport, damageKey } from '../../registry/index.ts';
 import type { PieceCalls } from '../calls.ts';
 import { blockHash, findMismatch, withoutTrailingZeros } from '../core/hashes.ts';
 import { BLOCK_BYTES, isSameBlock, type Piece } from '../core/pieces.ts';
@@ -45,7 +44,7 @@ export class Healer {
   private readonly options: HealerOptions;
   private readonly log: Log;
   private readonly suspects = new Set<string>();
-  /** Tasks take turns, which bounds their memory. Apart from the suspects, each waiting task has a request that waits for it. */
+  /** Tasks take turns, which bounds their memory. Each waiting one belongs to a request or to a suspect. */
   private lastTask: Promise<unknown> = Promise.resolve();
 
   constructor(options: HealerOptions) {

@@ -1,7 +1,12 @@
 /** One process's copy of the registry's damage record. It may lag, so it only selects the blocks to verify. */
 import type { ObjectName } from '../../blocker/index.ts';
-import { damageKey, MAX_DAMAGE_ENTRIES } from '../../registry/damage.ts';
-import type { Command, DamageEntry, DamageReport } from '../../registry/index.ts';
+import {
+  type Command,
+  type DamageEntry,
+  type DamageReport,
+  damageKey,
+  MAX_DAMAGE_ENTRIES,
+} from '../../registry/index.ts';
 import type { Samples } from './samples.ts';
 
 /** This many fit into a registry command. */

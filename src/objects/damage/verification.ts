@@ -5,7 +5,7 @@ import { isDamageError } from './healer.ts';
 
 type VerificationOptions = Omit<VerifierOptions, 'expectStore' | 'bytesPerSecond'>;
 
-/** Returns whether the object is intact. `progress` receives each number of bytes read, and may throw to end the work. */
+/** Returns whether the object is intact. `progress` receives the size of each read, and may throw to end the work. */
 export async function verifyObject(
   options: VerificationOptions,
   whole: StoredObject,

@@ -5,10 +5,17 @@
 import { abbreviate, type Log, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import { type BlockSearch, searchFor } from '../../mapper/index.ts';
-import { damageKey, MAX_DAMAGE_ENTRIES } from '../../registry/damage.ts';
 import { logOf } from '../../registry/generations.ts';
-import type { DamageEntry, DamageReport, ScrubDamage, ScrubProgress, VolumeRecord } from '../../registry/index.ts';
-import { isHidden } from '../../registry/names.ts';
+import {
+  type DamageEntry,
+  type DamageReport,
+  damageKey,
+  isHidden,
+  MAX_DAMAGE_ENTRIES,
+  type ScrubDamage,
+  type ScrubProgress,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
 import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';

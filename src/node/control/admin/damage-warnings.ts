@@ -25,9 +25,8 @@ export async function damageWarnings(
     if (uses[0] === undefined) return isComplete ? [] : unchecked('its map is unreadable');
     const more = uses.length > 1 ? `, and in ${uses.length - 1} more` : '';
     const where = `in the block at byte ${uses[0].block * blockSizeBytes}${more}`;
-    return [
-      `${source} is damaged, so '${name}' may read wrong data ${where}; repair the source before you use the clone; ${SCRUB_HINT}`,
-    ];
+    const remedy = `repair the source before you use the clone; ${SCRUB_HINT}`;
+    return [`${source} is damaged, so '${name}' may read wrong data ${where}; ${remedy}`];
   } catch (error) {
     if (!(error instanceof ArchipelagoError)) throw error;
     return unchecked(error.message);
