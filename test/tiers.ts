@@ -49,7 +49,7 @@ const LONG_ONLY = [
     'e2e/{nbd-lifecycle,throttled-clients}',
     'e2e/{dashboard-trash,trash-faults}',
     'e2e/{bad-start,ganeti,images-formats}',
-    'e2e/s3-applications',
+    'e2e/{s3-applications,sync-clients}',
     'e2e/{dashboard-access,dashboard-overview,host-devices,install,kubernetes,usage}',
     'blocker/file-gluster',
     'gateway/rights/{all-clients,planted}',
