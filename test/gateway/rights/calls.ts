@@ -51,9 +51,10 @@ const s3ObjectCalls = (version: string): Call[] => [
 const S3_CALLS: Call[] = [
   ...s3ObjectCalls(''),
   ...plain('GET /', 'PUT /created', 'HEAD /bucket', 'DELETE /empty', 'GET /bucket', 'GET /bucket?list-type=2'),
-  ...'versions uploads acl cors lifecycle location policy policyStatus tagging versioning requestPayment accelerate ownershipControls'
-    .split(' ')
-    .map((name): Call => [`GET /bucket?${name}`]),
+  ...[
+    ...['versions', 'uploads', 'acl', 'cors', 'lifecycle', 'location', 'policy', 'policyStatus', 'tagging'],
+    ...['versioning', 'requestPayment', 'accelerate', 'ownershipControls'],
+  ].map((name): Call => [`GET /bucket?${name}`]),
   ...plain(...['cors', 'lifecycle', 'policy', 'tagging'].map((name) => `DELETE /bucket?${name}`)),
   ['PUT /bucket?acl', PUBLIC],
   ['PUT /bucket?cors', {}, cors('*')],
