@@ -31,6 +31,7 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     const cluster = await startCluster();
     const home = cluster.directory;
     const anna = await cluster.jsonVia<Key>('n1', 'account', 'create', 'demo', '--user', 'anna');
+    expect(await isGatewayUp(anna.authUrl)).toBe(true);
     const bob = await cluster.json<Key>('account', 'create', 'other', '--user', 'bob');
     const root = await cluster.json<Key>('account', 'create', 'ops', '--operator');
     const urls = new Map<string, string>();

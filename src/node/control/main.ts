@@ -414,6 +414,7 @@ class ControlProcess {
       files: this.callIndex,
       localBases: localBasesOf(config),
       planInChild,
+      gatewayStarted: () => this.objectGateway.started(),
       layOut: (request, job) => this.objectGateway.layOut(request, job),
     });
     this.events.addFeeds(handlers);

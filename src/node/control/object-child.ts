@@ -37,6 +37,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   private readonly group: GatewayGroup | null;
   /** Unlike `channel`, it is set together with the first notice, so that the process misses no change. */
   private notified: Channel<GatewayControlMethods, GatewayMethods> | null = null;
+  private starting: Promise<void> | null = null;
 
   /** Without a group, it only serves queries. */
   constructor(options: ObjectChildOptions, group: GatewayGroup | null = null) {
@@ -45,8 +46,10 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     this.group = group;
   }
 
-  start(): void {
-    if (!this.stopping) this.launch().catch(() => undefined); // logged, and the next attempt follows
+  /** Resolves when the first process listens, or has failed. A failure is logged, and the next attempt follows. */
+  async start(): Promise<void> {
+    if (!this.stopping) await this.launch().catch(() => undefined);
+    await this.starting;
   }
 
   protected async spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: MessagePort }> {
@@ -75,7 +78,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
 
   /** Does not wait for `start`: the gateway holds back requests until it has opened the store. */
   protected async initialize(channel: Channel<GatewayControlMethods, GatewayMethods>): Promise<void> {
-    channel.request('start', this.options.config).then(
+    this.starting = channel.request('start', this.options.config).then(
       () => this.resetBackoff(),
       ({ code, message, hint }: ArchipelagoError) => {
         this.log.error({ code, error: message, hint }, 'the object gateway could not be started: retrying');

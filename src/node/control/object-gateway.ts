@@ -1,6 +1,6 @@
 /** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
 import type { JobControl } from '../../api/job.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, withTimeout } from '../../base/index.ts';
 import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../objects/methods.ts';
@@ -9,11 +9,13 @@ import { GatewaySocket } from './gateway-socket.ts';
 import { GatewayTotals } from './metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './object-child.ts';
 
+const START_WAIT_MS = 10_000;
+
 export class ObjectGateway {
   private readonly options: ObjectChildOptions;
   private readonly totals = new GatewayTotals<ObjectChild>();
   private readonly children: readonly ObjectChild[] = [];
-  private isStarted = false;
+  private starting: Promise<void> | null = null;
 
   constructor(options: ObjectChildOptions, changeDamage: (command: DamageCommand) => Promise<unknown>) {
     this.options = options;
@@ -31,9 +33,15 @@ export class ObjectGateway {
 
   /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
   update(): void {
-    if (this.isStarted || this.options.registry.tokenSecret === null) return;
-    this.isStarted = true;
-    for (const child of this.children) child.start();
+    if (this.starting !== null || this.options.registry.tokenSecret === null) return;
+    const started = Promise.all(this.children.map((child) => child.start()));
+    // A gateway that waits for its store must not delay commands for longer.
+    this.starting = withTimeout(started, START_WAIT_MS, this.options.clock).catch(() => undefined);
+  }
+
+  /** Waits for a gateway that the first user has just started. Never rejects. */
+  async started(): Promise<void> {
+    await this.starting;
   }
 
   /** Lays out the disk in a stored object. One process gets all requests, so that concurrent ones share the work. */
@@ -58,7 +66,7 @@ export class ObjectGateway {
 
   /** Returns null if this node runs no gateway. */
   statistics(): Promise<GatewayStatistics> | null {
-    if (!this.isStarted || this.children.length === 0) return null;
+    if (this.starting === null || this.children.length === 0) return null;
     const responding: ObjectChild[] = [];
     const requests = this.children.map(async (child) => {
       const { channel } = child;

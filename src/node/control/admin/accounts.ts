@@ -35,13 +35,14 @@ type Usage = Pick<AccountView, keyof typeof NO_USAGE>;
 export interface AccountOptions {
   readonly config: NodeConfig;
   readonly files: IndexCaller;
+  readonly gatewayStarted?: () => Promise<void>;
 }
 
-export function accountHandlers(cluster: ClusterAccess, { config, files }: AccountOptions) {
+export function accountHandlers(cluster: ClusterAccess, { config, files, gatewayStarted }: AccountOptions) {
   const accounts = new AccountList({ registry: cluster.registry, clock: cluster.clock, files });
   const removal = new AccountRemoval(cluster, files);
   return {
-    ...userHandlers(cluster, config, removal),
+    ...userHandlers(cluster, config, removal, gatewayStarted),
     ...quotaHandlers(cluster, files),
     async listAccounts() {
       await cluster.barrier();

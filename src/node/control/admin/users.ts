@@ -19,7 +19,12 @@ const FAST_HASH_LEVEL = 4;
 /** HTTP forbids control characters in a header value, and strips white space from its ends. */
 const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
 
-export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal: AccountRemoval) {
+export function userHandlers(
+  cluster: ClusterAccess,
+  config: NodeConfig,
+  removal: AccountRemoval,
+  gatewayStarted?: () => Promise<void>,
+) {
   const { registry, clock } = cluster;
   const now = () => Math.floor(clock.wallMs());
   const endpoint = () => gatewayUrl(config.objects);
@@ -61,11 +66,14 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
         throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
       const role = operator ? 'operator' : member ? 'member' : 'owner';
       const { key, keyHash } = await prepareKey(body.key, registry.level);
-      return issueKey(key, async () => {
+      const view = await issueKey(key, async () => {
         await removal.prepareForUser(account, name, body.reuse);
         const user = { account, name, role, keyHash, changedAtMs: now() } as const;
         return cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() });
       });
+      // The caller may use the URL in the response at once.
+      await gatewayStarted?.();
+      return view;
     },
     async changeKey({ account, user: name, body }) {
       const { key, keyHash } = await prepareKey(body.key, registry.level);
