@@ -24,8 +24,11 @@ export const aclOf = (headers: Headers, action: 'read' | 'write') =>
 export const opensToAnyReferrer = (entries: readonly string[]): boolean =>
   entries.slice(entries.lastIndexOf('.r:-*') + 1).some((entry) => /^\.r:[^-]/.test(entry));
 
-/** Whether an entry is about anonymous clients or about all users. */
-export const isPublicEntry = (entry: string): boolean => entry.startsWith('.r') || entry === '*:*';
+/** `*:USER` counts like `*:*`: each account can have a user of that name, and most have `admin`. */
+export const namesAnyAccount = (entry: string): boolean => entry.startsWith('*:');
+
+/** Whether an entry is about anonymous clients or about all accounts. */
+export const isPublicEntry = (entry: string): boolean => entry.startsWith('.r') || namesAnyAccount(entry);
 
 /**
  * Whether a container's read ACL admits a client outside `account`, now or after an account is created. Operators may

@@ -1,5 +1,5 @@
 /** Operations on the policy and the canned ACL of a bucket. */
-import { aclOf, isPublicEntry, opensToAnyReferrer } from '../auth/acl.ts';
+import { aclOf, isPublicEntry, namesAnyAccount, opensToAnyReferrer } from '../auth/acl.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
 import { parsePolicy } from '../policy/parse.ts';
@@ -25,7 +25,7 @@ export function isPublicBucket(context: ContainerContext): boolean {
   const headers = headersOf(context);
   const { policy } = context.found;
   const [read, write] = [aclOf(headers, 'read'), aclOf(headers, 'write')];
-  if (opensToAnyReferrer(read) || [...read, ...write].includes('*:*')) return true;
+  if (opensToAnyReferrer(read) || [...read, ...write].some(namesAnyAccount)) return true;
   return headers[CANNED_ACL_HEADER] !== undefined || (policy !== undefined && isPublicPolicy(policy));
 }
 
@@ -35,7 +35,7 @@ export function getBucketAcl(context: ContainerContext): CannedAcl {
   const headers = headersOf(context);
   const [canned, read] = [headers[CANNED_ACL_HEADER] as CannedAcl | undefined, aclOf(headers, 'read')];
   if (canned !== 'public-read-write' && opensToAnyReferrer(read) && read.includes('.rlistings')) return 'public-read';
-  return canned ?? (read.includes('*:*') ? 'authenticated-read' : 'private');
+  return canned ?? (read.some(namesAnyAccount) ? 'authenticated-read' : 'private');
 }
 
 /** Also removes the public entries of the container ACLs. Those for named users stay, because S3 does not show them. */

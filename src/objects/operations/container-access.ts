@@ -1,5 +1,5 @@
 /** The access rules among a container's metadata, as one setting with the canned ACL of its bucket. */
-import { aclOf, grantsAccess, opensToAnyReferrer, withoutSecrets } from '../auth/acl.ts';
+import { aclOf, grantsAccess, namesAnyAccount, opensToAnyReferrer, withoutSecrets } from '../auth/acl.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
 import { isPublicPolicy } from '../policy/policy.ts';
@@ -11,8 +11,8 @@ import { enforceEffect, granting } from './effects.ts';
 function publicAclsOf(headers: Headers): CannedAcl[] {
   const acls: CannedAcl[] = [];
   if (opensToAnyReferrer(aclOf(headers, 'read'))) acls.push('public-read');
-  if (aclOf(headers, 'read').includes('*:*')) acls.push('authenticated-read');
-  if (aclOf(headers, 'write').includes('*:*')) acls.push('public-read-write');
+  if (aclOf(headers, 'read').some(namesAnyAccount)) acls.push('authenticated-read');
+  if (aclOf(headers, 'write').some(namesAnyAccount)) acls.push('public-read-write');
   return acls;
 }
 
