@@ -1,5 +1,5 @@
 /** The rules that the rights matrix cannot express: conditions, prefixes, and what must keep working. */
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { openLargeObjectAsWriter } from '../../../src/objects/index.ts';
 import { allow, type Caller, deny, USERS } from '../s3/access.ts';
 import { newTenants, SNAPSHOT_CONTENT } from '../swift/tenants.ts';
@@ -61,6 +61,44 @@ describe('a dynamic manifest', () => {
     expect(await store('bob', 'bucket/s/')).toBe(201);
     await share('s/private', 'read=.none');
     expect([await store('bob', 'bucket/s/'), await store('bob', 'bucket/s/open')]).toEqual([403, 201]);
+  });
+
+  async function expectUnreadable(): Promise<void> {
+    expect(await status('anna', `GET ${SWIFT}/drop/new`)).toBe(409);
+    expect(await status('anna', 'GET /drop/new')).toBe(500);
+    expect(await status('anna', 'PUT /drop/copy', { 'x-amz-copy-source': 'drop/new' })).toBe(500);
+  }
+  const storeStatic = (caller: Caller, name: string, path: string) =>
+    status(caller, `PUT ${SWIFT}/drop/${name}?multipart-manifest=put`, {}, JSON.stringify([{ path }]));
+
+  it.each(['bucket/d/part', 'drop/static'])("does not follow another user's later manifest to %s", async (path) => {
+    expect([await store('bob', 'drop/later'), await storeStatic('anna', 'later', path)]).toEqual([201, 201]);
+    fixture.clock.advance(1000);
+    expect(await status('bob', `POST ${SWIFT}/drop/new?update`, { 'x-object-meta-note': 'renewed' })).toBe(202);
+    await expectUnreadable();
+    await share('d', 'read=other');
+    expect((await must('GET /drop/new')).text).toBe('current-content');
+    await share('d', '');
+    await must(`COPY ${SWIFT}/drop/new?multipart-manifest=get`, { destination: 'drop/new' });
+    expect((await must('GET /drop/new')).text).toBe('current-content');
+  });
+
+  it("keeps its static segments after its writer's removal, and gains no private ones", async () => {
+    await share('d', 'read=other');
+    await store('bob', 'drop/static');
+    fixture.clock.advance(1000);
+    await storeStatic('bob', 'static-own', 'bucket/d/part');
+    vi.spyOn(fixture.world.core.authentication, 'identityOf').mockResolvedValue(null);
+    expect((await must(`GET ${SWIFT}/drop/new`)).text).toBe('current-content'.repeat(2));
+    await storeStatic('anna', 'static', 'bucket/d/key');
+    await expectUnreadable();
+  });
+
+  it('delivers to no reader what a Deny hides from all clients', async () => {
+    await share('d', 'read=other');
+    await fixture.setPolicy([deny('*', 'GetObject', 'bucket/*rt')]);
+    expect(await store('bob', 'bucket/d/pa')).toBe(201);
+    await expectUnreadable();
   });
 
   it('stays readable for the owner after its writer has lost the right', async () => {
@@ -220,6 +258,15 @@ describe('public access', () => {
     expect(await attempt()).toEqual([403, 403]);
   });
 
+  it.each(['*:bob', '*:*:'])('by the ACL entry %s shows and ends in S3', async (entry) => {
+    await must(`POST ${BUCKET}`, { 'x-container-read': entry });
+    expect(await status('bob', 'GET /bucket/d/key')).toBe(200);
+    expect((await must('GET /bucket?acl')).text).toContain('AuthenticatedUsers');
+    expect((await must('GET /bucket?policyStatus')).text).toMatch(/>true</i);
+    await must('PUT /bucket?acl', PRIVATE);
+    expect(await status('bob', 'GET /bucket/d/key')).toBe(403);
+  });
+
   it('by a policy shows in Swift', async () => {
     await fixture.setPolicy([allow('*', 'GetObject')]);
     expect((await must(`HEAD ${BUCKET}`)).headers['x-container-public-by-policy']).toBe('true');
@@ -231,6 +278,7 @@ describe('public access', () => {
     ['PutObjectAcl', 'POST /d/key', 'x-object-sharing', 'read=*', 'read=other'],
     ['PutBucketAcl', 'POST ', 'x-container-read', '.r:*', 'other'],
     ['PutObjectAcl', 'POST ', 'x-container-read', '.r:.example.org', '.r:-*'],
+    ['PutBucketAcl', 'POST ', 'x-container-read', '*:admin', 'other:*'],
     ['PutBucketAcl', 'PUT ', 'x-container-write', '*:*', 'other'],
   ])('obeys a Deny of %s by s3:x-amz-acl in %s with %s: %s', async (action, line, header, open, closed) => {
     const condition = { StringLike: { 's3:x-amz-acl': ['public-*', 'authenticated-read'] } };
@@ -252,6 +300,22 @@ describe('a snapshot', () => {
       sizes.push((await send({ method: 'GET', path: 'demo/box/a', headers: operator })).body.length);
     }
     expect(sizes).toEqual([0, SNAPSHOT_CONTENT.length]);
+  });
+
+  it("of another account is not in an owner's manifest through an operator's static one", async () => {
+    const { users, asOperator: send } = await newTenants();
+    const [owner, operator] = [await users.add('demo:anna', 'owner'), await users.add('demo:root', 'operator')];
+    const putStatic = (name: string, path: string, headers: typeof owner) =>
+      send({
+        method: 'PUT',
+        path: `demo/box/${name}?multipart-manifest=put`,
+        headers,
+        body: JSON.stringify([{ path }]),
+      });
+    await send({ method: 'PUT', path: 'demo/box/a', headers: { ...owner, 'x-object-manifest': 'box/disk' }, body: '' });
+    expect((await putStatic('disk', 'snapshots/other-disk', operator)).status).toBe(201);
+    expect((await send({ method: 'GET', path: 'demo/box/a', headers: operator })).status).toBe(409);
+    expect((await putStatic('b', 'box/disk', owner)).status).toBe(403);
   });
 
   it("stays the content of its copy when a writer's POST adds a version", async () => {

@@ -56,7 +56,7 @@ export const isSwift = (url: string): boolean => /^\/(v1|auth|info|healthcheck)/
 export class Fixture {
   /** The values of the placeholders in a call, such as `{old}`. */
   private readonly ids: Record<string, string> = {};
-  private readonly clock = new ManualClock();
+  readonly clock = new ManualClock();
   private readonly users = new Users(this.clock);
   private readonly blockStore = openMemoryStore();
   private readonly tokens: Partial<Record<Caller, RequestHeaders>> = {};

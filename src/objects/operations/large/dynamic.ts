@@ -9,12 +9,14 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import { LISTED_AT_ONCE, type ListedObject } from '../../calls.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { listRows } from '../../core/listing.ts';
-import { type ByteRange, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
+import { type ByteRange, MANIFEST_HEADER, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
+import type { ObjectRecord } from '../../core/records.ts';
 import { objectsIn } from '../../packed-list.ts';
 import type { Reader } from '../../sharing/grants.ts';
 import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
 import { ObjectError, type Segment } from '../types.ts';
 import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
+import { findWriter } from './writer.ts';
 
 interface Page {
   /** The last name of the previous page. */
@@ -26,15 +28,16 @@ interface Page {
 
 type ListPage = (marker: string, limit: number) => Promise<ListedObject[]>;
 
-export async function openDynamic(opened: RequestContext<ObjectKey>, header: string, writer: string | undefined) {
+export async function openDynamic(opened: RequestContext<ObjectKey>, manifest: ObjectRecord) {
+  const header = manifest.headers[MANIFEST_HEADER]!;
   const target = parseDynamicManifest(header);
   if (target === null) throw new ArchipelagoError('corrupt', `the stored manifest header ${header} is invalid`);
   const { container, prefix } = target;
-  const reader = opened.core.virtual.has(container) ? await withViewOf(writer, opened) : opened;
+  const reader = opened.core.virtual.has(container) ? await withViewOf(manifest, opened) : opened;
   const list = await authorizeListing(reader, container, prefix);
   const { pages, ...totals } = await survey(reader.resource, list);
   async function* segments(wanted: ByteRange): AsyncGenerator<Segment> {
-    const walk = new SegmentWalk(reader);
+    const walk = new SegmentWalk(reader, manifest);
     let pageOffset = 0;
     for (const page of pages) {
       let offset = pageOffset;
@@ -55,13 +58,11 @@ export async function openDynamic(opened: RequestContext<ObjectKey>, header: str
 }
 
 /** In an operator's own account, a virtual container shows the operator more than it shows a manifest's writer. */
-async function withViewOf(writer: string | undefined, reader: RequestContext<ObjectKey>) {
+async function withViewOf(manifest: ObjectRecord, reader: RequestContext<ObjectKey>) {
   const { core, principal, resource } = reader;
   const { identity } = principal;
   if (!identity?.isOperator || identity.account !== resource.account) return reader;
-  const [account = '', user = ''] = writer?.split(':') ?? [];
-  const isOperator =
-    writer !== undefined && (await core.authentication.identityOf(account, user))?.isOperator !== false;
+  const isOperator = manifest.writer !== undefined && (await findWriter(core, manifest))?.isOperator !== false;
   return { ...reader, principal: { ...principal, identity: { ...identity, isOperator } } };
 }
 

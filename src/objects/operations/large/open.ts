@@ -2,7 +2,7 @@
 
 import { type Conditions, exactTime } from '../../core/conditions.ts';
 import type { ObjectKey } from '../../core/keys.ts';
-import { type ByteRange, isManifest, MANIFEST_HEADER } from '../../core/manifests.ts';
+import { type ByteRange, isManifest } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import type { ConditionValues } from '../../policy/conditions.ts';
 import { NOT_LOOKED_UP, type ObjectCore, type RequestContext } from '../context.ts';
@@ -10,15 +10,16 @@ import { ownContentOf } from '../own-content.ts';
 import { ObjectError, type StoredObject } from '../types.ts';
 import { openDynamic } from './dynamic.ts';
 import { SegmentError, SegmentWalk } from './segments.ts';
+import { findWriter } from './writer.ts';
 
 /** `record` must be a manifest. Its segments are read with the rights of the principal of `reader`. */
 export async function openLargeObject(reader: RequestContext<ObjectKey>, record: ObjectRecord): Promise<StoredObject> {
   const { name } = reader.resource;
-  const { slo, headers, contentType, modifiedAtMs } = record;
+  const { slo, contentType, modifiedAtMs } = record;
   const manifest = ownContentOf(reader.core, name, record);
   const { size, etag, segments } =
     slo === undefined
-      ? await openDynamic(reader, headers[MANIFEST_HEADER]!, record.writer)
+      ? await openDynamic(reader, record)
       : { ...slo, segments: (wanted: ByteRange) => new SegmentWalk(reader).inManifest(manifest, wanted) };
   return {
     name,
@@ -49,8 +50,7 @@ export async function openLargeObjectAsWriter(
   record: ObjectRecord,
   conditionValues?: ConditionValues,
 ) {
-  const [account = '', user = ''] = record.writer?.split(':') ?? [];
-  const identity = record.writer === undefined ? null : await core.authentication.identityOf(account, user);
+  const identity = await findWriter(core, record);
   if (identity === null) throw new SegmentError(key, 'is a manifest whose writer no longer exists');
   const reader: RequestContext<ObjectKey> = {
     core,

@@ -11,10 +11,10 @@ import { PATHS_AT_ONCE } from '../../sharing/calls.ts';
 import { SHARING_LIMITS } from '../../sharing/grants.ts';
 import { inPages } from '../containers.ts';
 import { inspectOther, isVirtual, type RequestContext, withoutShares } from '../context.ts';
-import { allowsEffect } from '../effects.ts';
 import { ownContentOf } from '../own-content.ts';
 import { ObjectError } from '../types.ts';
 import { entriesOf, tooManySegments } from './segments.ts';
+import { mayReadSegment } from './writer.ts';
 
 type Writer = RequestContext<ObjectKey>;
 type SegmentPath = Omit<ObjectKey, 'account'>;
@@ -87,7 +87,8 @@ export class StaticReach {
   /** A missing segment may return, so the writer needs the right to read its name too. */
   private async open({ container, name }: SegmentPath) {
     const segment = await inspectOther(this.writer, { account: this.writer.resource.account, container, name });
-    if (!allowsEffect(segment, 'read-content')) throw new ObjectError('manifest-reach');
+    if (!(await mayReadSegment(segment))) throw new ObjectError('manifest-reach');
+    if (isVirtual(segment.core, segment.resource)) return null;
     if (mayReadPrefix(withoutShares(segment), '', [])) this.openContainers.add(container);
     return segment.found.object;
   }

@@ -9,14 +9,20 @@ import {
   parseSegmentPath,
   rangeOf,
 } from '../../core/manifests.ts';
-import { openOther, type RequestContext } from '../context.ts';
+import type { ObjectRecord } from '../../core/records.ts';
+import { inspectOther, openOther, type RequestContext } from '../context.ts';
 import { getOwnContent, objectWith } from '../own-content.ts';
 import { ObjectError, type Segment, type StoredObject } from '../types.ts';
+import { mayReadSegment, writerToAuthorize } from './writer.ts';
 
 /** The content of a large object cannot be read as its manifest describes it. */
 export class SegmentError extends ArchipelagoError {
-  constructor({ container, name }: Omit<ObjectKey, 'account'>, problem: string) {
-    super('conflict', `${container}/${name} ${problem}`, { hint: 'upload the large object again' });
+  constructor(
+    { container, name }: Omit<ObjectKey, 'account'>,
+    problem: string,
+    hint = 'upload the large object again',
+  ) {
+    super('conflict', `${container}/${name} ${problem}`, { hint });
   }
 }
 
@@ -34,7 +40,7 @@ export function overlap(wanted: ByteRange, offset: number, length: number): Byte
 }
 
 /** The caller must have reserved the memory. */
-async function readEntries(manifest: StoredObject): Promise<ManifestEntry[]> {
+export async function readEntries(manifest: Pick<StoredObject, 'bytes' | 'etag' | 'read'>): Promise<ManifestEntry[]> {
   const content = Buffer.alloc(manifest.bytes);
   let filled = 0;
   for await (const chunk of manifest.read(0, manifest.bytes)) {
@@ -57,13 +63,21 @@ export async function* entriesOf({ core, resource }: RequestContext, manifest: S
 /** One pass over the segments of the large object that `reader` has opened, with the rights of its principal. */
 export class SegmentWalk {
   private readonly reader: RequestContext<ObjectKey>;
+  private readonly dynamic: ObjectRecord | undefined;
   private visited = 0;
 
-  constructor(reader: RequestContext<ObjectKey>) {
+  /** `dynamic` is the manifest of a dynamic large object. */
+  constructor(reader: RequestContext<ObjectKey>, dynamic?: ObjectRecord) {
+    this.dynamic = dynamic;
     this.reader = reader;
   }
 
-  async *inManifest(manifest: StoredObject, wanted: ByteRange, depth = 1): AsyncGenerator<Segment> {
+  async *inManifest(
+    manifest: StoredObject,
+    wanted: ByteRange,
+    depth = 1,
+    writer: RequestContext | null = null,
+  ): AsyncGenerator<Segment> {
     if (depth > MANIFEST_LIMITS.depth)
       throw new SegmentError(this.reader.resource, `has more than ${MANIFEST_LIMITS.depth} levels of manifests`);
     let offset = 0;
@@ -81,13 +95,18 @@ export class SegmentWalk {
         yield { key: null, object, ...range };
       } else {
         const { name, bytes, hash: etag, sub_slo: isStatic = false } = entry;
-        yield* this.inSegment({ ...parseSegmentPath(name)!, bytes, etag, isStatic }, range, depth);
+        yield* this.inSegment({ ...parseSegmentPath(name)!, bytes, etag, isStatic }, range, depth, writer);
       }
     }
   }
 
-  /** `depth` is the number of static manifests above the segment. */
-  async *inSegment(expected: ExpectedSegment, range: ByteRange, depth: number): AsyncGenerator<Segment> {
+  /** `depth` is the number of static manifests above the segment. `writer` must be allowed to read it too. */
+  async *inSegment(
+    expected: ExpectedSegment,
+    range: ByteRange,
+    depth: number,
+    writer: RequestContext | null = null,
+  ): AsyncGenerator<Segment> {
     this.count();
     const key = { account: this.reader.resource.account, container: expected.container, name: expected.name };
     const object = await openOther(this.reader, 'read', key)
@@ -97,12 +116,20 @@ export class SegmentWalk {
         const isMissing = error.reason === 'no-object' || error.reason === 'no-container';
         throw new SegmentError(key, `is a segment that ${isMissing ? 'is missing' : 'must not be read'}`);
       });
+    if (writer !== null && !(await mayReadSegment(await inspectOther(writer, key))))
+      throw new SegmentError(
+        key,
+        `is a segment that the writer of ${this.reader.resource.name} must not read`,
+        'to become the writer, copy the manifest onto itself with ?multipart-manifest=get',
+      );
     const slo = object.record?.slo;
     const { size, etag } = slo ?? { size: object.bytes, etag: object.etag };
     if (size !== expected.bytes || etag !== expected.etag || (slo !== undefined) !== expected.isStatic)
       throw new SegmentError(key, 'is a segment that has changed');
-    if (slo === undefined) yield { key, object, ...range };
-    else yield* this.inManifest(object, range, depth + 1);
+    if (slo === undefined) return yield { key, object, ...range };
+    const isBelowPrefix = this.dynamic !== undefined && depth === 0;
+    const nestedWriter = isBelowPrefix ? await writerToAuthorize(this.reader, this.dynamic, object.record!) : writer;
+    yield* this.inManifest(object, range, depth + 1, nestedWriter);
   }
 
   private count(): void {
