@@ -7,6 +7,7 @@ import { type ByteString, decodeHeader, KeyTree, PageCache, type SalvagedLog, sa
 import { doubtOf, expectedLog, type VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
 import type { IndexReport } from './findings.ts';
+import type { UserRoles } from './manifests.ts';
 import { type SurveyOptions, surveyIndex } from './survey.ts';
 
 /**
@@ -26,7 +27,7 @@ export async function checkIndex(
   context: CheckContext,
   record: VolumeRecord,
   progress: SurveyOptions['progress'],
-  roles?: SurveyOptions['roles'],
+  roles?: UserRoles,
 ): Promise<IndexReport> {
   const { blockStore: store, clock } = context;
   for (let attempt = 1; ; attempt++) {
@@ -41,7 +42,7 @@ export async function checkIndex(
         generation: UNUSED_GENERATION,
         collectsChanges: false,
         progress,
-        roles,
+        manifests: roles && { roles, blockStore: store },
         ...confirm,
       });
       return findings.report(doubtOf(record));

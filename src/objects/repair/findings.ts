@@ -16,13 +16,13 @@ export interface LostRange {
   readonly to: string | null;
 }
 
-/** A dynamic manifest that reaches objects which its writer may not read. */
+/** A manifest that reaches objects which its writer may not read. */
 interface SuspectManifest {
   /** `ACCOUNT/CONTAINER/NAME`. */
   readonly path: string;
   /** Null for the current object. */
   readonly version: string | null;
-  /** `CONTAINER/PREFIX`, percent-encoded. */
+  /** `CONTAINER/PREFIX`, or for a static manifest one such `CONTAINER/OBJECT`. It is percent-encoded. */
   readonly segments: string;
   /** `ACCOUNT:USER`, or null for an anonymous client. */
   readonly writer: string | null;

@@ -16,7 +16,7 @@ import { bucketsStep } from './buckets.ts';
 import { CountsStep } from './counts.ts';
 import { expiriesStep } from './expiries.ts';
 import { Findings } from './findings.ts';
-import { manifestsStep, type UserRoles } from './manifests.ts';
+import { type ManifestCheck, manifestsStep } from './manifests.ts';
 import { hashesStep, listsStep } from './pieces.ts';
 import { decodeRecord, END_OF_KEYS, SurvivingRecords } from './records.ts';
 import { snapshotsStep, unpackedImagesStep } from './references.ts';
@@ -50,8 +50,8 @@ export interface IndexProgress {
 export interface SurveyOptions extends Pick<PruneOptions, 'generation' | 'confirmMissing'> {
   readonly store: Pick<BlockStore, 'readPage' | 'list'>;
   readonly collectsChanges: boolean;
-  /** Without them, manifests are not compared with the rights of their writers. */
-  readonly roles?: UserRoles | undefined;
+  /** Without it, manifests are not compared with the rights of their writers. */
+  readonly manifests?: ManifestCheck | undefined;
   readonly progress: (progress: IndexProgress) => void;
 }
 
@@ -88,7 +88,7 @@ async function survey(state: TableState, findings: Findings, options: SurveyOpti
   const { content } = table;
   const context = { records: new SurvivingRecords(content), findings };
   const steps = STEPS.map((create) => create(context));
-  if (options.roles !== undefined) steps.push(manifestsStep(context, options.roles));
+  if (options.manifests !== undefined) steps.push(manifestsStep(context, options.manifests));
   for await (const rows of content.rows('', END_OF_KEYS)) {
     for (const { key, cell } of rows) {
       const record = decodeRecord(key, cell);

@@ -1,6 +1,7 @@
-/** A check lists the dynamic manifests that reach more than their writers may read. */
+/** A check lists the manifests that reach more than their writers may read. */
 import { expect, it } from 'vitest';
 import { describeSuspects } from '../../../src/gateway/cli/suspect-manifests.ts';
+import { encodeManifest, md5Of } from '../../../src/objects/core/manifests.ts';
 import { CONTAINER } from '../owner-cluster.ts';
 import { DamagedIndex } from './damaged-index.ts';
 
@@ -48,4 +49,31 @@ it('lists them in current and old versions, without calling the index damaged', 
     ],
   });
   expect(describeSuspects(report)).toMatch(/Found 4 manifests.*demo:gone \(removed\)/s);
+});
+
+it('lists a static manifest only for the segments of nested ones, and skips a damaged one', async () => {
+  const { node, cluster } = await DamagedIndex.create(0);
+  const parts = { account: 'demo', container: 'pärts', headers: { 'x-container-read': 'demo:carl' } };
+  await node.owner.handle('changeContainer', { ...parts, mayCreate: true });
+  const slo = { size: 1, etag: md5Of('') };
+  let first = 0;
+  const store = async (name: string, writer: string, segment: string) => {
+    const entry = { name: segment, bytes: 1, hash: slo.etag, content_type: '', last_modified: '' };
+    const content = encodeManifest([segment.startsWith('/box/') ? { ...entry, sub_slo: true } : entry]);
+    const upload = await node.upload(name, { writer, slo, size: content.length, etag: md5Of(content) });
+    const request = { ...upload, blocks: [{ generation: upload.generation, first: ++first, count: 1 }] };
+    if (name !== 'damaged') await cluster.store.writeBlock(upload.generation, first, content);
+    const attempt = { id: `${await node.owner.handle('stamp', {})}${request.upload}`, isRetry: false };
+    await node.owner.handle('once', { attempt, name: 'commit', request });
+  };
+  await store('direct', 'demo:gone', '/pärts/1');
+  await store('middle', 'demo:anna', '/box/direct');
+  await store('allowed', 'demo:carl', '/box/middle');
+  await store('cycle', 'other:bob', '/box/cycle');
+  for (const name of ['damaged', 'nested']) await store(name, 'other:bob', '/box/middle');
+
+  expect(await node.repairs.check(cluster.record, undefined, ROLES)).toMatchObject({
+    ok: true,
+    suspectManifests: [{ path: 'demo/box/nested', segments: 'p%C3%A4rts/1' }],
+  });
 });
