@@ -168,6 +168,9 @@ async function copiedBy(fixture: Fixture, { kind, names, before, after }: Change
   if (isUncovered || contentOf(was) === contentOf(is)) return [];
   const tags = isSame(was?.attributes?.tags, is.attributes?.tags) ? '' : JSON.stringify(is.attributes?.tags);
   await fixture.setPolicy(null);
-  const { text } = await fixture.must(`GET ${SWIFT}/${names[1]}/${names[2]}`);
+  const { status, text } = await fixture.send('anna', [`GET ${SWIFT}/${names[1]}/${names[2]}`]);
+  // Without the policy, the writer of a manifest may not read the nested segments that it reaches in the bucket.
+  if (status === 409) return ['GetObject'];
+  if (status !== 200) throw new Error(`the owner gets ${status} for ${names.join('/')}`);
   return disclosedBy(`${text.slice(0, 100)} ${tags}`);
 }
