@@ -46,9 +46,9 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     this.group = group;
   }
 
-  /** Resolves when the first process listens, or has failed. A failure is logged, and the next attempt follows. */
+  /** Resolves when the first process listens, or has failed. */
   async start(): Promise<void> {
-    if (!this.stopping) await this.launch().catch(() => undefined);
+    if (!this.stopping) await this.launch().catch(() => undefined); // logged, and the next attempt follows
     await this.starting;
   }
 
