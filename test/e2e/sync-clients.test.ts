@@ -128,6 +128,8 @@ requireTools(['rclone', 's3cmd', 'script', 'setpriv', 'root', 'mkfs.exfat', 'mou
       renameSync(path('cased/photos'), path('cased/Photos'));
       renameSync(path('cased/été'), path('cased/Été'));
       expect(await mirror()).toContain('transferring 0 bytes');
+      write('cased', { 'Photos/a': '2', 'Photos/deep/b': '1' });
+      expect(await mirror()).toContain('transferring 0 bytes');
       const before = read('cased');
       expect(read('usb')).toEqual(before);
       write('usb', { NOTE: 'own' });

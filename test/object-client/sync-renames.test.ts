@@ -38,6 +38,7 @@ describe('a rename', () => {
     ['in a chain', { a: 'one', b: 'two', c: 'six' }, { b: 'one', c: 'two', d: 'six' }, quota(9)],
     ['in a cycle', { a: 'one', b: 'two', c: 'three' }, { a: 'two', b: 'three', c: 'one', d: 'one' }],
     ['in a cycle with versioning', { a: 'one', b: 'two' }, { a: 'two', b: 'one' }, { 'x-versions-enabled': 'true' }],
+    ['in a cycle at the quota', { a: 'one', b: 'three' }, { a: 'three', b: 'one' }, quota(8)],
     ['between files and folders', { a: 'one', 'b/c/d': 'two' }, { 'a/x/a': 'one', b: 'two' }],
   ])('%s transfers nothing, as the dry run predicts', async (_, before, after, headers) => {
     const { sync, read, names } = await changedTree(before, after, headers);
@@ -50,6 +51,12 @@ describe('a rename', () => {
       expect(await sync(from, to, DELETE)).toEqual({ ...predicted, dryRun: false });
     }
     expect([await names(), read('out')]).toEqual([Object.keys(after), after]);
+  });
+
+  it('in a cycle transfers nothing while versioning is suspended', async () => {
+    const { sync, request } = await changedTree({ a: 'one', b: 'two' }, { a: 'two', b: 'one' });
+    for (const flag of ['true', 'false']) await request('POST', 'box', undefined, { 'x-versions-enabled': flag });
+    expect(await sync('in', BOX)).toMatchObject({ files: 2, transferredBytes: 0 });
   });
 
   it('keeps the old name without --delete', async () => {
@@ -116,6 +123,28 @@ describe('a quota', () => {
       hint: expect.stringContaining('40 other files were copied; nothing was deleted'),
     });
     expect(await names()).toHaveLength(41);
+  });
+
+  it('does not let a refused file stop a rename', async () => {
+    const { sync, names } = await changedTree({ a: 'one', b: 'two' }, { b: 'one', c: 'two', film: LARGE }, quota(6));
+    await expect(sync('in', BOX, DELETE)).rejects.toThrow(/^\S+film/);
+    expect(await names()).toEqual(['b', 'c']);
+  });
+
+  it.each([8, 11, 13])('of %i bytes admits an exchange of two sizes without --delete', async (bytes) => {
+    const { sync, names } = await changedTree({ a: 'three', b: 'one' }, { a: 'one', b: 'three' }, quota(bytes));
+    await sync('in', BOX);
+    expect(await names()).toEqual(['a', 'b']);
+  });
+
+  it.each([
+    ['x-object-public', 'true'],
+    ['x-object-sharing', 'read=other'],
+  ])('does not cost an exchanged name its %s', async (header, value) => {
+    const { sync, request } = await changedTree({ a: 'three', b: 'one' }, { a: 'one', b: 'three' }, quota(8));
+    await request('POST', 'box/a?update', undefined, { [header]: value });
+    await sync('in', BOX, DELETE);
+    expect((await request('HEAD', 'box/a')).headers).toHaveProperty(header);
   });
 
   it('admits a new file for which a shrinking one makes room', async () => {

@@ -1,14 +1,14 @@
 /** The download of one object. It takes each block from the partial file, a local file, or else the server. */
-import { renameSync } from 'node:fs';
-import { lutimes } from 'node:fs/promises';
+import { constants, linkSync, lstatSync, renameSync, unlinkSync } from 'node:fs';
+import { copyFile, lutimes } from 'node:fs/promises';
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import type { Container, RemoteObject } from '../container.ts';
 import { ignoreUnlessFatal } from '../failures.ts';
 import { blockLength, type Hashmap, hashBlock, indexBlocks, merkleHash, trimZeros, ZERO_HASH } from '../hashmap.ts';
-import { checkExamined, hasContent, LocalFile } from './local-file.ts';
-import type { LocalEntry } from './local-tree.ts';
+import { checkExamined, hasContent, LocalFile, versionOf } from './local-file.ts';
+import { entryOf, type LocalEntry } from './local-tree.ts';
 import { ignoreUnsupported, PartialFile } from './partial-file.ts';
-import type { Content } from './renames.ts';
+import { type Content, temporaryName } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
 interface Download {
@@ -24,9 +24,9 @@ export class LocalOrigin implements Content {
   readonly entry: LocalEntry;
   readonly name: string;
   readonly bytes: number;
+  isTemporary = false;
   private readonly run: SyncRun;
   private hashmap: Hashmap | null = null;
-  private pinned: LocalFile | null = null;
 
   constructor(run: SyncRun, entry: LocalEntry) {
     this.run = run;
@@ -48,18 +48,32 @@ export class LocalOrigin implements Content {
     return merkleHash((await this.hash()).hashes);
   }
 
-  /** Keeps the present content for the next `open`, also if the file is replaced. */
-  async pin(): Promise<this> {
-    this.pinned = LocalFile.open(this.path);
-    return this;
+  /** Gives the content a second name, so that it stays if the file is replaced and the run then fails. */
+  async preserve(): Promise<LocalOrigin | null> {
+    if (this.run.options.isDryRun) return this;
+    if (!checkExamined(this.path, this.entry.version)) return null;
+    const path = temporaryName(this.path);
+    try {
+      linkSync(this.path, path);
+      this.entry.version = versionOf(lstatSync(path));
+    } catch {
+      // The file system has no hard links, or the file belongs to another user.
+      await copyFile(this.path, path, constants.COPYFILE_EXCL);
+    }
+    const copy = new LocalOrigin(this.run, entryOf(path, this.name, lstatSync(path)));
+    copy.hashmap = this.hashmap;
+    copy.isTemporary = true;
+    return copy;
+  }
+
+  removeIfTemporary(): void {
+    if (this.isTemporary && checkExamined(this.path, this.entry.version)) unlinkSync(this.path);
   }
 
   /** Returns null if the file cannot be read any more. The server then has the content. */
   open(): LocalFile | null {
-    const { pinned } = this;
-    this.pinned = null;
     try {
-      return pinned ?? LocalFile.open(this.path);
+      return LocalFile.open(this.path);
     } catch {
       return null;
     }

@@ -123,7 +123,7 @@ async function downloadAll(run: SyncRun, container: Container, root: string, pla
     await destination.clearObstacles([...plan.folders, ...plan.files.keys()], extraneous);
   }
   await transferInOrder(run, changed, origins, {
-    preserve: (origin) => origin.pin(),
+    preserve: (origin) => origin.preserve(),
     async transfer(file, origin, isLastUse) {
       await destination.prepareFile(file.name);
       const isMovable = origin !== null && isLastUse && file.replaced === null && extraneous.has(origin.entry);
@@ -132,6 +132,7 @@ async function downloadAll(run: SyncRun, container: Container, root: string, pla
         run.record('delete', join(root, origin.name));
       } else await file.receive(origin);
       file.finish();
+      origin?.removeIfTemporary();
     },
   });
   const withFiles = new Set(files.flatMap(({ name }) => foldersAbove(name)));

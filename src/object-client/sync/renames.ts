@@ -16,6 +16,8 @@ export interface Content {
   readonly name: string;
   readonly path: string;
   readonly bytes: number;
+  /** This run has created the file, and must remove it. */
+  readonly isTemporary?: boolean;
   /** Returns the Merkle hash. It is called only if the other side has a file of the same size. */
   identify(): Promise<string>;
 }
@@ -25,7 +27,10 @@ interface Steps<Transfer, Origin> {
   isShrinking?(transfer: Transfer): boolean;
   /** `isLastUse` means that no other transfer needs the origin. */
   transfer(transfer: Transfer, origin: Origin | null, isLastUse: boolean): Promise<void>;
-  /** For files that exchange their names: returns an origin that outlives the overwriting of this one. */
+  /**
+   * For files that exchange their names: returns an origin that outlives the overwriting of this one, or null if the
+   * destination cannot have one. If it throws, the files stay as they are.
+   */
   preserve(origin: Origin): Promise<Origin | null>;
 }
 
@@ -87,15 +92,24 @@ export async function transferInOrder<Transfer extends Content, Origin extends C
     waiting.delete(name);
   };
   const perform = async (transfer: Transfer) => {
-    if (preserved.has(transfer)) return steps.transfer(transfer, preserved.get(transfer)!, true);
+    if (preserved.has(transfer)) {
+      await steps.transfer(transfer, preserved.get(transfer)!, true);
+      preserved.delete(transfer);
+      return;
+    }
     const origin = origins.get(transfer) ?? null;
     await steps.transfer(transfer, origin, origin !== null && uses.get(origin.name) === 1);
     if (origin !== null) release(origin);
   };
+  const withNewContent: Transfer[] = [];
+  // New content goes last, because after its refusal the run could not move any more files.
   const drain = async () => {
     while (ready.length > 0) {
-      const groups = Map.groupBy(ready.splice(0), (each) => steps.isShrinking?.(each) === true);
-      for (const isShrinking of [true, false]) await run.forEach(groups.get(isShrinking) ?? [], perform);
+      const groups = Object.groupBy(ready.splice(0), (each) =>
+        steps.isShrinking?.(each) ? 'shrinking' : origins.has(each) ? 'renamed' : 'others',
+      );
+      for (const transfer of groups.others ?? []) withNewContent.push(transfer);
+      for (const group of [groups.shrinking, groups.renamed]) await run.forEach(group ?? [], perform);
     }
   };
   const isInCycle = (start: Transfer) => {
@@ -106,14 +120,22 @@ export async function transferInOrder<Transfer extends Content, Origin extends C
     return false;
   };
   await drain();
-  for (const transfer of waiting.values()) {
+  // If the largest file of a cycle is preserved, no later step needs more space than that one.
+  for (const transfer of [...waiting.values()].sort((a, b) => b.bytes - a.bytes)) {
     if (!isInCycle(transfer)) continue;
     const origin = origins.get(transfer)!;
-    const copy = await steps.preserve(origin).catch((error) => ignoreUnlessFatal(localError(origin.path, error)));
-    preserved.set(transfer, copy);
-    release(origin);
+    try {
+      preserved.set(transfer, await steps.preserve(origin));
+      release(origin);
+    } catch (error) {
+      run.fail(localError(origin.path, error));
+      waiting.delete(origin.name);
+    }
     await drain();
   }
+  await run.forEach(withNewContent, perform);
+  for (const [{ path }, copy] of preserved)
+    if (copy?.isTemporary) run.options.onWarning(`the new content of ${path} remains in ${copy.path}`);
   for (const { path } of waiting.values())
     run.fail(
       new ArchipelagoError('conflict', `${path} was not copied: its previous content did not reach its new name`),

@@ -1,6 +1,7 @@
 /** Gives a renamed file its object by a copy or a move on the server. */
-import type { Container, RemoteObject } from '../container.ts';
-import { ignoreUnlessFatal } from '../failures.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Container, Headers, RemoteObject } from '../container.ts';
+import { ignoreUnlessFatal, isFatal } from '../failures.ts';
 import { merkleHash } from '../hashmap.ts';
 import { QuotaError } from '../session.ts';
 import { type Content, temporaryName } from './renames.ts';
@@ -10,8 +11,6 @@ import type { FileUpload } from './upload-file.ts';
 export interface RemoteOrigin extends Content {
   readonly object: RemoteObject;
   readonly versionId?: string;
-  /** This run has created the object, and must remove it. */
-  readonly isTemporary?: true;
 }
 
 type Method = 'copy' | 'move';
@@ -30,40 +29,68 @@ export async function reuseOrigin(
   origin: RemoteOrigin,
   methods: readonly Method[],
 ): Promise<Method | null> {
-  const { name, versionId } = origin;
-  const object = origin.object.headers === null ? await reload(run, container, origin) : origin.object;
+  const object =
+    origin.object.headers === null ? await reload(run, container, origin).catch(ignoreUnlessFatal) : origin.object;
   if (object === null) return null;
   if (run.options.isDryRun) return methods[0]!;
-  const headers = { ...(await file.headers(object)), 'x-fresh-metadata': 'true', 'if-match': `"${object.etag}"` };
-  for (const method of methods) {
-    try {
-      await container.copy({ container, name, versionId, isMove: method === 'move' }, file.name, headers);
-      return method;
-    } catch (error) {
-      ignoreUnlessFatal(error);
-      // Compared with a copy, a move only saves quota.
-      if (method === 'copy' && !(error instanceof QuotaError)) break;
-    }
-  }
-  return null;
+  const headers = { ...(await file.headers(object)), 'x-fresh-metadata': 'true' };
+  return place(container, { ...origin, object }, file.name, methods, headers).catch(ignoreUnlessFatal);
 }
 
 /** With versioning the content stays anyway, and a temporary copy would be charged for good. */
 export async function preserveOrigin(run: SyncRun, container: Container, origin: RemoteOrigin) {
-  const object = await reload(run, container, origin);
+  const object = await reload(run, container, origin).catch(ignoreRefusal);
   if (object === null) return null;
   if (run.options.isDryRun) return origin;
   const versionId = object.headers?.['x-object-version-id'];
-  if (typeof versionId === 'string') return { ...origin, object, versionId };
+  // While versioning is suspended, a write replaces the `null` version.
+  const isRetained = versionId !== 'null' || (await container.getVersioning().catch(ignoreRefusal)) === 'on';
+  if (typeof versionId === 'string' && isRetained) return { ...origin, object, versionId };
   const name = temporaryName(origin.name);
-  await container.copy({ container, name: origin.name }, name, { 'if-match': `"${object.etag}"` });
-  return { ...origin, object, name, isTemporary: true } as const;
+  const methods: Method[] = run.mayDelete ? ['copy', 'move'] : ['copy'];
+  const method = await place(container, { ...origin, object }, name, methods).catch(ignoreRefusal);
+  return method && { ...origin, object, name, path: container.describe(name), isTemporary: true };
+}
+
+/** Returns the first of the methods that works, or throws the last failure. */
+async function place(
+  container: Container,
+  origin: RemoteOrigin,
+  target: string,
+  [method, ...fallbacks]: readonly Method[],
+  headers: Headers = {},
+): Promise<Method> {
+  const { name, versionId, object, isTemporary } = origin;
+  // No other client writes a temporary copy, and that of a large object has another ETag.
+  const condition = !isTemporary && { 'if-match': `"${object.etag}"` };
+  try {
+    await container.copy({ container, name, versionId, isMove: method === 'move' }, target, {
+      ...headers,
+      ...condition,
+    });
+    return method!;
+  } catch (error) {
+    // Compared with a copy, a move only saves quota, and it ends the link and the share of the name.
+    const mayContinue = method === 'move' ? !isFatal(error) : error instanceof QuotaError && !isShared(object);
+    if (fallbacks.length === 0 || !mayContinue) throw error;
+    return place(container, origin, target, fallbacks, headers);
+  }
+}
+
+function isShared({ name, headers }: RemoteObject): boolean {
+  return headers?.['x-object-shared-by'] === encodeURI(name) || headers?.['x-object-public'] !== undefined;
+}
+
+/** A refusal would repeat in every run, unlike a failure of the server. */
+function ignoreRefusal(error: unknown): null {
+  if (error instanceof ArchipelagoError && ['io-error', 'timeout'].includes(error.code)) throw error;
+  return ignoreUnlessFatal(error);
 }
 
 /** Returns the object with its headers, or null unless it still has the listed content. */
 async function reload(run: SyncRun, container: Container, { object: listed }: RemoteOrigin) {
-  const object = await container.stat(listed.name).catch(ignoreUnlessFatal);
-  if (object === null || typeof object === 'string') return null;
+  const object = await container.stat(listed.name);
+  if (typeof object === 'string') return null;
   // A listing has the ETag of a large object's manifest.
   if (listed.etag !== (object.headers?.['x-manifest-etag'] ?? object.etag)) return null;
   return run.options.verifies && (await container.isDamaged(listed.name)) ? null : object;

@@ -131,12 +131,13 @@ class FolderUpload {
     const method = origin && (await reuseOrigin(run, container, file, origin, this.methodsFor(origin, isLastUse)));
     if (method === null) await file.send();
     file.finish();
-    if (origin?.isTemporary) await container.delete(origin.name);
+    if (origin?.isTemporary && method !== 'move') await container.delete(origin.name);
     else if (origin !== null && method === 'move' && this.movable.has(origin.object)) this.recordDeletion(origin.name);
   }
 
   /** A move needs no quota. A name that the source still has is moved only for that, because it vanishes briefly. */
-  private methodsFor({ name, object, versionId }: RemoteOrigin, isLastUse: boolean) {
+  private methodsFor({ name, object, versionId, isTemporary }: RemoteOrigin, isLastUse: boolean) {
+    if (isTemporary) return ['move', 'copy'] as const;
     if (!this.run.mayDelete || !isLastUse || versionId !== undefined) return ['copy'] as const;
     if (this.movable.has(object)) return ['move', 'copy'] as const;
     return this.entries.get(name)?.kind === 'file' ? (['copy', 'move'] as const) : (['copy'] as const);
