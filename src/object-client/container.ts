@@ -103,6 +103,15 @@ export class Container {
     return { objects, isFiltered };
   }
 
+  /** Returns whether the user can list any object whose name has the prefix. */
+  async hasObjects(prefix: string): Promise<boolean> {
+    const query = { prefix, limit: '1', format: 'json' };
+    const response = await this.expect('', { method: 'GET', query }, 200, 403, 404);
+    const rows = response.status === 200 ? jsonOf(this.describe(prefix), response) : [];
+    if (!Array.isArray(rows)) throw unexpectedResponse(this.describe(prefix));
+    return rows.length > 0;
+  }
+
   async stat(name: string): Promise<RemoteObject | 'missing' | 'forbidden'> {
     const response = await this.expect(name, { method: 'HEAD' }, 200, 403, 404);
     return response.status === 200 ? objectOf(name, response) : response.status === 404 ? 'missing' : 'forbidden';

@@ -10,7 +10,7 @@ const PARALLEL_REQUESTS = 16;
 export async function withoutSegments(
   container: Container,
   candidates: readonly RemoteObject[],
-  kept: readonly RemoteObject[],
+  kept: readonly Pick<RemoteObject, 'name'>[],
 ): Promise<RemoteObject[]> {
   const unneeded = new Map(candidates.map((object) => [`${container.name}/${object.name}`, object]));
   for (let manifests = kept; manifests.length > 0 && unneeded.size > 0; ) {

@@ -68,6 +68,22 @@ it('mv refuses what would lose content', async () => {
   expect(await content('box/large')).toBe('2');
 });
 
+it('mv takes no object for a folder, and no folder for an object', async () => {
+  const { mv, request, content } = await start({ file: '1', 'implied/x': '2', 'odd/': '3' });
+  await expect(mv('box/file', 'box/implied')).rejects.toThrow('is a folder');
+  await expect(mv('box/odd', 'fresh')).rejects.toThrow('would have no name');
+  await request('PUT', 'box/d/x', '', { 'content-type': 'application/directory' });
+  await expect(mv('box/d', 'box/implied')).rejects.toThrow('implied/x is not a folder');
+  expect([await content('box/implied/x'), await content('box/odd/')]).toEqual(['2', '3']);
+});
+
+it('mv leaves the segments below the name of their large object', async () => {
+  const { cp, request } = await start({ 'large/1': '1' });
+  await request('PUT', 'box/large', '', { 'x-object-manifest': 'box/large/' });
+  for (const from of ['box/large', 'box/large/'])
+    await expect(cp(from, 'box/new', { ...RECURSIVE, isMove: true })).rejects.toThrow('is a segment');
+});
+
 it('a deletion and an overwrite can be undone', async () => {
   const { list, cp, rm, store, request, content, intercept, handler } = await start({ a: 'first', ab: '1' });
   await request('POST', 'box', undefined, { 'x-versions-enabled': 'true' });
@@ -86,6 +102,8 @@ it('a deletion and an overwrite can be undone', async () => {
   await expect(rm('box/a', { versionId })).rejects.toThrow('has no version');
   await expect(rm('box/a', { versionId: '' })).rejects.toThrow('is not a version id');
   expect(await content('box/a')).toBe('second');
+  await rm('box/a');
+  await store({ 'a/x': '1' });
   await cp('box/a', 'box/a', { versionId: 'null' });
   expect(await content('box/a')).toBe('first');
 });

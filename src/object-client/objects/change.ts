@@ -45,14 +45,20 @@ export async function copyObjects(
         hint: 'copy the version before it',
       },
     );
-  const targets = await targetNames(selection, from, target, to);
+  const isRestore =
+    versionId !== undefined && source.describe(from.name) === target.describe(to.name) && from.isFolder === to.isFolder;
+  const targets = isRestore
+    ? new Map(selection.names.map((name) => [name, name]))
+    : await targetNames(selection, from, target, to);
   if (source.describe() === target.describe() && versionId === undefined) refuseOverlap(source, targets);
-  if (isMove) await refuseSegments(source, selection.below);
+  if (isMove) await refuseSegments(source, from.name, selection);
   if (await target.isCreatable()) await target.create();
+  const markers = new Set(selection.below.filter((each) => each.isFolderMarker).map((each) => each.name));
   return forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
     const newName = targets.get(name)!;
     // A container needs no folder marker.
     if (newName === '') return isMove ? source.delete(name) : undefined;
+    if (markers.has(name) && (await target.probe(newName)) === 'object') throw notFolderError(target, newName);
     await target.copy({ container: source, name, versionId, isMove }, newName);
   });
 }
@@ -108,25 +114,38 @@ async function selectVersion(container: Container, location: ObjectLocation, ver
 }
 
 /** As in `sync`, a folder stands for its content, and an object goes into a destination that ends with a slash. */
-async function targetNames({ own, names }: Selection, from: ObjectLocation, target: Container, to: ObjectLocation) {
+async function targetNames(
+  { own, below, names }: Selection,
+  from: ObjectLocation,
+  target: Container,
+  to: ObjectLocation,
+) {
   const targets = new Map(names.map((name) => [name, prefixOf(to) + name.slice(prefixOf(from).length)]));
+  const nameless = below.find(({ name, isFolderMarker }) => !isFolderMarker && targets.get(name) === '');
+  if (nameless !== undefined)
+    throw new ArchipelagoError('conflict', `the object '${nameless.name}' would have no name in ${target.describe()}`, {
+      hint: 'choose a folder as the destination',
+    });
   if (!targets.has(from.name)) return targets;
   const name = to.isFolder && own !== 'folder' ? prefixOf(to) + from.name.split('/').at(-1) : to.name;
   const present = name === '' ? 'missing' : await target.probe(name);
-  if (present === (own === 'folder' ? 'object' : 'folder'))
-    throw new ArchipelagoError(
-      'conflict',
-      `${target.describe(name)} is ${present === 'folder' ? 'a' : 'not a'} folder`,
-      {
-        hint:
-          present === 'folder' ? 'end the destination with a slash to put the object into it' : 'choose another name',
-      },
-    );
+  if (own === 'folder' && present === 'object') throw notFolderError(target, name);
+  // Most folders have no marker. Each object that is meant to go into one would replace the previous object.
+  if (own !== 'folder' && (present === 'folder' || (present === 'missing' && (await target.hasObjects(`${name}/`)))))
+    throw new ArchipelagoError('conflict', `${target.describe(name)} is a folder`, {
+      hint: 'end the destination with a slash to put the object into it',
+    });
   if ([...targets].some(([other, newName]) => other !== from.name && newName === name && name !== ''))
     throw new ArchipelagoError('conflict', `two objects would become ${target.describe(name)}`, {
       hint: 'end the source with a slash to select only the folder',
     });
   return targets.set(from.name, name);
+}
+
+function notFolderError(container: Container, name: string): ArchipelagoError {
+  return new ArchipelagoError('conflict', `${container.describe(name)} is not a folder`, {
+    hint: 'remove that object, or choose another destination',
+  });
 }
 
 /** An object that is both a source and a target could be overwritten before it is read. */
@@ -139,10 +158,12 @@ function refuseOverlap(container: Container, targets: ReadonlyMap<string, string
 }
 
 /** A manifest refers to its segments by name. */
-async function refuseSegments(container: Container, objects: readonly RemoteObject[]): Promise<void> {
-  const manifests = objects.filter(({ merkleHash, bytes }) => merkleHash === null || bytes === 0);
-  const free = new Set(await withoutSegments(container, objects, manifests));
-  const segment = objects.find((object) => !free.has(object));
+async function refuseSegments(container: Container, name: string, { own, below }: Selection): Promise<void> {
+  const manifests = below.filter(({ merkleHash, bytes }) => merkleHash === null || bytes === 0);
+  const free = new Set(
+    await withoutSegments(container, below, own === 'object' ? [...manifests, { name }] : manifests),
+  );
+  const segment = below.find((object) => !free.has(object));
   if (segment === undefined) return;
   throw new ArchipelagoError('conflict', `${container.describe(segment.name)} is a segment of a large object`, {
     hint: 'nothing was moved; copy the folder with `archipelago objects cp --recursive`, and then remove it',
