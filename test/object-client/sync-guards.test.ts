@@ -60,6 +60,8 @@ describe('--exclude', () => {
     ['cache/', ['cache/', 'd/cache/x'], ['cache', 'mycache/']],
     ['/a/*', ['a/x', 'a/x/y'], ['a', 'a/', 'd/a/x']],
     ['./a/**/z', ['a/z', 'a/b/c/z'], ['a/bz']],
+    ['*.{tmp,l?g}', ['a.tmp', 'd/a.log'], ['a.tmpl', 'a.tmp,log']],
+    ['{id}\\{a,b}', ['{id}{a,b}'], ['ida']],
     ['a/**', ['a/x', 'd/a/x/y'], ['a/', 'ab/x']],
     ['[!a-c]?\\*[', ['d💾*['], ['bx*[', 'd/*[', 'dxx[']],
   ])('%s', (glob, matching, others) => {
@@ -67,7 +69,7 @@ describe('--exclude', () => {
   });
 
   it('refuses a pattern that cannot work', () => {
-    for (const glob of ['', '/', '../a', 'a//b', '[z-a]', '[[:digit:]]'])
+    for (const glob of ['', '/', '../a', 'a//b', '[z-a]', '[[:digit:]]', '{a,{b,c}}', '{a/,b}', '{/a,b}'])
       expect(() => compileExclusions([glob])).toThrow(`--exclude '${glob}'`);
   });
 
