@@ -52,6 +52,16 @@ requireTools(['rclone', 's3cmd', 'script', 'setpriv', 'root', 'mkfs.exfat', 'mou
       expect(await demo.sdk.getObjectTagging(target)).toMatchObject({ TagSet });
     });
 
+  daemonTest('s3cmd and rclone --checksum notice a change of a file that only sync has uploaded', async () => {
+    for (const disk of [large(), large()]) {
+      write('own', { disk });
+      await archipelago('sync own object:/demo/own');
+      await demo.run('s3cmd', 'sync', 's3://own/', 'own-s3cmd/');
+      await demo.run('rclone', 'sync', '--checksum', 's3:own', 'own-rclone');
+      for (const mirror of ['own-s3cmd', 'own-rclone']) await demo.run('diff', '-rq', 'own', mirror);
+    }
+  });
+
   daemonTest('rclone bisync merges the changes of two machines, over Swift and S3', async () => {
     const bisync = async (...flags: string[]) => {
       await demo.run('rclone', 'bisync', 'desk', 'swift:work', ...flags);

@@ -1,6 +1,6 @@
 /** What `sync` must leave alone, and the metadata that it must not keep. */
 import { hash } from 'node:crypto';
-import { linkSync, utimesSync } from 'node:fs';
+import { linkSync, truncateSync, utimesSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
 import { text } from '../../src/gateway/object-http/exchange.ts';
@@ -143,4 +143,30 @@ it('an upload by hashmap renews the MD5s of rclone and s3cmd', async () => {
   utimesSync(path('file'), 2, 2);
   await sync('file', BOX);
   expect((await request('HEAD', 'box/file')).headers).toMatchObject(metadata(image('a', 'b'), 2));
+});
+
+it.each([
+  [2 << 20, undefined, {}, true],
+  [2 << 20, false, {}, false],
+  [257 << 20, undefined, {}, false],
+  [257 << 20, undefined, { file: 'old' }, true],
+])('an upload of %i bytes with --md5 %s over %j stores an MD5: %s', async (bytes, storesMd5, before, isStored) => {
+  const { sync, store, write, path, request } = await startGateway();
+  await store(before);
+  write({ file: 'new' });
+  truncateSync(path('file'), bytes);
+  await sync('file', BOX, { storesMd5 });
+  const { headers } = await request('HEAD', 'box/file');
+  expect(['md5chksum', 's3cmd-attrs'].map((key) => `x-object-meta-${key}` in headers)).toEqual([isStored, isStored]);
+});
+
+it('the server drops an MD5 that a client repeats for other content', async () => {
+  const { store, request } = await startGateway();
+  const put = async (bytes: number) => {
+    const hashmap = JSON.stringify({ bytes, hashes: [hash('sha256', '')] });
+    await request('PUT', 'box/file?hashmap&format=json', hashmap, { 'x-object-meta-md5chksum': 'first' });
+    return (await request('HEAD', 'box/file')).headers['x-object-meta-md5chksum'];
+  };
+  await store({});
+  expect([await put(1), await put(1), await put(2)]).toEqual(['first', 'first', undefined]);
 });

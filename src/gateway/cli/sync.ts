@@ -16,6 +16,7 @@ interface SyncFlags {
   exclude?: string[];
   dryRun?: true;
   verify?: true;
+  md5?: boolean;
   progress?: 'json';
 }
 
@@ -36,6 +37,8 @@ export function addSyncCommand(program: Command, session: CliSession): void {
       repeatable('--exclude <glob>', 'neither copy nor delete the matching files and folders'),
       new Option('--dry-run', 'list the changes without making them'),
       new Option('--verify', 'repair damaged objects of unchanged files in a folder, as for a single file'),
+      new Option('--md5', 'store the MD5 that s3cmd and rclone compare, also for uploads above 256M'),
+      new Option('--no-md5', 'store no MD5 for uploads above 1M, which saves a second read'),
       progressOption(),
     ],
     local: true,
@@ -58,6 +61,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
           deletes: options.delete === true,
           isDryRun: options.dryRun === true,
           verifies: options.verify === true,
+          storesMd5: options.md5,
           excludes: options.exclude ?? [],
           maxDeletions: options.maxDelete,
           async confirmEmptying(deletions) {

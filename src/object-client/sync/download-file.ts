@@ -7,6 +7,7 @@ import { ignoreUnlessFatal } from '../failures.ts';
 import { blockLength, type Hashmap, hashBlock, indexBlocks, merkleHash, trimZeros, ZERO_HASH } from '../hashmap.ts';
 import { checkExamined, hasContent, LocalFile, versionOf } from './local-file.ts';
 import { entryOf, type LocalEntry } from './local-tree.ts';
+import { hasMd5Etag } from './metadata.ts';
 import { ignoreUnsupported, PartialFile } from './partial-file.ts';
 import { type Content, temporaryName } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
@@ -184,7 +185,7 @@ export class FileDownload implements Content {
 
   /** Returns false if the object has grown, or if its headers have no checksum that confirms the content. */
   private async receiveWhole(): Promise<boolean> {
-    if (this.object.merkleHash === null && !hasMd5(this.object)) return false;
+    if (this.object.merkleHash === null && !hasMd5Etag(this.object)) return false;
     if (!this.run.options.isDryRun) {
       const received = await this.container.get(this.object.name, SMALL_FILE_BYTES);
       if (received === null || !hasContent(received.object, received.content)) return false;
@@ -273,11 +274,6 @@ async function readVerified(file: LocalFile | null, index: number | undefined, h
   if (file === null || index === undefined) return null;
   const block = trimZeros(await file.readBlock(index, buffer));
   return hashBlock(block) === hash ? block : null;
-}
-
-/** The ETag of a large object looks like an MD5, but is quoted. A listing does not show the difference. */
-function hasMd5({ etag, headers }: RemoteObject): boolean {
-  return /^[0-9a-f]{32}$/.test(etag) && headers?.etag?.startsWith('"') !== true;
 }
 
 /** Returns the seconds that `swift`, `rclone` or `sync` have stored, or else the time of the upload. */

@@ -48,20 +48,24 @@ export function metadataAfterChange(object: RemoteObject, signature: string): He
   return Object.fromEntries(Object.entries(metadataOf(object)).filter(([name, value]) => !isStale(name, value)));
 }
 
+/** The ETag of a large object looks like an MD5, but is quoted. A listing does not show the difference. */
+export function hasMd5Etag({ etag, headers }: RemoteObject): boolean {
+  return /^[0-9a-f]{32}$/.test(etag) && headers?.etag?.startsWith('"') !== true;
+}
+
+export function hasMd5(object: RemoteObject): boolean {
+  return hasMd5Etag(object) || [RCLONE_MD5, S3CMD_ATTRIBUTES].some((name) => object.headers?.[name] !== undefined);
+}
+
 /**
- * Returns new values for the MD5s that s3cmd and rclone have stored. If neither these nor the ETag have an MD5,
- * `s3cmd sync` and `rclone --checksum` take a file of the same size for unchanged.
+ * Returns the metadata in which rclone and s3cmd look for an MD5 if the ETag is none. Without it, `s3cmd sync` and
+ * `rclone --checksum` take a file of the same size for unchanged.
  */
-export async function renewMd5s(object: RemoteObject, mtimeMs: number, computeMd5: () => Promise<Buffer>) {
-  const { [RCLONE_MD5]: rclone, [S3CMD_ATTRIBUTES]: s3cmd } = metadataOf(object);
-  if (rclone === undefined && s3cmd === undefined) return {};
-  const md5 = await computeMd5();
-  const ownership = s3cmd?.split('/').filter((field) => /^([ug]id|[ug]name|mode):/.test(field)) ?? [];
+export function md5Metadata(md5: Buffer, mtimeMs: number, replaced: RemoteObject | null): Headers {
+  const previous = String(replaced?.headers?.[S3CMD_ATTRIBUTES] ?? '').split('/');
+  const ownership = previous.filter((field) => /^([ug]id|[ug]name|mode):/.test(field));
   const fields = [...ownership, `md5:${md5.toString('hex')}`, `mtime:${Math.floor(mtimeMs / 1000)}`];
-  return {
-    ...(rclone !== undefined && { [RCLONE_MD5]: md5.toString('base64') }),
-    ...(s3cmd !== undefined && { [S3CMD_ATTRIBUTES]: fields.join('/') }),
-  };
+  return { [RCLONE_MD5]: md5.toString('base64'), [S3CMD_ATTRIBUTES]: fields.join('/') };
 }
 
 /** A copy on the server would keep the content type of the old extension. */

@@ -20,6 +20,8 @@ export interface SyncOptions {
   readonly isDryRun: boolean;
   /** The server verifies the objects of unchanged files, and damaged ones are uploaded again. */
   readonly verifies: boolean;
+  /** Whether an upload by hashmap stores an MD5 for other clients. The default depends on the file. */
+  readonly storesMd5?: boolean | undefined;
   readonly excludes?: readonly string[];
   readonly maxDeletions?: number | undefined;
   readonly clock: Clock;

@@ -5,12 +5,14 @@ import { isFatal } from '../failures.ts';
 import { blockLength, type Hashmap, hashBlock, indexBlocks, isSameContent, merkleHash, trimZeros } from '../hashmap.ts';
 import { unexpectedResponse } from '../session.ts';
 import { type FileVersion, hasContent, isSameVersion, LocalFile, versionOf } from './local-file.ts';
-import { metadataAfterChange, metadataAfterRename, metadataOf, renewMd5s } from './metadata.ts';
+import { hasMd5, md5Metadata, metadataAfterChange, metadataAfterRename, metadataOf } from './metadata.ts';
 import type { Content } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
 /** Blocks can be missing again: they expire after a day, and the server may find a stored one damaged. */
 const MAX_ROUNDS = 4;
+/** An MD5 covers the holes and the unchanged blocks too, so it would dominate the delta upload of a larger image. */
+const DEFAULT_MD5_BYTES = 256 << 20;
 
 interface Upload {
   readonly path: string;
@@ -79,10 +81,9 @@ export class FileUpload implements Content {
   headers(origin: RemoteObject): Promise<Headers> {
     return LocalFile.use(this.path, async (file) => {
       if (!isSameVersion(file.stats, this.hashed!.version)) throw file.changedError();
-      const own = await this.headersOf(file);
-      return this.existing?.isFolderMarker === false
-        ? own
-        : { ...(await metadataAfterRename(origin, this.name)), ...own };
+      await this.loadHeaders();
+      if (this.existing?.isFolderMarker === false) return this.headersOf(file);
+      return { ...(await metadataAfterRename(origin, this.name)), ...ownHeaders(file) };
     });
   }
 
@@ -194,14 +195,25 @@ export class FileUpload implements Content {
 
   private async headersOf(file: LocalFile): Promise<Headers> {
     await this.loadHeaders();
-    const own = { 'x-object-meta-mtime': (file.stats.mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
-    if (this.existing?.isFolderMarker !== false) return own;
-    const { existing, repaired } = this;
-    if (repaired !== null && isSameVersion(repaired, file.stats)) return { ...metadataOf(existing), ...own };
-    const md5s =
-      file.bytes > SMALL_FILE_BYTES && (await renewMd5s(existing, file.stats.mtimeMs, () => file.md5(this.run)));
-    return { ...metadataAfterChange(existing, await file.readSignature()), ...md5s, ...own };
+    const replaced = this.existing?.isFolderMarker === false ? this.existing : null;
+    if (replaced !== null && this.repaired !== null && isSameVersion(this.repaired, file.stats))
+      return { ...metadataOf(replaced), ...ownHeaders(file) };
+    return {
+      ...(replaced && metadataAfterChange(replaced, await file.readSignature())),
+      ...(this.needsMd5(file, replaced) && md5Metadata(await file.md5(this.run), file.stats.mtimeMs, replaced)),
+      ...ownHeaders(file),
+    };
   }
+
+  /** The ETag of a small file is its MD5. */
+  private needsMd5({ bytes }: LocalFile, replaced: RemoteObject | null): boolean {
+    if (bytes <= SMALL_FILE_BYTES) return false;
+    return this.run.options.storesMd5 ?? (bytes <= DEFAULT_MD5_BYTES || (replaced !== null && hasMd5(replaced)));
+  }
+}
+
+function ownHeaders({ stats }: LocalFile): Headers {
+  return { 'x-object-meta-mtime': (stats.mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
 }
 
 /** A damaged or deleted object must not prevent its own replacement. */

@@ -2,6 +2,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Identity } from '../auth/authentication.ts';
 import type { Committed, NewContent, Refused } from '../calls.ts';
+import { withoutStaleMd5s } from '../core/client-md5s.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
 import { MerkleHash } from '../core/hashes.ts';
@@ -46,6 +47,7 @@ export async function putHashmap(
   // The MD5 is unknown. Clients recognize the form of a multipart upload's ETag, and do not compare it with one.
   const etag = `${merkle.slice(0, 32)}-${hashmap.hashes.length}`;
   if (expected !== undefined && expected !== etag && expected !== merkle) throw new ObjectError('hashmap-mismatch');
+  const headers = withoutStaleMd5s({ ...fields, merkle, size: hashmap.bytes }, opened.found.object);
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     await confirmAuthorized(opened);
     const context = attempt === 0 ? opened : await openOther(opened, 'write', resource);
@@ -54,7 +56,7 @@ export async function putHashmap(
       const isComplete = await blocks.find(verifies);
       const newHashes = isComplete ? 0 : blocks.newHashes;
       blocks.pending = await admitHashmap(context, blocks, { bytes: hashmap.bytes, merkle, newHashes });
-      const result = isComplete ? await assemble(opened, blocks, { ...fields, etag }) : null;
+      const result = isComplete ? await assemble(opened, blocks, { ...fields, headers, etag }) : null;
       if (result === null) {
         const missing = await blocks.reserve();
         if (missing.length > 0) return { missing };
