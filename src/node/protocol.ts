@@ -12,6 +12,7 @@ import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences, UserRo
 import type {
   Command,
   CommandValues,
+  DamageEntry,
   FreedSpace,
   GcCycleStart,
   GroupPoint,
@@ -71,6 +72,8 @@ export interface RegistryTable {
   readonly nodes: NodeRecord[];
   /** The cluster's feature level. */
   readonly level: number;
+  /** The `damageKey` of each block on the damage record. The index process does not receive them. */
+  readonly damageKeys?: readonly string[];
 }
 
 export interface Activate extends RegistryTable {
@@ -253,8 +256,7 @@ const PROCESS_METHODS = {
   ping: method<None>(ESSENTIAL),
   /** A GC cycle has ended on some node. */
   collected: method<None>(ESSENTIAL),
-  /** Some process has restored this block object in the store. */
-  healed: method<ObjectName>(ESSENTIAL),
+  damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
   /** The node is draining. From now on it acquires the object index only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
   owned: method<None, OwnedVolume[]>(ESSENTIAL),

@@ -1,6 +1,6 @@
 /** The dependencies that volumes need from their process. One function in `src/node` provides them. */
 import type { Clock, Epoch, LivenessEpoch, Log, Turns } from '../base/index.ts';
-import type { BlockStore } from '../blocker/index.ts';
+import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { PageCache } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import type { Command, CommandValues } from '../registry/index.ts';
@@ -72,6 +72,8 @@ export interface VolumeContext {
   readonly linkTo: (node: string) => Link | null;
   /** The rate limiter for merging partial blocks; null disables merging. */
   readonly mergeRateLimiter: MergeRateLimiter | null;
+  /** Whether the damage record has the block object, healed or not. */
+  readonly isOnDamageRecord?: (block: ObjectName) => boolean;
   /** How long I/O is held while no node can serve it, before it fails. */
   readonly ioTimeoutMs: number;
   /** Without a meter, no I/O statistics are collected. */

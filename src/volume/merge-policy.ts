@@ -2,7 +2,7 @@
 import type { VolumeId } from '../base/index.ts';
 import { BaseUsers, type VolumeRecords } from './base-users.ts';
 import type { VolumeContext } from './context.ts';
-import type { MergePolicy } from './serving/merge.ts';
+import type { MergeCandidate, MergePolicy } from './serving/merge.ts';
 
 /** Merges leave a tenth of the store free, or this much if that is less. */
 const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
@@ -17,9 +17,12 @@ export function createMergePolicy(
   const { mergeRateLimiter: rateLimiter, blockStore, registry } = context;
   if (rateLimiter === null) return null;
   const users = new BaseUsers(context, rateLimiter, records, id);
+  // A merge would copy the damage, and drop the reference through which the scrub finds the volume.
+  const hasSoundBase = ({ entry }: MergeCandidate) =>
+    !context.isOnDamageRecord?.({ generation: entry.base, index: entry.baseIndex });
   return {
     rateLimiter,
-    select: (candidates) => users.findUnshared(candidates),
+    select: (candidates) => users.findUnshared(candidates.filter(hasSoundBase)),
     forgetUser: (log) => users.forget(log),
     async hasSpaceFor(bytes) {
       const { usedBytes, availableBytes } = await blockStore.status();

@@ -30,6 +30,7 @@ class Host {
   readonly limiter = new ClockedMergeRateLimiter(this.clock, 2 ** 60);
   readonly pauses = vi.spyOn(this.limiter, 'pause');
   readonly volumes: Volumes;
+  damagedIndex: number | null = null;
   private readonly devices = new Map<string, Device>();
 
   constructor() {
@@ -55,6 +56,7 @@ class Host {
       pageCache: new PageCache(),
       lease: () => lease,
       mergeRateLimiter: this.limiter,
+      isOnDamageRecord: ({ index }) => index === this.damagedIndex,
       bootId: 'boot',
       clock: this.clock,
       log: silentLog,
@@ -207,6 +209,14 @@ test('an idle clone is not scanned again, also when an unrelated snapshot is rem
   await host.remove('other');
   await host.wait(10);
   expect(host.pauses).not.toHaveBeenCalled();
+});
+
+test('a base on the damage record is not merged', async () => {
+  const host = await Host.withImage();
+  host.damagedIndex = 1;
+  await host.touch('source', 3);
+  await host.remove('image');
+  expect(await host.growth()).toBe(BLOCKS - 1);
 });
 
 test('the bases of a removed image are freed when one clone is left, and not before', async () => {

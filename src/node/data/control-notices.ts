@@ -3,7 +3,9 @@
  * process receives them in the same order.
  */
 import type { LivenessEpoch } from '../../base/index.ts';
+import type { ObjectName } from '../../blocker/index.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
+import { damageKey } from '../../registry/index.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../protocol.ts';
 import type { Disconnects } from './disconnects.ts';
@@ -21,6 +23,7 @@ export class ControlNotices {
   livenessEpoch = 0 as LivenessEpoch;
   /** The cluster's feature level. It can lag behind the level of other nodes. */
   level = 0;
+  private damageKeys = new Set<string>();
   private readonly volumes: Volumes;
   private readonly index: IndexParts['index'];
   private readonly routes: IndexParts['routes'];
@@ -46,7 +49,8 @@ export class ControlNotices {
     this.nodeLease = nodeLease;
   }
 
-  table({ volumes, nodes, level }: RegistryTable): void {
+  table({ volumes, nodes, level, damageKeys }: RegistryTable): void {
+    this.damageKeys = new Set(damageKeys);
     this.index.notify('table', { volumes, nodes, level });
     this.setLevel(level);
     this.peers.replaceAll(nodes);
@@ -70,6 +74,15 @@ export class ControlNotices {
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
     else if ('level' in notice) this.setLevel(notice.level);
     else this.peers.update(notice.node);
+  }
+
+  damageChanged(block: ObjectName, isDropped: boolean): void {
+    if (isDropped) this.damageKeys.delete(damageKey(block));
+    else this.damageKeys.add(damageKey(block));
+  }
+
+  isOnDamageRecord(block: ObjectName): boolean {
+    return this.damageKeys.has(damageKey(block));
   }
 
   private setLevel(level: number): void {

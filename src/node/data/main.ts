@@ -132,6 +132,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     launchIndex: (env) => launchIndex({ config, store, clock: systemClock, log }, env),
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
+    isOnDamageRecord: (block) => data().notices.isOnDamageRecord(block),
     takeovers,
     bootId: journalBootId(config, bootId),
     clock: systemClock,

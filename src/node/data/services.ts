@@ -33,7 +33,7 @@ import { readCopies, removeSets } from './registry-backups.ts';
 export interface DataServicesOptions
   extends Pick<
     VolumeContext,
-    'livenessEpoch' | 'level' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter'
+    'livenessEpoch' | 'level' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter' | 'isOnDamageRecord'
   > {
   readonly config: NodeConfig;
   readonly store: NodeStore;
@@ -131,7 +131,10 @@ export function serviceMethods(
       if ('level' in notice) data().store.evictAll?.();
       data().notices.registry(notice);
     },
-    healed: (block) => data().store.evict?.(block),
+    damageChanged: ({ entry, isDropped }) => {
+      if (entry.isHealed) data().store.evict?.(entry);
+      data().notices.damageChanged(entry, isDropped);
+    },
     searchMap: ({ root, blocks }) => searchFor(data().store, blocks)(root, null),
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),

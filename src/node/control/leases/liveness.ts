@@ -3,7 +3,13 @@
  * data process in log order, so that a response never precedes the changes that it depends on.
  */
 import type { LivenessEpoch, Log } from '../../../base/index.ts';
-import type { Command, CommandValues, Registry, RegistryChange } from '../../../registry/index.ts';
+import {
+  type Command,
+  type CommandValues,
+  damageKey,
+  type Registry,
+  type RegistryChange,
+} from '../../../registry/index.ts';
 import type { RegistryTable } from '../../protocol.ts';
 import type { DataChannel } from '../data-child.ts';
 import type { NodeLeases } from './leases.ts';
@@ -99,7 +105,7 @@ export class NodeLiveness {
         channel?.notify('collected', {});
         break;
       case 'damage':
-        if (change.entry.isHealed) channel?.notify('healed', change.entry);
+        channel?.notify('damageChanged', change);
         break;
       case 'reset':
         channel?.notify('table', this.table());
@@ -110,7 +116,8 @@ export class NodeLiveness {
 
   private table(): RegistryTable {
     const { registry } = this.options;
-    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level };
+    const damageKeys = (registry.damageEntries() ?? []).map(damageKey);
+    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level, damageKeys };
   }
 
   /**
