@@ -52,6 +52,7 @@ export type {
 export { idOf, numberOf, type VersionId } from './core/versions.ts';
 export { Healer } from './damage/healer.ts';
 export { type DamageCommand, DamageRecord } from './damage/record.ts';
+export { isCopiedDamage } from './damage/samples.ts';
 export type { GenerationSource } from './data/block-ids.ts';
 export { DigestThreads } from './data/digest-threads.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';

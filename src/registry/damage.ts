@@ -13,6 +13,8 @@ import type { State } from './state.ts';
 export const DAMAGE_LEVEL = 5;
 /** At this limit, a new entry replaces one of a healed block. If there is none, the block is not recorded. */
 export const MAX_DAMAGE_ENTRIES = 10_000;
+/** An entry keeps its latest samples, which are those of at least two healings. */
+const MAX_SAMPLES = 256;
 
 const name = z.strictObject({ generation, index: counter });
 
@@ -21,8 +23,11 @@ const report = name.extend({
   sha256: z.string().nullable(),
   /** Without `sha256`: the digest that has failed. It may cover other blocks too, so this one may be intact. */
   failedDigest: z.string().nullable(),
-  /** Digests of some damaged sectors, taken before the block is healed. They identify copies of the damage. */
-  samples: z.array(z.strictObject({ offset: counter, digest: z.string() })).optional(),
+  /**
+   * Some damaged sectors, taken before the block is healed, which identify copies of the damage. Each is the sector's
+   * number times 2^32, plus the first 32 bits of its SHA-256.
+   */
+  samples: z.array(counter).optional(),
 });
 
 export const damageEntry = report.extend({
@@ -30,6 +35,8 @@ export const damageEntry = report.extend({
   run: counter,
   /** A healed block keeps its entry, whose hash overrules that of a snapshot which was hashed during the damage. */
   isHealed: z.boolean(),
+  /** Volumes from this id on were created after the last healing. */
+  nextVolumeId: counter.optional(),
 });
 
 export type DamageReport = Frozen<z.output<typeof report>>;
@@ -52,7 +59,15 @@ export const damageCommands = {
         const before = state.damage.get(damageKey(block));
         if (before === undefined && !makeSpace(state)) return [];
         const known = block.sha256 === null && before?.sha256 ? before : block;
-        const entry = state.putDamage({ ...before, ...known, run: state.scrub().run, isHealed: false });
+        // A healer that follows an interrupted or concurrent one samples only the rest of the damage.
+        const samples = [...new Set([...(before?.samples ?? []), ...(block.samples ?? [])])].slice(-MAX_SAMPLES);
+        const entry = state.putDamage({
+          ...before,
+          ...known,
+          ...(samples.length > 0 && { samples }),
+          run: state.scrub().run,
+          isHealed: false,
+        });
         return before?.isHealed === false ? [] : [entry];
       }),
     DAMAGE_LEVEL,
@@ -80,7 +95,8 @@ export const damageCommands = {
       blocks.flatMap((block) => {
         const before = state.damage.get(damageKey(block));
         const fits = before !== undefined || makeSpace(state);
-        const entry = state.putDamage({ ...before, ...block, run: state.scrub().run, isHealed: true });
+        const { nextVolumeId } = state.nextNumbers();
+        const entry = state.putDamage({ ...before, ...block, run: state.scrub().run, isHealed: true, nextVolumeId });
         if (!fits) state.dropDamage(entry);
         return before?.isHealed ? [] : [entry];
       }),

@@ -19,7 +19,7 @@ import {
 import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
 import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
-import { findSample } from '../damage/samples.ts';
+import { describeCopiedDamage } from '../damage/samples.ts';
 import { positionAfter, type ScanCalls, type ScannedContent } from '../index/content-scan.ts';
 import { type Advance, type Verdict, Verifier, type VerifierOptions } from './verifier.ts';
 
@@ -171,7 +171,7 @@ export class Scrub {
       await damage.keep(this.unrecorded(found.isComplete ? uses.map(({ name }) => name) : blocks));
       const problem = uses[0]
         ? this.describeUse(uses[0].name, uses[0].block * record.blockSizeBytes)
-        : await this.findCopiedDamage(found);
+        : await this.findCopiedDamage(record, found);
       if (problem && isHidden(record.name) && record.kind === 'snapshot')
         hiddenMaps.set(hashmapPrefix(record), problem);
       else if (problem && !this.isNamed(record)) await this.addVolumeDamage(record, problem);
@@ -181,13 +181,14 @@ export class Scrub {
     if (hiddenMaps.size > 0) await this.findSnapshotCopies(hiddenMaps);
   }
 
-  private async findCopiedDamage({ partials }: BlockSearch): Promise<string | null> {
+  private async findCopiedDamage(user: VolumeRecord, { partials }: BlockSearch): Promise<string | null> {
     const { healer } = this.options;
     for (const { base, own } of partials) {
       await this.pace(BLOCK_BYTES);
       const bytes = await healer.read(own);
-      const offset = bytes === null ? undefined : findSample(bytes, healer.record.entryOf(base)?.samples ?? []);
-      if (offset !== undefined) return `a write has copied damaged data to byte ${own.index * BLOCK_BYTES + offset}`;
+      const entry = healer.record.entryOf(base);
+      const problem = bytes && entry && describeCopiedDamage(bytes, entry, user, own.index * BLOCK_BYTES);
+      if (problem) return problem;
     }
     return null;
   }

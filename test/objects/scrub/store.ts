@@ -2,7 +2,8 @@
 import { expect } from 'vitest';
 import { type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
-import { MapBuilder } from '../../../src/mapper/core/new-map.ts';
+import { BlockMap } from '../../../src/mapper/core/block-map.ts';
+import { FIRST_PAGE_SEQUENCE } from '../../../src/mapper/core/live.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { runsOf } from '../../../src/objects/core/pieces.ts';
@@ -21,6 +22,9 @@ import { TestClock } from '../support.ts';
 const tokens = await signedIn();
 export const MIB = 1 << 20;
 export const keyOf = (name: string) => ({ account: 'demo', container: 'box', name });
+
+/** A block's text, a shared block object, or a partial block that has one of the first 31 sub-blocks. */
+type BlockContent = string | ObjectName | { base: ObjectName; subBlock: number; text: string };
 
 export class StoreFixture {
   isUpgraded = true;
@@ -114,16 +118,24 @@ export class StoreFixture {
     if (bytes !== null) await this.store.writeBlock(block!.generation, block!.index, Buffer.from(bytes));
   }
 
-  /** `blocks` has the text of each block that is no hole, or the block object that it shares. */
-  async snapshot(name: string, sizeBytes: number, blockSizeBytes: number, blocks: Record<number, string | ObjectName>) {
+  /** `blocks` has each block that is no hole. */
+  async snapshot(name: string, sizeBytes: number, blockSizeBytes: number, blocks: Record<number, BlockContent>) {
     const id = ++this.lastId as VolumeId;
     const generation = id as number as Generation;
-    const builder = new MapBuilder(generation);
-    for (const [index, content] of Object.entries(blocks)) {
-      if (typeof content === 'string') await this.store.writeBlock(generation, Number(index), Buffer.from(content));
-      builder.add(Number(index), typeof content === 'string' ? { generation, index: Number(index) } : content);
+    const map = new BlockMap(null);
+    for (const [key, content] of Object.entries(blocks)) {
+      const index = Number(key);
+      if (typeof content === 'string') {
+        await this.store.writeBlock(generation, index, Buffer.from(content));
+        map.place(index, { generation, index });
+      } else if ('base' in content) {
+        const { base, subBlock, text } = content;
+        await this.store.writeBlock(generation, index, Buffer.from(text));
+        const presence = { presenceLow: 1 << subBlock, presenceHigh: 0 };
+        map.apply({ kind: 'partial', index, generation, base: base.generation, baseIndex: base.index, ...presence });
+      } else map.place(index, content);
     }
-    const { pages, root } = builder.checkpoint();
+    const { pages, root } = map.checkpoint(generation, FIRST_PAGE_SEQUENCE);
     const { store: log } = await this.store.takeOver(id, 1 as never, true);
     for (const page of pages) await log.writePage(generation, page.sequence, page.bytes);
     await log.close();

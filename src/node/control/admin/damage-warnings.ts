@@ -1,5 +1,6 @@
 /** The warnings for a new clone whose source is known to be damaged. */
 import { ArchipelagoError } from '../../../base/index.ts';
+import { isCopiedDamage } from '../../../objects/index.ts';
 import type { Registry, VolumeRecord } from '../../../registry/index.ts';
 import type { DataChild } from '../data-child.ts';
 
@@ -13,10 +14,10 @@ export async function damageWarnings(
   source: string | undefined,
 ): Promise<string[]> {
   const entries = registry.damageEntries();
-  if (entries === null) {
-    const found = registry.scrub().last?.findings.damaged.find((item) => item.name === source && !item.version);
-    return found === undefined ? [] : [`the last scrub found ${source} damaged: ${found.problem}`];
-  }
+  const found = registry.scrub().last?.findings.damaged.find((item) => item.name === source && !item.version);
+  if (found !== undefined && (entries === null || isCopiedDamage(found.problem)))
+    return [`the last scrub found ${source} damaged: ${found.problem}`];
+  if (entries === null) return [];
   const blocks = entries.filter(({ isHealed }) => !isHealed).map(({ generation, index }) => ({ generation, index }));
   if (blocks.length === 0) return [];
   const unchecked = (cause: string) => [`'${name}' was not checked for damaged blocks: ${cause}; ${SCRUB_HINT}`];

@@ -1,0 +1,77 @@
+/** Damage that copy-on-write has carried into a volume's own block, where healing does not reach it. */
+import { beforeEach, expect, it, vi } from 'vitest';
+import { ArchipelagoError, type VolumeId } from '../../../src/base/index.ts';
+import type { ObjectName } from '../../../src/blocker/index.ts';
+import { damageWarnings } from '../../../src/node/control/admin/damage-warnings.ts';
+import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
+import { MIB, StoreFixture } from '../scrub/store.ts';
+
+const SUB_BLOCK = 64 << 10;
+const IMAGE = Buffer.alloc(MIB, 'image');
+const changed = (value: string | 0, start: number, end: number, from = IMAGE) =>
+  Buffer.from(from).fill(value, start, end);
+
+let fixture: StoreFixture;
+let base: ObjectName;
+beforeEach(async () => {
+  fixture = await StoreFixture.create();
+  await fixture.put('image', IMAGE);
+  base = (await fixture.blocks('image'))[0]!;
+});
+
+/** Adds the snapshot of a new clone that has written 4 KiB while its base had the content `seen`. */
+async function writeClone(name: string, seen: typeof IMAGE, offset: number, value: string | 0 = 'guest') {
+  const subBlock = Math.floor(offset / SUB_BLOCK);
+  const own = changed(value, offset, offset + 4096, seen).fill(0, 0, subBlock * SUB_BLOCK);
+  const text = own.toString('latin1', 0, (subBlock + 1) * SUB_BLOCK);
+  await fixture.snapshot(name, MIB, BLOCK_BYTES, { 0: { base, subBlock, text } });
+  const originId: VolumeId = fixture.harness.create(name).id;
+  fixture.records.push({ ...fixture.records.pop()!, originId });
+}
+
+async function damageAndHeal(damaged: Buffer): Promise<void> {
+  await fixture.damage(base, String(damaged));
+  await fixture.put('image', IMAGE);
+}
+
+const names = async () => (await fixture.scrub()).damaged.map(({ name }) => name);
+
+it.each([
+  ['the guest has overwritten its first sector', changed('x', 0, MIB), 0],
+  ['the guest has overwritten its last sector', changed('x', 0, MIB), SUB_BLOCK - 4096],
+  ['it is in the last of many damaged sub-blocks', changed('x', 0, MIB), MIB - 8192],
+  ['it consists of zeros', changed(0, 8192, MIB), 2 * SUB_BLOCK],
+])('names a copy of the damage if %s', async (_, damaged, offset) => {
+  await writeClone('before', IMAGE, offset);
+  await writeClone('during', damaged, offset);
+  await damageAndHeal(damaged);
+  expect(await names()).toEqual(['during']);
+});
+
+it('takes neither a discarded sub-block nor the zeros of a later clone for damage', async () => {
+  await writeClone('discarded', Buffer.alloc(MIB), 0, 0);
+  await damageAndHeal(changed(0, 0, 4096));
+  await writeClone('later', IMAGE, 0, 0);
+  expect(await names()).toEqual([]);
+});
+
+it('keeps the samples of an interrupted healing and of earlier damage', async () => {
+  const damaged = changed('x', 0, 2 * SUB_BLOCK);
+  await writeClone('during', damaged, 0);
+  vi.spyOn(fixture.store, 'restoreBlock').mockRejectedValueOnce(new ArchipelagoError('no-space', 'planted'));
+  await damageAndHeal(damaged);
+  await damageAndHeal(changed('x', SUB_BLOCK, 2 * SUB_BLOCK));
+  expect([await names(), fixture.registry.damageInUse()]).toEqual([['during'], []]);
+});
+
+it('warns of a clone whose source has such a copy', async () => {
+  const damaged = changed('x', 8192, 8193);
+  await writeClone('during', damaged, 0);
+  const warnings = () => damageWarnings(fixture.registry, vi.fn(), fixture.records[0]!, 'during');
+  await fixture.damage(base, String(damaged));
+  await names();
+  await fixture.put('image', IMAGE);
+  expect(await warnings(), 'the finding of the last scrub is healed').toEqual([]);
+  await names();
+  expect(await warnings()).toEqual([expect.stringContaining('a write has copied damaged data to byte 8192')]);
+});
