@@ -91,6 +91,20 @@ export class Healer {
     suspects.delete(key);
   }
 
+  /**
+   * Clears a block on record that has passed its object's verification. The entry gets the hash of this content, which
+   * overrules that of a snapshot. If the entry has it already, its healing may be unfinished, and the scrub repeats it.
+   */
+  async clear(block: ObjectName): Promise<void> {
+    await this.inTurn(block, async () => {
+      const bytes = await this.read(block);
+      const sha256 = bytes && blockHash(bytes);
+      if (sha256 === null || sha256 === this.record.entryOf(block)?.sha256) return false;
+      await this.record.markHealed([hashedReport(block, sha256)]);
+      return true;
+    });
+  }
+
   /** Returns `BLOCK_BYTES` from the store itself, or null if the block is missing or unreadable. */
   async read(block: ObjectName): Promise<Uint8Array | null> {
     const { blockStore } = this.options;

@@ -6,7 +6,7 @@ import type { DamageReport } from '../../registry/index.ts';
 import { blockHash } from '../core/hashes.ts';
 import type { SnapshotMap } from '../core/hashmaps.ts';
 import type { ByteRange } from '../core/manifests.ts';
-import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
+import { BLOCK_BYTES, isSameBlock, ZERO_HASH } from '../core/pieces.ts';
 import { type Healer, hashedReport, isDamageError } from './healer.ts';
 
 export interface HashedRange extends ByteRange {
@@ -45,8 +45,10 @@ export async function examineRange(
       if (actual === (known ?? range.sha256) || (indexed !== null && isSameBlock(indexed, block)))
         return blockHash(bytes.subarray(0, length));
     }
-    // Data beyond the end of this snapshot may belong to a longer one.
-    if (bytes === null || isZero(bytes.subarray(length))) return [hashedReport(block, known ?? range.sha256)];
+    const sha256 = known ?? range.sha256;
+    // Data beyond the end of this snapshot may belong to a longer one. The hash of zeros may date from a truncation.
+    if (bytes === null || (isZero(bytes.subarray(length)) && sha256 !== ZERO_HASH))
+      return [hashedReport(block, sha256)];
   }
   if (entries.flat().some((name) => record.isDamaged(name) && record.entryOf(name)?.sha256)) return [];
   // A base is left out: its other users would be named for damage that may well be in this snapshot's own object.

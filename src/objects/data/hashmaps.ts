@@ -12,6 +12,7 @@ import type { ObjectKey } from '../core/keys.ts';
 import type { ByteRange } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { isDamageError } from '../damage/healer.ts';
 import type { LargeObject, StoredObject } from '../operations/types.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges, zeroHashes } from './block-hashing.ts';
 import { convert, splitHashes } from './conversion.ts';
@@ -101,7 +102,7 @@ export class HashmapPages {
 }
 
 export class Hashmaps {
-  private readonly data: Pick<ObjectData, 'assemble' | 'reader'>;
+  private readonly data: Pick<ObjectData, 'assemble' | 'healer' | 'reader' | 'verify'>;
   private readonly index: HashmapCalls;
   private readonly pages: HashmapPages;
   private readonly conversions = new Computations<Buffer>();
@@ -114,17 +115,28 @@ export class Hashmaps {
 
   /** Yields the hash of each block in hex. Any of them may take minutes. Needs feature level 4. */
   async *of({ account, container, name }: ObjectKey, object: StoredObject): AsyncGenerator<string> {
-    const { data, index } = this;
+    const { data } = this;
     const { record, large } = object;
     const key = { account, container, name };
     const map = object.snapshotMap ?? (record && snapshotMapOf(record));
     if (map) yield* this.pages.ofSnapshot(map);
     else if (record?.merkle !== undefined) for await (const { sha256 } of data.reader.pieces(record, '')) yield sha256!;
     else if (record !== undefined && (await this.isEven(record)))
-      yield* splitHashes(await this.conversions.share(record.upload, () => convert({ data, index }, key, record)));
+      yield* splitHashes(await this.conversions.share(record.upload, () => this.convert(key, record, object)));
     else if (large !== undefined && (await hasEvenSegments(large)))
       for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object);
     else yield* this.pages.ofContent(contentIdOf(key, object), object);
+  }
+
+  private async convert(key: ObjectKey, record: ObjectRecord, object: StoredObject): Promise<Buffer> {
+    const { data, index } = this;
+    try {
+      return await convert({ data, index }, key, record);
+    } catch (error) {
+      // The client will replace the object. Only the record then shows which blocks of its clones are damaged.
+      if (isDamageError(error) && data.healer.record.isComplete) await data.verify(object, () => undefined);
+      throw error;
+    }
   }
 
   /** Yields the hashes that `of` has stored in pages, each with its range. It reads no data. */

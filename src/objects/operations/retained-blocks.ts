@@ -17,6 +17,7 @@ export class RetainedBlocks {
   /** Whether the hashmap lists exactly the pieces of the replaced object. */
   isUnchanged = false;
   private readonly ranges = new Map<string, Omit<Segment, 'key'>>();
+  private readonly verified = new Set<StoredObject>();
   private readonly context: ObjectContext;
   private readonly isWanted: (sha256: string) => boolean;
   private readonly progress: () => void;
@@ -80,7 +81,18 @@ export class RetainedBlocks {
     });
     if (piece?.sha256 === sha256) return piece;
     this.ranges.delete(sha256);
+    await this.recordDamage(range.object);
     return null;
+  }
+
+  /** The upload ends the object and its hashes, but not its clones. A block on record is healed by the posted one. */
+  private async recordDamage(object: StoredObject): Promise<void> {
+    const { data } = this.context.core;
+    if (!data.healer.record.isComplete || this.verified.has(object)) return;
+    this.verified.add(object);
+    await data.verify(object, this.progress).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+    });
   }
 
   private addPiece({ sha256, shared, length, checksums }: NewPiece): void {

@@ -4,13 +4,13 @@
  */
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { BlockStore } from '../../blocker/index.ts';
+import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import { type PageCache, RateLimiter } from '../../mapper/index.ts';
 import type { DamageReport } from '../../registry/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { HashmapCalls, PieceCalls } from '../calls.ts';
 import { HASHMAP_PAGE_BYTES, hashmapPrefix, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
-import { BLOCK_BYTES, hasPieces, includesBlock, isSameBlock, type Piece } from '../core/pieces.ts';
+import { BLOCK_BYTES, hasPieces, isSameBlock, type Piece } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { type Healer, isDamageError, pieceReport } from '../damage/healer.ts';
 import { examineRange, type HashedRange, objectsIn } from '../damage/snapshot-ranges.ts';
@@ -99,11 +99,12 @@ export class Verifier {
     if (block === null) return null;
     const id = `${block.generation}/${block.index}/${length}/${checksums}`;
     if (this.intact.has(id)) return null;
-    const error = await this.attempt(() => this.admit(length).then(() => this.reader.verify(piece)));
     const { healer } = this.options;
+    const entry = healer.record.entryOf(block);
+    const error = await this.attempt(() => this.admit(length).then(() => this.reader.verify(piece)));
     if (error !== null && !(await healer.healFromIndex(pieceReport(piece)))) return error;
-    if (healer.record.isDamaged(block) && healer.record.entryOf(block)?.sha256 === null)
-      await healer.record.markHealed([pieceReport(piece)]);
+    if (entry?.isHealed === false && (piece.sha256 === null || piece.sha256 !== entry.sha256))
+      await healer.clear(block);
     if (piece.sha256 !== null) await healer.offer(piece.sha256, block);
     this.remember(id);
     return null;
@@ -115,8 +116,11 @@ export class Verifier {
     const count = blocks.reduce((sum, run) => sum + run.count, 0);
     if (count !== Math.ceil(size / blockBytes)) return { ...INTACT, problem: `${count} blocks do not fit its length` };
     const reportAt = (start: number) => ({ ...blockAt(record, start).piece.block!, sha256: null, failedDigest: etag });
+    const { healer } = this.options;
+    const recorded: ObjectName[] = [];
     let md5 = createHash('md5');
     for (let start = 0; start < size; start += blockBytes) {
+      if (healer.record.isDamaged(reportAt(start))) recorded.push(reportAt(start));
       const [end, before] = [Math.min(size, start + blockBytes), md5];
       const error = await this.attempt(async () => {
         await this.admit(end - start);
@@ -130,8 +134,11 @@ export class Verifier {
       const all = Array.from({ length: count }, (_, place) => reportAt(place * blockBytes));
       return { ...INTACT, problem: md5Mismatch().message, blocks: all };
     }
-    const damage = this.options.healer.record;
-    await damage.markHealed(damage.withDigest(etag).filter((entry) => includesBlock(blocks, entry)));
+    for (const block of recorded) {
+      await this.admit(blockBytes);
+      await healer.clear(block);
+      advance(0, null);
+    }
     return INTACT;
   }
 
@@ -178,7 +185,8 @@ export class Verifier {
     if (error === null) return this.useIntact(range).then(() => INTACT);
     const found = await examineRange(blockStore, healer, range);
     if (typeof found === 'string') return this.correctHash(range, found).then(() => INTACT);
-    if (found.length === 1 && (await healer.healFromIndex(found[0]!))) return INTACT;
+    // Without a record, the block may be a restored one whose snapshot was hashed during the damage.
+    if (healer.record.isComplete && found.length === 1 && (await healer.healFromIndex(found[0]!))) return INTACT;
     return { ...INTACT, problem: describe(error, range.start), blocks: found };
   }
 

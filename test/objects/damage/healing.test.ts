@@ -140,3 +140,35 @@ it('does not overwrite a block with the content of a range that has several', as
   await fixture.damage(snapshotMap.block(1), 'b');
   expect([await names(), recorded()]).toEqual([[], 0]);
 });
+
+it.each([
+  ['0.3.0', 5, []],
+  ['unhashed', 5, []],
+  ['unhashed', 4, ['clone']],
+])('a snapshot hashed during the damage does not undo a restore (%s, level %i)', async (kind, level, named) => {
+  fixture = await StoreFixture.create(level);
+  const [right, wrong] = [Buffer.concat([IMAGE, Buffer.alloc(IMAGE.length)]), Buffer.alloc(IMAGE.length, 'wrong')];
+  await fixture.put('export', wrong);
+  await fixture.request('POST', '', undefined, UNHASHED);
+  const put = () => fixture[kind === '0.3.0' ? 'putOld' : 'put']('image', right);
+  const { block, clone } = await damagedImage(String(wrong), put);
+  await fixture.hashesOf({ snapshotMap: clone });
+  await names();
+  await fixture.damage(block, String(IMAGE));
+  expect([await names(), await hashIn(block)]).toEqual([named, blockHash(IMAGE)]);
+});
+
+it('does not erase a restored block that was empty when its snapshot was hashed', async () => {
+  const snapshotMap = await fixture.snapshot('monday', BLOCK_BYTES + 512, BLOCK_BYTES, { 0: '', 1: '' });
+  await fixture.hashesOf({ snapshotMap });
+  await fixture.damage(snapshotMap.block(0), String(IMAGE));
+  await names();
+  expect([await names(), await hashIn(snapshotMap.block(0))]).toEqual([['monday'], blockHash(IMAGE)]);
+});
+
+it.each(['wrong', null])('names the clone of a replaced object whose conversion found it %s', async (damage) => {
+  await damagedImage(damage, () => fixture.putOld('image', IMAGE));
+  await expect(fixture.hashes('image')).rejects.toThrow();
+  await fixture.put('image', IMAGE);
+  expect(await names()).toEqual(['clone']);
+});

@@ -92,11 +92,11 @@ it('asks for a block on record in the first response', async () => {
   expect(await verify()).toBe(true);
 });
 
-it('copies no damaged block of a snapshot, and heals it', async () => {
+it.each([true, false])('copies no damaged block of a snapshot, and heals it (on record: %s)', async (isRecorded) => {
   const snapshot = await putSnapshot();
   await fixture.hashes('image');
   await fixture.damage(snapshot.block(1), 'x');
-  expect(await verify()).toBe(false);
+  if (isRecorded) expect(await verify()).toBe(false);
   expect(await upload(['a', 'b'])).toEqual([['b']]);
   expect([await has('a', 'b'), (await fixture.scrub()).damagedCount]).toEqual([true, 0]);
 });
