@@ -219,8 +219,9 @@ export class Container {
     return missing;
   }
 
-  /** Releases the posted blocks. Failures are ignored: version 0.4.0 refuses this, and the blocks expire anyway. */
+  /** Releases the posted blocks. */
   async abortUpload(name: string): Promise<void> {
+    // Version 0.4.0 refuses this, and the blocks expire anyway.
     await this.send(name, { method: 'DELETE', query: { hashmap: '' }, retries: 1 }).catch(() => undefined);
   }
 

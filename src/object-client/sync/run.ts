@@ -1,6 +1,5 @@
 /** The state that the transfers of one `sync` share: options, buffers, progress, totals and failures. */
-import { setImmediate } from 'node:timers/promises';
-import { ArchipelagoError, type Clock, forEachBounded, isOutOfSpace } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, forEachBounded, isOutOfSpace, nextTurn } from '../../base/index.ts';
 import { Failures } from '../failures.ts';
 import { BLOCK_BYTES } from '../hashmap.ts';
 import { compileExclusions, type IsExcluded } from './exclusions.ts';
@@ -129,7 +128,7 @@ export class SyncRun {
   /** Files are listed and deleted with blocking calls, so loops must leave time for signals, timers and sockets. */
   checkpoint(): Promise<void> | undefined {
     this.options.signal.throwIfAborted();
-    if (++this.checkpoints % FILES_PER_TURN === 0) this.turn = setImmediate();
+    if (++this.checkpoints % FILES_PER_TURN === 0) this.turn = nextTurn();
     return this.turn;
   }
 
