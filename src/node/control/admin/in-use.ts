@@ -27,10 +27,12 @@ export async function refuseInUse(
   const startedMs = clock.nowMs();
   const detachMs = record.kind === 'volume' ? DETACH_MS : 0;
   const forceHint = command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined;
+  const owner = record.owner?.node;
   const history = new FailureHistory(registry, record.id);
   for (; ; await pause(clock, RETRY_MS)) {
     const elapsedMs = clock.nowMs() - startedMs;
     const timeoutMs = Math.min(Math.max(elapsedMs, CALL_MS.least), CALL_MS.most);
+    const hadOwner = owner !== undefined && registry.node(owner)?.alive === true;
     const stats = await requestStats(cluster, [record], { needsOwners: true, timeoutMs });
     const clients = countClients(record, stats);
     if (clients > 0 && elapsedMs < detachMs) continue;
@@ -41,8 +43,11 @@ export async function refuseInUse(
       if (elapsedMs < TIMEOUT_MS) continue;
       throw undecidedError(record, undecided);
     }
+    // A call that starts after the expiry tells a stalled owner from a dead host, whose link is down by then.
+    const isOwnerStalled = stats.failed.some(({ node, error }) => node === owner && error.code === 'timeout');
+    if (isOwnerStalled && hadOwner) continue;
     const expired = stats.failed.map(({ node }) => node);
-    const stalled = expired.find((node) => history.stalled.has(node));
+    const stalled = isOwnerStalled ? owner : expired.find((node) => history.stalled.has(node));
     if (stalled !== undefined) throw unreachableError(record, stalled);
     // A guest that reconnects finds a removed volume missing, but would not notice a revert or a shrink.
     if (command === 'remove') return stats;

@@ -223,15 +223,19 @@ test('a restarted node awaits the client of a sticky open until a disconnect', a
   expect(notes.awaitedClients([DISK])).toEqual([]);
 });
 
-test('a removal outwaits an owner without clients that has lost its power', async () => {
+test.each([
+  ['outwaits an owner without clients that has lost its power', 'unavailable', { name: 'disk' }],
+  ['does not outwait an owner that is connected, but cannot count its clients', 'timeout', UNREACHABLE],
+] as const)('a removal %s', async (_, laterFailure, outcome) => {
   const cluster = await newSlowCluster(5);
   await cluster.moveTo('n3');
   cluster.failures.set('n3', 'timeout');
-  const removing = cluster.start('removeVolume', { name: 'disk' });
+  const removing = cluster.start('removeVolume', { name: 'disk' }).catch((error) => error);
   await cluster.time.pass(500);
   cluster.cluster.nodes.get('n3')!.kill();
+  cluster.failures.set('n3', laterFailure);
   cluster.expire('n3');
-  expect(await cluster.time.until(removing)).toMatchObject({ name: 'disk' });
+  expect(await cluster.time.until(removing)).toMatchObject(outcome);
 });
 
 test.each([4, 5])('a rename requests a seal for an expired owner from level 5 on (%i)', async (level) => {
