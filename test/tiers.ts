@@ -86,6 +86,7 @@ const NOT_FAST = [
     'mapper/core/id-set',
     'net/{faults,lifecycle}',
     'node/local/{commands,new-cluster,slow-up,up}',
+    'object-client/sync-shuffles',
     'objects/multipart/index',
     'support/reporter',
     'volume/{full-store,model}',
