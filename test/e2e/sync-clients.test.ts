@@ -64,21 +64,21 @@ requireTools(['rclone', 's3cmd', 'script', 'setpriv', 'root', 'mkfs.exfat', 'mou
 
   daemonTest('rclone bisync merges the changes of two machines, over Swift and S3', async () => {
     const bisync = async (...flags: string[]) => {
-      await demo.run('rclone', 'bisync', 'desk', 'swift:work', ...flags);
-      await demo.run('rclone', 'bisync', 'laptop', 's3:work', ...flags);
-      await demo.run('rclone', 'bisync', 'desk', 'swift:work');
+      await demo.run('rclone', 'bisync', 'desk', 'swift:team', ...flags);
+      await demo.run('rclone', 'bisync', 'laptop', 's3:team', ...flags);
+      await demo.run('rclone', 'bisync', 'desk', 'swift:team');
       await demo.run('diff', '-rq', 'desk', 'laptop');
     };
     write('desk', { same: '1', edited: '1', 'a/deleted': '1', both: '1', disk: large() });
     write('laptop', { own: '1' });
-    expect(await archipelago('objects versioning object:/demo/work on')).toContain('is on.');
-    await archipelago('sync desk object:/demo/work');
+    expect(await archipelago('objects versioning object:/demo/team on')).toContain('is on.');
+    await archipelago('sync desk object:/demo/team');
     await bisync('--resync');
     write('desk', { both: 'desk', new: '2' });
     write('laptop', { both: 'laptop', edited: '2' });
     rmSync(path('laptop/a/deleted'));
     write('third', { disk: large() });
-    await archipelago('sync third object:/demo/work');
+    await archipelago('sync third object:/demo/team');
     await bisync();
     await demo.run('cmp', 'third/disk', 'desk/disk');
     const { disk: _, ...texts } = read('desk');
@@ -91,14 +91,14 @@ requireTools(['rclone', 's3cmd', 'script', 'setpriv', 'root', 'mkfs.exfat', 'mou
       'both..path2': 'desk',
     });
 
-    const deleted = 'object:/demo/work/a/deleted';
+    const deleted = 'object:/demo/team/a/deleted';
     const [, { versionId }] = JSON.parse(await archipelago(`objects ls ${deleted} --versions --json`));
     await archipelago(`objects cp ${deleted} ${deleted} --version-id ${versionId}`);
-    await archipelago('objects mv object:/demo/work/disk object:/demo/work/a/');
-    await archipelago('objects rm object:/demo/work/own');
+    await archipelago('objects mv object:/demo/team/disk object:/demo/work/a/');
+    await archipelago('objects rm object:/demo/team/own');
     await bisync();
     expect(readdirSync(path('desk/a'))).toEqual(['deleted', 'disk']);
-    expect(await archipelago('sync desk object:/demo/work --delete')).toContain('Nothing to copy; 7 unchanged.');
+    expect(await archipelago('sync desk object:/demo/team --delete')).toContain('Nothing to copy; 7 unchanged.');
   });
 
   daemonTest('asks on a terminal before it empties a destination', async () => {
