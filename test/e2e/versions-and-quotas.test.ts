@@ -37,6 +37,8 @@ interface Writer {
   readonly created: number;
   readonly overQuota: number;
   readonly versionHeader: string;
+  /** What each object leaves free for the refused uploads, which stay open and are charged for their metadata. */
+  readonly spareBytes?: number;
   put(node: number, path: string, body: Buffer, headers?: Record<string, string>): Promise<ObjectResponse>;
 }
 
@@ -55,6 +57,7 @@ function writersOf(service: FileService): Record<'swift' | 's3' | 'multipart', W
     },
     multipart: {
       ...s3,
+      spareBytes: 4096,
       async put(node, path, body, headers = {}) {
         const upload = await beginUpload((method, to, more) => send(service, node, method, to, more), path);
         const part = await send(service, node + 1, 'PUT', `${upload}&partNumber=1`, { body, isS3: true });
@@ -82,11 +85,13 @@ async function createOnce(service: FileService, { put, created }: Writer, contai
   expect(await versionsOf(service, container, name)).toHaveLength(1);
 }
 
-async function fillQuota(service: FileService, { put, created, overQuota }: Writer, container: string): Promise<void> {
-  const responses = await atOnce((number) => put(number, `${container}/${number}`, randomBytes(MIB)));
+async function fillQuota(service: FileService, writer: Writer, container: string): Promise<void> {
+  const { put, created, overQuota, spareBytes = 0 } = writer;
+  const bytes = MIB - spareBytes;
+  const responses = await atOnce((number) => put(number, `${container}/${number}`, randomBytes(bytes)));
   const statuses = responses.map(({ status }) => status);
   expect(statuses.toSorted(), container).toEqual([...Array(10).fill(created), ...Array(30).fill(overQuota)]);
-  expect((await send(service, 0, 'HEAD', container)).headers.get('x-container-bytes-used')).toBe(`${10 * MIB}`);
+  expect((await send(service, 0, 'HEAD', container)).headers.get('x-container-bytes-used')).toBe(`${10 * bytes}`);
 }
 
 /** The gateways retry for their clients, so every upload must succeed. */
