@@ -7,6 +7,7 @@ import { parseTagHeader } from '../../../src/gateway/s3/tags.ts';
 import { parseTarget } from '../../../src/gateway/s3/target.ts';
 import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
 import { renderXml } from '../../../src/gateway/s3/xml-output.ts';
+import { ManifestMemory } from '../../../src/objects/data/manifest-memory.ts';
 
 const parse = (xml: string | Buffer) => parseXml(Buffer.from(xml), 'A');
 const tricky = fc.constantFrom('007', ' ', '\r\n', '&amp;', '<', ']]>', '%2F', '+', '/', '..', '\u{1f600}', 'true');
@@ -68,8 +69,9 @@ describe('an XML document', () => {
     async function* endless() {
       for (; ; chunksRead++) yield Buffer.alloc(10);
     }
+    const core = { data: { manifests: new ManifestMemory() } };
     const read = (length: number | null) =>
-      readDocument({ headers: {}, body: { length, chunks: endless() } } as never, 100);
+      readDocument({ core, headers: {}, body: { length, chunks: endless() } } as never, 100);
     await expect(read(101)).rejects.toThrow('100 bytes');
     expect(chunksRead).toBe(0);
     await expect(read(null)).rejects.toThrow('100 bytes');

@@ -103,7 +103,7 @@ describe('an object of version 0.3.0', () => {
     await fixture.putOld('old', Buffer.from('content'));
     await fixture.damage((await fixture.blocks('old'))[0], 'contend');
     const record = await fixture.record('old');
-    await expect(fixture.hashesOf({ record })).rejects.toMatchObject({ code: 'corrupt' });
+    await expect(fixture.hashesOf({ record, bytes: record.size })).rejects.toMatchObject({ code: 'corrupt' });
     expect(await fixture.record('old')).toEqual(record);
   });
 
