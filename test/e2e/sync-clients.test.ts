@@ -94,7 +94,7 @@ requireTools(['rclone', 's3cmd', 'script', 'setpriv', 'root', 'mkfs.exfat', 'mou
     const deleted = 'object:/demo/team/a/deleted';
     const [, { versionId }] = JSON.parse(await archipelago(`objects ls ${deleted} --versions --json`));
     await archipelago(`objects cp ${deleted} ${deleted} --version-id ${versionId}`);
-    await archipelago('objects mv object:/demo/team/disk object:/demo/work/a/');
+    await archipelago('objects mv object:/demo/team/disk object:/demo/team/a/');
     await archipelago('objects rm object:/demo/team/own');
     await bisync();
     expect(readdirSync(path('desk/a'))).toEqual(['deleted', 'disk']);
