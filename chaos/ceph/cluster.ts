@@ -12,6 +12,7 @@ import { eventually } from '../process/wait.ts';
 
 export interface CephOptions {
   readonly directory: string;
+  /** Pools keep one replica on each OSD, up to three. With three they serve I/O while two are up, as in production. */
   readonly osds: number;
   /** The size of each OSD's sparse file. */
   readonly osdSizeBytes?: number;
@@ -216,6 +217,7 @@ function configuration(
   osds: number,
   osdSizeBytes: number,
 ): string {
+  const replicas = Math.min(osds, 3);
   return `[global]
 fsid = ${fsid}
 mon host = ${address}
@@ -232,8 +234,8 @@ run dir = ${directory}/run
 pid file = ${directory}/run/$name.pid
 log file = ${directory}/log/$name.log
 osd crush chooseleaf type = 0
-osd pool default size = ${osds}
-osd pool default min size = 1
+osd pool default size = ${replicas}
+osd pool default min size = ${Math.ceil(replicas / 2)}
 osd pool default pg autoscale mode = off
 osd heartbeat grace = ${GRACE_SECONDS}
 mon allow pool size one = true
