@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
-# With --long it also installs Kubernetes and S3 applications, which only `npm run test:long` uses. That needs micromamba.
+# With --long it also installs Ganeti hosts, Kubernetes and S3 applications, which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
 
 case "$*" in
@@ -56,6 +56,9 @@ fi
 
 # The packages of those hosts. The first test that boots one builds their root file system, without network.
 "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download
+if [ -n "$micromamba" ]; then
+  for variant in debian-12 debian-13; do "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download "$variant"; done
+fi
 
 # The programs of test/e2e/support/kubernetes. They run only inside such a host.
 kubernetes=/var/cache/archipelago-hosts/kubernetes-1.34

@@ -12,7 +12,7 @@ const INSTALL_COMMAND = 'npm run setup:host';
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
 export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 /** Only the long tier needs these, so the command installs them with `--long`. */
-const LONG_TOOLS = ['kubernetes-packages', 'pgbackrest', 's3-applications'];
+const LONG_TOOLS = ['host-variants', 'kubernetes-packages', 'pgbackrest', 's3-applications'];
 
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
@@ -22,6 +22,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
   'host-packages': ['test', '-d', '/var/cache/archipelago-hosts/packages'],
+  'host-variants': ['bash', '-c', 'ls /var/cache/archipelago-hosts/debian-{12,13}/downloaded'],
   'kubernetes-packages': ['test', '-x', `${KUBERNETES_PACKAGES}/bin/kubelet`],
   's3-applications': ['test', '-e', `${S3_APPLICATIONS}/complete`],
   // The client is useless without its daemon.

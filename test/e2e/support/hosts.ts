@@ -17,6 +17,9 @@ import { eventually } from './wait.ts';
 /** For `requireTools`. */
 export const HOST_TOOLS = ['root', 'systemd-nspawn', 'mmdebstrap', 'apt-ftparchive', 'host-packages', 'ip'];
 
+/** Systems with Ganeti, for the long tier. They also need the tool `host-variants`. */
+type Variant = 'debian-12' | 'debian-13';
+
 const BRIDGE_ADDRESS = '10.0.0.254';
 const CEPH = join(import.meta.dirname, '../../../chaos/ceph/cluster.ts');
 
@@ -31,8 +34,8 @@ export class Hosts {
   }
 
   /** A network without hosts. The first call on a machine builds the root file system, which takes a minute or two. */
-  static async create(atEnd: AtEnd = atTestEnd): Promise<Hosts> {
-    const root = (await run(join(SCRIPTS, 'debian'), ['root'])).trim();
+  static async create(atEnd: AtEnd = atTestEnd, variant?: Variant): Promise<Hosts> {
+    const root = (await run(join(SCRIPTS, 'debian'), ['root', variant ?? ''])).trim();
     const folder = mkdtempSync(join(tmpdir(), 'hosts-'));
     const ending = new Ending();
     atEnd(() => ending.run());
