@@ -21,7 +21,7 @@ const without = (all: readonly string[], ...excluded: readonly (readonly string[
 
 const MAIN_JOB = files('e2e/main-job');
 
-const LONG_ONLY_ON_CEPH = files('e2e/rados-{damage,faults,full,rbd}');
+const LONG_ONLY_ON_CEPH = files('e2e/rados-{ceph-18,damage,faults,full,lost-osd,rbd,stalled-osd}');
 
 /** They run with ARCHIPELAGO_TEST_STORE=rados, each file on a Ceph cluster of its own. */
 export const SYSTEM_ON_CEPH = without(files('e2e/rados-*'), LONG_ONLY_ON_CEPH);

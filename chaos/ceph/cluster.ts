@@ -18,6 +18,8 @@ export interface CephOptions {
   readonly osdSizeBytes?: number;
   /** An address of this host. Defaults to 127.0.0.1. */
   readonly address?: string;
+  /** Marks a paused OSD down after Ceph's default of 20 seconds, not `GRACE_SECONDS`. It needs three OSDs. */
+  readonly detectsStalls?: boolean;
 }
 
 export interface CephCluster {
@@ -159,16 +161,13 @@ export function ceph(confFile: string, ...args: string[]): Promise<string> {
   return run('ceph', ['--conf', confFile, '--connect-timeout', '30', ...args]);
 }
 
-async function makeCluster(
-  directory: string,
-  confFile: string,
-  { osds, osdSizeBytes, address: ip = LOOPBACK }: CephOptions,
-): Promise<void> {
+async function makeCluster(directory: string, confFile: string, options: CephOptions): Promise<void> {
+  const { osds, address: ip = LOOPBACK } = options;
   rmSync(directory, { recursive: true, force: true });
   for (const folder of ['mon', 'run', 'log']) mkdirSync(join(directory, folder), { recursive: true });
   const fsid = randomUUID();
   const address = `[v2:${ip}:${await freePort(ip)},v1:${ip}:${await freePort(ip)}]`;
-  writeFileSync(confFile, configuration(directory, fsid, ip, address, osds, osdSizeBytes ?? DEFAULT_OSD_BYTES));
+  writeFileSync(confFile, configuration(directory, fsid, ip, address, options));
   const keyring = join(directory, 'keyring');
   await run('ceph-authtool', ['--create-keyring', keyring, '--gen-key', '-n', 'mon.', '--cap', 'mon', 'allow *']);
   const all = ['mon', 'osd', 'mgr'].flatMap((service) => ['--cap', service, 'allow *']);
@@ -214,8 +213,7 @@ function configuration(
   fsid: string,
   ip: string,
   address: string,
-  osds: number,
-  osdSizeBytes: number,
+  { osds, osdSizeBytes = DEFAULT_OSD_BYTES, detectsStalls }: CephOptions,
 ): string {
   const replicas = Math.min(osds, 3);
   return `[global]
@@ -237,7 +235,8 @@ osd crush chooseleaf type = 0
 osd pool default size = ${replicas}
 osd pool default min size = ${Math.ceil(replicas / 2)}
 osd pool default pg autoscale mode = off
-osd heartbeat grace = ${GRACE_SECONDS}
+osd heartbeat grace = ${detectsStalls ? 20 : GRACE_SECONDS}
+mon osd reporter subtree level = osd
 mon allow pool size one = true
 mon allow pool delete = true
 mon warn on pool no redundancy = false

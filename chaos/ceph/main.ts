@@ -22,7 +22,7 @@ It needs Debian's packages ceph-mon, ceph-osd and ceph-common, and root.`,
 program
   .command('up')
   .description('start the cluster; create it and its pools `maps` and `blocks` if necessary')
-  .option('--osds <count>', 'number of OSDs of a new cluster', '1')
+  .option('--osds <count>', 'number of OSDs of a new cluster; pools get up to three replicas', '1')
   .option('--data <directory>', 'data directory', DEFAULT_DIRECTORY)
   .option('--foreground', 'stay in the foreground, and stop the daemons on SIGTERM or Ctrl-C')
   .action(async ({ osds, data, foreground }: { osds: string; data: string; foreground?: true }) => {

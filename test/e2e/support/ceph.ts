@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll } from 'vitest';
-import { type CephCluster, startCeph, stopCeph } from '../../../chaos/ceph/cluster.ts';
+import { type CephCluster, type CephOptions, startCeph, stopCeph } from '../../../chaos/ceph/cluster.ts';
 import { run } from './processes.ts';
 
 const BUILD = join(import.meta.dirname, '../../../scripts/build-rados.sh');
@@ -20,11 +20,11 @@ export async function buildBinding(): Promise<void> {
   await run('sh', [BUILD]);
 }
 
-/** Builds the binding, and starts whichever daemons of the cluster do not run. */
-export async function sharedCeph(): Promise<CephCluster> {
+/** Builds the binding, and starts the cluster's daemons that do not run. Only the first call's options count. */
+export async function sharedCeph(options: Omit<CephOptions, 'directory'> = { osds: 1 }): Promise<CephCluster> {
   await buildBinding();
   directory ??= mkdtempSync(join(tmpdir(), 'archipelago-ceph-'));
-  return startCeph({ directory, osds: 1 });
+  return startCeph({ directory, ...options });
 }
 
 function osdCommand({ confFile }: CephCluster, ...command: string[]): Promise<string> {
