@@ -74,6 +74,11 @@ export class Container {
     return this.session.maxHashes * BLOCK_BYTES;
   }
 
+  /** Whether the container is in the user's own account. Other accounts do not see its shares and public links. */
+  get isOwn(): boolean {
+    return this.account === this.session.account;
+  }
+
   /** Returns the location of an object as the user writes it. */
   describe(name = ''): string {
     return formatLocation({ account: this.account, container: this.name, name });
@@ -81,7 +86,7 @@ export class Container {
 
   /** Returns whether the container is missing from the user's own account. */
   async isCreatable(): Promise<boolean> {
-    return this.account === this.session.account && (await this.send('', { method: 'HEAD' })).status === 404;
+    return this.isOwn && (await this.send('', { method: 'HEAD' })).status === 404;
   }
 
   async create(): Promise<void> {

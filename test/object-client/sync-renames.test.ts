@@ -133,7 +133,30 @@ describe('a quota', () => {
 
   it.each([8, 11, 13])('of %i bytes admits an exchange of two sizes without --delete', async (bytes) => {
     const { sync, names } = await changedTree({ a: 'three', b: 'one' }, { a: 'one', b: 'three' }, quota(bytes));
-    await sync('in', BOX);
+    expect(await sync('in', BOX)).toMatchObject({ transferredBytes: 0, deleted: 0 });
+    expect(await names()).toEqual(['a', 'b']);
+  });
+
+  it.each([2, 3, 4, 5, 6])(
+    'loses no content of an exchange without --delete that fails after %i writes',
+    async (writes) => {
+      const after = { a: 'two', b: 'three', c: 'one' };
+      const { sync, intercept, read } = await changedTree({ a: 'one', b: 'two', c: 'three' }, after, quota(11));
+      let allowed = writes;
+      intercept(async ({ method }, handle) => (method === 'PUT' && allowed-- <= 0 ? text(500, 'Failed.') : handle()));
+      await expect(sync('in', BOX)).rejects.toThrow('HTTP 500');
+      intercept();
+      await sync(BOX, 'copy');
+      expect(Object.values(read('copy'))).toEqual(expect.arrayContaining(Object.values(after)));
+      expect(await sync('in', BOX)).toMatchObject({ transferredBytes: 0 });
+      await sync(BOX, 'last');
+      expect(read('last')).toEqual(after);
+    },
+  );
+
+  it('does not let a chain of renames remove a name without --delete', async () => {
+    const { sync, names } = await changedTree({ a: 'one', b: 'two' }, { b: 'one', c: 'two' }, quota(6));
+    await expect(sync('in', BOX)).rejects.toThrow('quota');
     expect(await names()).toEqual(['a', 'b']);
   });
 
@@ -143,8 +166,9 @@ describe('a quota', () => {
   ])('does not cost an exchanged name its %s', async (header, value) => {
     const { sync, request } = await changedTree({ a: 'three', b: 'one' }, { a: 'one', b: 'three' }, quota(8));
     await request('POST', 'box/a?update', undefined, { [header]: value });
-    await sync('in', BOX, DELETE);
+    await expect(sync('in', BOX, DELETE)).rejects.toThrow('box/a was not replaced, because its content has no other');
     expect((await request('HEAD', 'box/a')).headers).toHaveProperty(header);
+    expect(String((await request('GET', 'box/a')).body)).toBe('three');
   });
 
   it('admits a new file for which a shrinking one makes room', async () => {

@@ -28,8 +28,8 @@ interface Steps<Transfer, Origin> {
   /** `isLastUse` means that no other transfer needs the origin. */
   transfer(transfer: Transfer, origin: Origin | null, isLastUse: boolean): Promise<void>;
   /**
-   * For files that exchange their names: returns an origin that outlives the overwriting of this one, or null if the
-   * destination cannot have one. If it throws, the files stay as they are.
+   * For files that exchange their names: returns an origin that outlives the overwriting of this one, or null if it no
+   * longer has the content. If it throws, the files stay as they are.
    */
   preserve(origin: Origin): Promise<Origin | null>;
 }
@@ -38,6 +38,28 @@ interface Steps<Transfer, Origin> {
 export function temporaryName(path: string): string {
   const stem = Buffer.byteLength(basename(path)) > MAX_STEM_BYTES ? path.slice(0, -basename(path).length) : path;
   return `${stem}.archipelago-old-${randomBytes(6).toString('hex')}`;
+}
+
+export const isTemporaryName = (name: string): boolean => /\.archipelago-old-[0-9a-f]{12}$/.test(name);
+
+/**
+ * Returns the names that take part in an exchange, or in the rest of an interrupted one. Their content can be moved
+ * without `--delete`, because another move fills each of the names again.
+ */
+export function exchangedNames(origins: ReadonlyMap<Content, Content>): Set<string> {
+  const unvisited = new Map(Array.from(origins, ([transfer, origin]) => [transfer.name, origin.name]));
+  const [exchanged, resumed] = [new Set<string>(), new Set<string>()];
+  for (let name of unvisited.keys()) {
+    const chain: string[] = [];
+    for (let next = unvisited.get(name); next !== undefined; next = unvisited.get(name)) {
+      chain.push(name);
+      unvisited.delete(name);
+      name = next;
+    }
+    if (isTemporaryName(name) || resumed.has(name)) for (const each of [...chain, name]) resumed.add(each);
+    else if (chain.includes(name)) for (const each of chain.slice(chain.indexOf(name))) exchanged.add(each);
+  }
+  return new Set([...exchanged, ...resumed]);
 }
 
 /** `candidates` are the files of the destination that the source lacks, or has with other content. */

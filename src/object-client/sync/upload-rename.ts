@@ -38,8 +38,13 @@ export async function reuseOrigin(
 }
 
 /** With versioning the content stays anyway, and a temporary copy would be charged for good. */
-export async function preserveOrigin(run: SyncRun, container: Container, origin: RemoteOrigin) {
-  const object = await reload(run, container, origin).catch(ignoreRefusal);
+export async function preserveOrigin(
+  run: SyncRun,
+  container: Container,
+  origin: RemoteOrigin,
+  methods: readonly Method[],
+) {
+  const object = await reload(run, container, origin);
   if (object === null) return null;
   if (run.options.isDryRun) return origin;
   const versionId = object.headers?.['x-object-version-id'];
@@ -47,9 +52,16 @@ export async function preserveOrigin(run: SyncRun, container: Container, origin:
   const isRetained = versionId !== 'null' || (await container.getVersioning().catch(ignoreRefusal)) === 'on';
   if (typeof versionId === 'string' && isRetained) return { ...origin, object, versionId };
   const name = temporaryName(origin.name);
-  const methods: Method[] = run.mayDelete ? ['copy', 'move'] : ['copy'];
-  const method = await place(container, { ...origin, object }, name, methods).catch(ignoreRefusal);
-  return method && { ...origin, object, name, path: container.describe(name), isTemporary: true };
+  await place(container, { ...origin, object }, name, methods).catch((error: ArchipelagoError) => {
+    ignoreRefusal(error);
+    const message = `${origin.path} was not replaced, because its content has no other name yet: ${error.message}`;
+    const hint = 'files that exchange their names need a temporary copy; make room for it, or sync each file by itself';
+    throw new (error instanceof QuotaError ? QuotaError : ArchipelagoError)(error.code, message, {
+      cause: error,
+      hint,
+    });
+  });
+  return { ...origin, object, name, path: container.describe(name), isTemporary: true };
 }
 
 /** Returns the first of the methods that works, or throws the last failure. */

@@ -8,7 +8,7 @@ import type { ObjectLocation } from '../location.ts';
 import { withoutSegments } from '../segments.ts';
 import { unlessMissing } from './local-file.ts';
 import { foldersAbove, type LocalEntry, listTree } from './local-tree.ts';
-import { findOrigins, transferInOrder } from './renames.ts';
+import { exchangedNames, findOrigins, transferInOrder } from './renames.ts';
 import { localError, type SyncRun } from './run.ts';
 import { FileUpload, findReplaced } from './upload-file.ts';
 import { originOf, preserveOrigin, type RemoteOrigin, reuseOrigin } from './upload-rename.ts';
@@ -54,6 +54,8 @@ class FolderUpload {
   private readonly objects: Map<string, RemoteObject>;
   /** The objects that would be deleted, and that no large object needs. */
   private movable = new Set<RemoteObject>();
+  /** The names that a full quota lets this run move even without `--delete`. */
+  private exchanged = new Set<string>();
 
   constructor(run: SyncRun, container: Container, prefix: string, entries: LocalEntry[], objects: RemoteObject[]) {
     this.run = run;
@@ -79,10 +81,11 @@ class FolderUpload {
     const keepsFiles = origins.size > 0 || files.some(({ existing }) => existing !== null);
     const reused = Array.from(origins.values(), ({ object }) => object);
     const deletions = run.mayDelete ? await this.planDeletions(extraneous, replaced, reused, keepsFiles) : [];
+    if (container.isOwn) this.exchanged = exchangedNames(origins);
     await transferInOrder(run, changed, origins, {
       isShrinking: ({ bytes, existing }) => bytes < (existing?.bytes ?? 0),
       transfer: (file, origin, isLastUse) => this.transfer(file, origin, isLastUse),
-      preserve: (origin) => preserveOrigin(run, container, origin),
+      preserve: (origin) => preserveOrigin(run, container, origin, this.methodsFor(origin, true)),
     });
     const { mayDelete } = run;
     if (mayDelete) await this.delete(deletions);
@@ -138,9 +141,11 @@ class FolderUpload {
   /** A move needs no quota. A name that the source still has is moved only for that, because it vanishes briefly. */
   private methodsFor({ name, object, versionId, isTemporary }: RemoteOrigin, isLastUse: boolean) {
     if (isTemporary) return ['move', 'copy'] as const;
-    if (!this.run.mayDelete || !isLastUse || versionId !== undefined) return ['copy'] as const;
-    if (this.movable.has(object)) return ['move', 'copy'] as const;
-    return this.entries.get(name)?.kind === 'file' ? (['copy', 'move'] as const) : (['copy'] as const);
+    if (!isLastUse || versionId !== undefined) return ['copy'] as const;
+    const { mayDelete } = this.run;
+    if (mayDelete && this.movable.has(object)) return ['move', 'copy'] as const;
+    const mayVanish = this.exchanged.has(name) || (mayDelete && this.entries.get(name)?.kind === 'file');
+    return mayVanish ? (['copy', 'move'] as const) : (['copy'] as const);
   }
 
   private delete(deletions: readonly RemoteObject[]): Promise<void> {
