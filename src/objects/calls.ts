@@ -351,6 +351,7 @@ export interface ObjectCalls
     PostedCalls,
     PieceCalls,
     HashmapCalls,
+    ScanCalls,
     MultipartCalls {
   /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
@@ -510,7 +511,7 @@ export interface DiskCalls extends PieceMapCalls {
   layOut(request: LayOut): Promise<Refused | null>;
 }
 
-export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls & ScanCalls;
+export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls;
 
 export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]>[0];
 type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;
@@ -524,6 +525,7 @@ const REPEATABLE = [
   'findVersion',
   'versions',
   'surveyLocks',
+  'scanContents',
   'appendPieces',
   'pieces',
   'findBlock',

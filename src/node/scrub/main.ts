@@ -40,11 +40,10 @@ const handlers: Handlers<ScrubProcessMethods> = {
   async scrub({ config, from, hasIndex }) {
     const { blockStore, call, ...parts } = await open(config);
     const { store, clusterId, scrub } = config;
-    const scanContents = (request: { from: string; limit: number }) => call('scanContents', request);
     const options = {
       ...parts,
       blockStore,
-      index: { ...objectCalls(call), scanContents, ...(!hasIndex && NO_INDEX) },
+      index: { ...objectCalls(call), ...(!hasIndex && NO_INDEX) },
       async expectStore() {
         await (store.kind === 'file' ? checkFileStore(store.directory, clusterId) : blockStore.status());
       },

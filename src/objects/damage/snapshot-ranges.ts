@@ -26,11 +26,13 @@ export function objectsIn(store: BlockStore, { map, start, end }: HashedRange): 
 /**
  * Returns the blocks to record for a range that has failed its hash. If the block is proven intact, the snapshot was
  * hashed while it was damaged, and the result is the right hash. Healing by the stored one would restore the damage.
+ * For the same reason, a snapshot's hash never overwrites a block that an object can verify by its own checksums.
  */
 export async function examineRange(
   store: BlockStore,
   healer: Healer,
   range: HashedRange,
+  isInObject: (block: ObjectName) => Promise<boolean>,
 ): Promise<DamageReport[] | string> {
   const { record } = healer;
   const entries = await objectsIn(store, range);
@@ -39,15 +41,18 @@ export async function examineRange(
   if (block !== undefined && others.length === 0 && range.map.blockSizeBytes === BLOCK_BYTES) {
     const known = record.entryOf(block)?.sha256;
     const bytes = await healer.read(block);
+    const isIndexedAs = (hash: string) =>
+      healer.indexed(hash).then((name) => name !== null && isSameBlock(name, block));
     if (bytes !== null) {
       const actual = blockHash(bytes);
-      const indexed = await healer.indexed(actual);
-      if (actual === (known ?? range.sha256) || (indexed !== null && isSameBlock(indexed, block)))
+      if (actual === (known ?? range.sha256) || (await isIndexedAs(actual)))
         return blockHash(bytes.subarray(0, length));
     }
     const sha256 = known ?? range.sha256;
+    if (bytes === null) return [hashedReport(block, sha256)];
     // Data beyond the end of this snapshot may belong to a longer one. The hash of zeros may date from a truncation.
-    if (bytes === null || (isZero(bytes.subarray(length)) && sha256 !== ZERO_HASH))
+    const coversBlock = isZero(bytes.subarray(length)) && sha256 !== ZERO_HASH;
+    if (coversBlock && (known || (await isIndexedAs(sha256)) || (record.isComplete && !(await isInObject(block)))))
       return [hashedReport(block, sha256)];
   }
   if (entries.flat().some((name) => record.isDamaged(name) && record.entryOf(name)?.sha256)) return [];

@@ -6,6 +6,7 @@ import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts'
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { Healer } from '../damage/healer.ts';
 import { verifyObject } from '../damage/verification.ts';
+import type { ScanCalls } from '../index/content-scan.ts';
 import type { StoredObject } from '../operations/types.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
@@ -53,7 +54,7 @@ export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<v
 
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
-  readonly index: HashmapCalls & PieceCalls;
+  readonly index: HashmapCalls & PieceCalls & ScanCalls;
   /** Whether the cluster has reached feature level 4. Below it, objects are stored without pieces. */
   readonly isUpgraded: () => Promise<boolean>;
   readonly threads?: DigestThreads;

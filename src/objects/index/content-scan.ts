@@ -12,6 +12,8 @@ import { unexpired } from './expiry.ts';
 /** The key prefixes of parts, objects and older versions. Content that moves on during a scan is thus not missed. */
 const KINDS = [PARTS, Buffer.from('o'), VERSIONS];
 
+const PAGE_RECORDS = 100;
+
 export interface ScannedContent extends ObjectKey {
   /** The record's position in the scan. */
   readonly position: string;
@@ -37,6 +39,20 @@ export interface ScanCalls {
 const positionOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
 
 export const positionAfter = (position: string): string => positionOf(next(Buffer.from(position, 'base64')));
+
+/** Yields all records from a position on, and waits for `pace` after each page. */
+export async function* contentsFrom(
+  index: ScanCalls,
+  position: string,
+  pace: () => Promise<void>,
+): AsyncGenerator<ScannedContent> {
+  for (let from: string | null = position; from !== null; ) {
+    const { contents, next } = await index.scanContents({ from, limit: PAGE_RECORDS });
+    yield* contents;
+    await pace();
+    from = next;
+  }
+}
 
 export async function scanContents(
   table: Pick<Table, 'get' | 'scan'>,

@@ -47,6 +47,7 @@ import { PendingIndex } from '../pending/pending-index.ts';
 import { ShareIndex } from '../sharing/share-index.ts';
 import { changeAttributes } from './attribute-changes.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
+import { scanContents } from './content-scan.ts';
 import { convertObject } from './conversion.ts';
 import { dueExpiries, unexpired } from './expiry.ts';
 import { HashClaims } from './hash-claims.ts';
@@ -215,6 +216,8 @@ export class ObjectService implements ObjectCalls {
   uploads = (request: Request<'uploads'>) => listUploads(this.options.table, request);
 
   versions = (request: Request<'versions'>): ReturnType<ObjectCalls['versions']> => listVersions(this, request);
+
+  scanContents = (request: Request<'scanContents'>) => scanContents(this.options.table, this.clock.wallMs(), request);
 
   surveyLocks = (request: Request<'surveyLocks'>) => surveyLocks(this.options.table, this.clock.wallMs(), request);
 

@@ -6,7 +6,6 @@ import type { CommandValues } from '../../registry/index.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
 import { LifecycleWalk } from '../lifecycle/walk.ts';
 import { accountUsage } from './account-usage.ts';
-import { scanContents } from './content-scan.ts';
 import { DiskMaps } from './disk-maps.ts';
 import type { IndexContext } from './index-owner.ts';
 import { IndexSpace } from './index-space.ts';
@@ -81,7 +80,6 @@ export class OwnedIndex {
     this.calls = {
       ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as IndexCaller),
       accountUsage: (request) => accountUsage(table, request),
-      scanContents: (request) => scanContents(table, clock.wallMs(), request),
       stamp: async () => service.stamp(),
       once: (request) => service.once(request),
       mapDisk: (request) => maps.map(request),

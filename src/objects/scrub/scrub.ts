@@ -20,17 +20,15 @@ import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
 import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
 import { describeCopiedDamage } from '../damage/samples.ts';
-import { positionAfter, type ScanCalls, type ScannedContent } from '../index/content-scan.ts';
+import { contentsFrom, positionAfter, type ScannedContent } from '../index/content-scan.ts';
 import { type Advance, type Verdict, Verifier, type VerifierOptions } from './verifier.ts';
 
-const SCANNED_RECORDS = 100;
 /** With these limits, the progress fits into one registry command. The log names all damaged items. */
 const MAX_DAMAGED_JSON_BYTES = 40 << 10;
 const MAX_DAMAGED_BLOCKS = 256;
 const MAX_PROBLEM_LENGTH = 200;
 
 export interface ScrubOptions extends VerifierOptions {
-  readonly index: VerifierOptions['index'] & ScanCalls;
   /** Returns some volumes and snapshots, also hidden ones, with ids from `from` on, ascending; none after the last. */
   readonly volumes: (from: VolumeId) => Promise<readonly VolumeRecord[]>;
   /** See `Registry.damageEntries`. */
@@ -77,13 +75,8 @@ export class Scrub {
     return this.progress.position.stage;
   }
 
-  private async *contentsFrom(position: string): AsyncGenerator<ScannedContent> {
-    for (let from: string | null = position; from !== null; ) {
-      const { contents, next } = await this.options.index.scanContents({ from, limit: SCANNED_RECORDS });
-      yield* contents;
-      await this.pace(0);
-      from = next;
-    }
+  private contentsFrom(position: string): AsyncGenerator<ScannedContent> {
+    return contentsFrom(this.options.index, position, () => this.pace(0));
   }
 
   /** The report shows that the scrub is not stalled. */

@@ -14,9 +14,11 @@ import { BLOCK_BYTES, hasPieces, isSameBlock, type Piece } from '../core/pieces.
 import type { ObjectRecord } from '../core/records.ts';
 import { type Healer, isDamageError, pieceReport } from '../damage/healer.ts';
 import { examineRange, type HashedRange, objectsIn } from '../damage/snapshot-ranges.ts';
+import { UploadedBlocks } from '../damage/uploaded-blocks.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges } from '../data/block-hashing.ts';
 import { blockAt, ContentReader } from '../data/content-reader.ts';
 import { md5Mismatch } from '../data/conversion.ts';
+import type { ScanCalls } from '../index/content-scan.ts';
 
 /** A smaller read counts as this size, which also limits the operations per second. */
 const MIN_READ_BYTES = 64 << 10;
@@ -26,7 +28,7 @@ const MAX_REMEMBERED = 100_000;
 export interface VerifierOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
-  readonly index: Pick<PieceCalls, 'pieces'> & Pick<HashmapCalls, 'hashmapPage' | 'storeHashmapPage'>;
+  readonly index: Pick<PieceCalls, 'pieces'> & Pick<HashmapCalls, 'hashmapPage' | 'storeHashmapPage'> & ScanCalls;
   readonly healer: Healer;
   /** Rejects if the whole store is unreachable. In an unmounted directory, every block would seem to be missing. */
   readonly expectStore: () => Promise<void>;
@@ -52,11 +54,13 @@ export class Verifier {
   private readonly options: VerifierOptions;
   private readonly reader: ContentReader;
   private readonly limiter: RateLimiter;
+  private readonly uploaded: UploadedBlocks;
   private readonly intact = new Set<string>();
 
   constructor(options: VerifierOptions) {
     this.options = options;
     this.reader = new ContentReader(options);
+    this.uploaded = new UploadedBlocks(options.index, this.reader);
     this.limiter = new RateLimiter(options.clock, options.bytesPerSecond);
   }
 
@@ -164,7 +168,8 @@ export class Verifier {
         continue;
       }
       for (const block of blocks) {
-        const verdict = await this.range({ ...block, map, sha256: hashes[(block.start - range.start) / BLOCK_BYTES]! });
+        const sha256 = hashes[(block.start - range.start) / BLOCK_BYTES]!;
+        const verdict = await this.range({ ...block, map, sha256 }, advance);
         problem ??= verdict.problem;
         damaged.push(...verdict.blocks);
         advance(block.end - block.start, isUnhashed || problem !== null ? null : block.end);
@@ -175,7 +180,7 @@ export class Verifier {
     return { ...INTACT, isUnhashed };
   }
 
-  private async range(range: HashedRange): Promise<Verdict> {
+  private async range(range: HashedRange, advance: Advance): Promise<Verdict> {
     const { blockStore, healer } = this.options;
     const error = await this.attempt(async () => {
       await this.admit(range.end - range.start);
@@ -183,7 +188,8 @@ export class Verifier {
         if (hash !== range.sha256) throw new ArchipelagoError('corrupt', 'a block differs from its hash');
     });
     if (error === null) return this.useIntact(range).then(() => INTACT);
-    const found = await examineRange(blockStore, healer, range);
+    const pace = () => this.admit(0).then(() => advance(0, null));
+    const found = await examineRange(blockStore, healer, range, (block) => this.uploaded.has(block, pace));
     if (typeof found === 'string') return this.correctHash(range, found).then(() => INTACT);
     // Without a record, the block may be a restored one whose snapshot was hashed during the damage.
     if (healer.record.isComplete && found.length === 1 && (await healer.healFromIndex(found[0]!))) return INTACT;

@@ -158,6 +158,22 @@ it.each([
   expect([await names(), await hashIn(block)]).toEqual([named, blockHash(IMAGE)]);
 });
 
+it.each(['0.3.0', 'unhashed', 'converted'])('does not undo the restore of an unrecorded block (%s)', async (kind) => {
+  const wrong = Buffer.alloc(IMAGE.length, 'wrong');
+  // The hash index has other blocks for both contents.
+  await Promise.all([fixture.put('export', wrong), fixture.put('original', IMAGE)]);
+  await fixture.request('POST', '', undefined, UNHASHED);
+  const { block, clone } = await damagedImage(String(wrong), async () => {
+    await fixture[kind === 'unhashed' ? 'put' : 'putOld']('image', Buffer.concat([IMAGE, Buffer.alloc(IMAGE.length)]));
+    if (kind === 'converted') await fixture.hashes('image');
+  });
+  await fixture.hashesOf({ snapshotMap: clone });
+  await fixture.damage(block, String(IMAGE));
+  await names();
+  await fixture.put('again', wrong);
+  expect([await names(), await hashIn(block), recorded()]).toEqual([[], blockHash(IMAGE), 0]);
+});
+
 it('does not erase a restored block that was empty when its snapshot was hashed', async () => {
   const snapshotMap = await fixture.snapshot('monday', BLOCK_BYTES + 512, BLOCK_BYTES, { 0: '', 1: '' });
   await fixture.hashesOf({ snapshotMap });

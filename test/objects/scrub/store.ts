@@ -9,7 +9,6 @@ import { systemClock } from '../../../src/node/clock.ts';
 import { runsOf } from '../../../src/objects/core/pieces.ts';
 import { Healer } from '../../../src/objects/damage/healer.ts';
 import { type DamageCommand, DamageRecord } from '../../../src/objects/damage/record.ts';
-import { scanContents } from '../../../src/objects/index/content-scan.ts';
 import type { ObjectService, StoredObject } from '../../../src/objects/index.ts';
 import { Scrub, type ScrubOptions } from '../../../src/objects/scrub/scrub.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
@@ -153,11 +152,11 @@ export class StoreFixture {
   }
 
   async scrub(options: Partial<ScrubOptions> = {}, from = SCRUB_START) {
-    const { index, store: blockStore, clock, world, harness } = this;
+    const { index, store: blockStore, harness } = this;
     const defaults: ScrubOptions = {
       blockStore,
       pageCache: new PageCache(),
-      index: { ...index, scanContents: (request) => scanContents(world.table, clock.wallMs(), request) },
+      index,
       healer: new Healer({ blockStore, index, damage: this.damageRecord }),
       damageEntries: async () => this.registry.damageEntries(),
       volumes: async (first) => this.records.filter(({ id }) => id >= first).slice(0, 2),
