@@ -89,3 +89,6 @@ if [ ! -d "$guest" ] && [ "$(dpkg --print-architecture)" = amd64 ]; then
   "${sudo[@]}" chmod -R a+rX "$guest.new"
   "${sudo[@]}" mv "$guest.new" "$guest"
 fi
+
+# The kernel of the tests that need NFS or the nbd driver.
+if [ -n "$micromamba" ]; then "${sudo[@]}" "$(dirname "$0")/../chaos/process/uml/download"; fi

@@ -12,7 +12,7 @@ const INSTALL_COMMAND = 'npm run setup:host';
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
 export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 /** Only the long tier needs these, so the command installs them with `--long`. */
-const LONG_TOOLS = ['host-variants', 'kubernetes-packages', 'pgbackrest', 's3-applications'];
+const LONG_TOOLS = ['host-variants', 'kubernetes-packages', 'pgbackrest', 's3-applications', 'user-mode-linux'];
 
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
@@ -25,6 +25,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'host-variants': ['bash', '-c', 'ls /var/cache/archipelago-hosts/debian-{12,13}/downloaded'],
   'kubernetes-packages': ['test', '-x', `${KUBERNETES_PACKAGES}/bin/kubelet`],
   's3-applications': ['test', '-e', `${S3_APPLICATIONS}/complete`],
+  'user-mode-linux': ['test', '-d', '/var/cache/archipelago-hosts/user-mode-linux'],
   // The client is useless without its daemon.
   docker: ['docker', 'version'],
   // Only root can create the namespaces.
