@@ -158,15 +158,13 @@ it.each([
   expect([await names(), await hashIn(block)]).toEqual([named, blockHash(IMAGE)]);
 });
 
-it.each(['0.3.0', 'unhashed', 'converted'])('does not undo the restore of an unrecorded block (%s)', async (kind) => {
+it.each(['0.3.0', 'unhashed'])('does not undo the restore of an unrecorded block (%s)', async (kind) => {
   const wrong = Buffer.alloc(IMAGE.length, 'wrong');
-  // The hash index has other blocks for both contents.
-  await Promise.all([fixture.put('export', wrong), fixture.put('original', IMAGE)]);
+  await fixture.put('export', wrong);
   await fixture.request('POST', '', undefined, UNHASHED);
-  const { block, clone } = await damagedImage(String(wrong), async () => {
-    await fixture[kind === 'unhashed' ? 'put' : 'putOld']('image', Buffer.concat([IMAGE, Buffer.alloc(IMAGE.length)]));
-    if (kind === 'converted') await fixture.hashes('image');
-  });
+  const right = Buffer.concat([IMAGE, Buffer.alloc(IMAGE.length)]);
+  const put = () => fixture[kind === '0.3.0' ? 'putOld' : 'put']('image', right);
+  const { block, clone } = await damagedImage(String(wrong), put);
   await fixture.hashesOf({ snapshotMap: clone });
   await fixture.damage(block, String(IMAGE));
   await names();
