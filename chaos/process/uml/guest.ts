@@ -24,11 +24,11 @@ export interface UmlGuest {
   run(script: string): Promise<string>;
 }
 
-/** `/dev/ubda` is an empty disk, and `modprobe` finds the kernel's modules. */
-export async function bootUml(atEnd: AtEnd, memoryGib = 4): Promise<UmlGuest> {
+/** `/dev/ubda` is the file `disk`, which is created empty if it is missing. `modprobe` finds the kernel's modules. */
+export async function bootUml(atEnd: AtEnd, memoryGib = 4, disk?: string): Promise<UmlGuest> {
   const shared = mkdtempSync(join(tmpdir(), 'archipelago-uml-'));
   atEnd(() => rmSync(shared, { recursive: true, force: true }));
-  const kernel = startKernel(shared, memoryGib);
+  const kernel = startKernel(shared, memoryGib, disk);
   let consoleText = '';
   for (const stream of [kernel.stdout!, kernel.stderr!])
     stream.on('data', (text: Buffer) => (consoleText = `${consoleText}${text}`.slice(-CONSOLE_TAIL)));
@@ -73,9 +73,8 @@ export async function bootUml(atEnd: AtEnd, memoryGib = 4): Promise<UmlGuest> {
   };
 }
 
-function startKernel(shared: string, memoryGib: number) {
-  const disk = join(shared, 'disk');
-  writeFileSync(disk, '');
+function startKernel(shared: string, memoryGib: number, disk = join(shared, 'disk')) {
+  writeFileSync(disk, '', { flag: 'a' });
   truncateSync(disk, DISK_BYTES);
   // The namespace ends all of the kernel's processes together. The kernel must not be its first process, which would
   // ignore signals, and it signals its whole process group when it halts.
