@@ -335,6 +335,11 @@ export const volumeOperations = {
     response: (z) =>
       z.object({
         uri: z.string().describe("names a Unix socket on the node's host"),
+        commonUri: z
+          .string()
+          .nullable()
+          .exactOptional()
+          .describe('only with the socket alias that all hosts share; null if that leads to another node; since 0.5.0'),
         tcpUri: z
           .string()
           .exactOptional()

@@ -122,6 +122,8 @@ export interface NodeStatus {
   readonly control: number;
   readonly data: number[];
   readonly nbdSocket: string;
+  /** The path of that socket on every host. Null if it leads to another socket. Absent if unused, and before 0.5. */
+  readonly nbdAlias?: string | null;
   /** HOST:PORT of NBD over TCP. Absent without it, and from nodes of version 0.3. */
   readonly nbdAddress?: string;
   /** Set if that address requires TLS. */

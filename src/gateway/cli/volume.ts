@@ -8,7 +8,7 @@ import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } f
 import { printDiagnostic } from '../../terminal/output.ts';
 import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
 import { appearance, visible } from '../../terminal/text.ts';
-import { ATTACH_FORMATS, type AttachFormat, attachText } from '../nbd/attaching.ts';
+import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../nbd/attaching.ts';
 import { withJobProgress } from './jobs.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
@@ -352,7 +352,8 @@ function addServeCommands(volume: Command, session: CliSession): void {
     async run({ args, options, client, clock }) {
       const input = { name: checkedName(args[0]!), query: { node: options.node } };
       const node = await client();
-      const view = await node.request('volumeUri', input);
+      const response = await node.request('volumeUri', input);
+      const view = { ...response, uri: localUriFor(options.format, response.uri, response.commonUri) };
       const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
       // Older nodes do not report `reconnectSeconds`.
       const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300);

@@ -8,6 +8,11 @@ export type AttachFormat = (typeof ATTACH_FORMATS)[number];
 /** The id of the `tls-creds-x509` object that the QEMU command line must define. */
 const QEMU_CREDENTIALS = 'tls0';
 
+/** Chooses among a node's Unix socket URIs. libvirt and Ganeti reuse a disk's URI on the target of a migration. */
+export function localUriFor(format: AttachFormat, uri: string, commonUri: string | null | undefined): string {
+  return format === 'libvirt' || format === 'ganeti' ? (commonUri ?? uri) : uri;
+}
+
 /** Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. */
 export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number): string {
   if (format === 'uri') return uri;

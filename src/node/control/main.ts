@@ -24,6 +24,7 @@ import { becomeDaemonProcess } from '../daemon-process.ts';
 import { FrontLink } from '../front/link.ts';
 import { tokenReader } from '../http-access.ts';
 import { openLog } from '../log.ts';
+import { NBD_ALIAS, NbdAlias } from '../nbd-alias.ts';
 import { IndexClient } from '../objects/index-client.ts';
 import { FILES_SOCKET } from '../objects/methods.ts';
 import type { NodeMethods, NodeStatus } from '../protocol.ts';
@@ -436,6 +437,7 @@ class ControlProcess {
     this.scheduler = new Scheduler({ cluster, jobs: this.jobs, backupProcesses: this.backupProcesses, log });
     this.scheduler.leaderChanged(raft.status().leader === config.name);
     warnOfUnreachableSockets(config, log);
+    new NbdAlias(config).publish(log);
     return exports;
   }
 
@@ -602,9 +604,12 @@ class ControlProcess {
     const data = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
     const [control] = advertisedAddresses(this.config, 'control', this.links.addresses);
     const nbdAddress = advertisedNbdAddress(this.config, control);
+    const alias = new NbdAlias(this.config).state();
     return {
       ...this.processStatus(),
       nbdSocket: this.config.nbd.socket,
+      ...(alias === 'own' && { nbdAlias: NBD_ALIAS }),
+      ...(alias === 'foreign' && { nbdAlias: null }),
       ...(nbdAddress && { nbdAddress }),
       ...(this.config.nbd.tls && { nbdTls: true }),
       store,

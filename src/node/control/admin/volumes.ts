@@ -4,7 +4,7 @@ import type { Output } from '../../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/job.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
-import { attachText } from '../../../gateway/nbd/attaching.ts';
+import { attachText, localUriFor } from '../../../gateway/nbd/attaching.ts';
 import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { runTask } from '../../tasks.ts';
@@ -71,13 +71,16 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     diffVolume: (input) => diffVolume(cluster, input),
     async volumeUri({ name, query }) {
       const record = await cluster.find(name);
-      const { nbdSocket, nbdAddress, nbdTls } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
+      const status = await cluster.atNode(query.node ?? cluster.node, 'status', {});
+      const { nbdSocket, nbdAlias, nbdAddress, nbdTls } = status;
       // Below level 3, a node may not accept an id as the export name.
       const exportName = registry.level >= 3 ? name : record.name;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
       const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
+      const commonUri = nbdAlias && nbdUri(exportName, nbdAlias);
       return {
-        uri: format(nbdUri(exportName, nbdSocket)),
+        uri: format(localUriFor(query.format ?? 'uri', nbdUri(exportName, nbdSocket), commonUri)),
+        ...(commonUri !== undefined && { commonUri: commonUri && format(commonUri) }),
         ...(nbdAddress !== undefined && {
           tcpUri: format(`${nbdTls ? 'nbds' : 'nbd'}://${nbdAddress}/${encodeURIComponent(exportName)}`),
         }),
