@@ -54,6 +54,7 @@ const LONG_ONLY = [
     'blocker/file-gluster',
     'gateway/rights/{all-clients,planted}',
     'chaos/recorded-seeds/{command,fleet}',
+    'integrations/ganeti/unreachable-node',
     'raft/catch-up',
     'volume/random-operations',
   ),

@@ -8,19 +8,30 @@ const DEFAULT_DIRECTORY = '/usr/local/lib/ganeti/extstorage';
 
 export function addGanetiCommands(program: Command, session: CliSession): void {
   const ganeti = addGroup(program, 'ganeti', 'Set up volumes as Ganeti instance disks');
-  addLeaf<{ dir: string }>(ganeti, session, {
+  addLeaf<{ dir: string; refresh?: true }>(ganeti, session, {
     usage: 'install',
     hostOnly: true,
     summary: 'Install the `archipelago` ExtStorage provider on this host',
     details:
       'Run it on every Ganeti node. The provider connects to the Archipelago node on the same host; ' +
       "install it again if that node's admin socket moves.",
-    options: [new Option('--dir <dir>', "a directory in Ganeti's ExtStorage search path").default(DEFAULT_DIRECTORY)],
+    options: [
+      new Option('--dir <dir>', "a directory in Ganeti's ExtStorage search path").default(DEFAULT_DIRECTORY),
+      new Option(
+        '--refresh',
+        "only update the providers that this installation has put into Ganeti's search path",
+      ).conflicts('dir'),
+    ],
     examples: ['ganeti install', 'ganeti install --dir /srv/ganeti/extstorage --socket /run/archipelago/n1/admin.sock'],
     async run({ options, client }) {
+      const { installOnHost, refreshProviders } = await import('../../integrations/ganeti/install.ts');
+      if (options.refresh) {
+        const directories = refreshProviders();
+        const lines = directories.map((directory) => `Updated the Ganeti provider in ${directory}.`);
+        return { json: { directories }, text: lines.join('\n') || 'This installation has no Ganeti provider.' };
+      }
       const { socketPath } = await client();
-      const { installProvider } = await import('../../integrations/ganeti/install.ts');
-      const directory = installProvider(resolve(options.dir), socketPath);
+      const directory = installOnHost(resolve(options.dir), socketPath);
       const next = `gnt-instance add -t ext --disk 0:size=10g,provider=archipelago …`;
       return {
         json: { directory, socket: socketPath },

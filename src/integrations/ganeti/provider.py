@@ -17,6 +17,10 @@ ACCOUNT_LABEL = "archipelago/account"
 INFO_LABEL = "ganeti.info"
 # Marks a volume that reuse_data took. The value is JSON: the labels that the adoption replaced, with their earlier values.
 ADOPTED_LABEL = "ganeti.adopted"
+# Followed by a number: the pieces of the same JSON for the `labels` parameter, which may not fit into one value.
+REPLACED_PREFIX = "ganeti.replaced."
+RESERVED_PREFIXES = ("archipelago/", "ganeti.", "kubernetes/")
+MAX_LABEL_BYTES = 255
 # While a volume has it, nodes that do not have the volume open disconnect the devices of their hosts.
 REMOVING_LABEL = "archipelago/removing"
 MAX_ANSWER = 16 << 20
@@ -72,8 +76,13 @@ def left():
     return rest
 
 
-def exchange(method, path, body):
-    head = "%s %s HTTP/1.0\r\nhost: node\r\n" % (method, path)
+def restart_timeout():
+    global began
+    began = time.monotonic()
+
+
+def exchange(method, path, body, headers):
+    head = "%s %s HTTP/1.0\r\nhost: node\r\n%s" % (method, path, headers)
     if body is not None:
         head += "content-type: application/json\r\ncontent-length: %d\r\n" % len(body)
     connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
@@ -103,13 +112,13 @@ def exchange(method, path, body):
     return int(words[1]), text.decode()
 
 
-def ask(method, path, body=None):
+def ask(method, path, body=None, headers=""):
     """The text of the answer."""
     if body is not None:
         import json
 
         body = json.dumps(body).encode()
-    status, text = exchange(method, path, body)
+    status, text = exchange(method, path, body, headers)
     if status < 400:
         return text
     import json
@@ -118,10 +127,10 @@ def ask(method, path, body=None):
     raise Failure(error["code"], error["message"], error["hint"])
 
 
-def ask_value(method, path, body=None):
+def ask_value(method, path, body=None, headers=""):
     import json
 
-    return json.loads(ask(method, path, body))
+    return json.loads(ask(method, path, body, headers))
 
 
 def field(text, name):
@@ -155,6 +164,11 @@ def find():
     # The disk or the volume was given another name since.
     renamed = ask_value("GET", "/v1/volumes?limit=1&label=" + encoded(LABEL + "=" + own))
     return ask("GET", volume("id:" + renamed[0]["id"]) + "/uri") if renamed else None
+
+
+def without_labels(text):
+    """The fields of a result of `find` that precede the labels, whose keys may equal the name of an absent field."""
+    return text.partition('"labels":{')[0]
 
 
 def found():
@@ -202,12 +216,85 @@ def run(*words):
     return done.stdout.decode().rstrip("\n")
 
 
+# ---- deferred failures of `attach` ----
+#
+# If the first `attach` of a removal fails, Ganeti takes the disk for gone and reports success, and the volume stays.
+# That `attach` therefore reports a disk without a device. Ganeti then runs `attach` again, or `open`, before it
+# removes, copies or uses the disk, and reports their failure. ganeti-noded forks one process for each request.
+
+
+def request_of(pid):
+    """A unique name for a running process of ganeti-noded, or None."""
+    try:
+        with open("/proc/%s/cmdline" % pid, "rb") as file:
+            if not any(word.endswith(b"ganeti-noded") for word in file.read().split(b"\0")):
+                return None
+        with open("/proc/%s/stat" % pid, encoding="latin-1") as file:
+            return "%s-%s" % (pid, file.read().rpartition(")")[2].split()[19])
+    except OSError:
+        return None
+
+
+def deferral_path():
+    request = request_of(os.getppid())
+    return request and os.path.join(settings["deferredFailures"], "%s.%s" % (request, encoded(variable("VOL_NAME"))))
+
+
+def may_defer():
+    """Only on the primary node: a failover tests its target with one `attach`, and then stops the instance."""
+    import json
+
+    with open(settings["ganetiConfig"], encoding="utf-8") as file:
+        config = json.load(file)
+    # A wipe also follows a single `attach`, and would write to a file named None.
+    if config["cluster"].get("prealloc_wipe_disks"):
+        return False
+    primaries = [each["primary_node"] for each in config["instances"].values() if given["VOL_UUID"] in each["disks"]]
+    host = _socket.gethostname().lower() + "."
+    return any((config["nodes"][node]["name"] + ".").startswith(host) for node in primaries)
+
+
+def defer(failure):
+    """Records the failure, and returns True, at most once for each request and disk."""
+    path = deferral_path()
+    try:
+        if path is None or failure.code == "not-found" or not may_defer():
+            return False
+        directory = os.path.dirname(path)
+        os.makedirs(directory, 0o700, exist_ok=True)
+        for name in os.listdir(directory):
+            if request_of(name.partition("-")[0]) != name.partition(".")[0]:
+                remove_file(os.path.join(directory, name))
+        with open(path, "x", encoding="ascii") as file:
+            for name, value in (("code", failure.code), ("message", str(failure)), ("hint", failure.hint or "")):
+                file.write("%s %s\n" % (name, encoded(value)))
+    except (OSError, ValueError, KeyError):
+        # The caller reports the original failure.
+        return False
+    return True
+
+
+def remove_file(path):
+    try:
+        os.unlink(path)
+    except FileNotFoundError:
+        # A concurrent call has removed it.
+        pass
+
+
+def raise_deferred():
+    path = deferral_path()
+    if path is not None and os.path.exists(path):
+        raise Failure(**read_values(path))
+
+
 # ---- what Ganeti asks for ----
 
 
 def create():
     name, own = given.get("VOL_CNAME") or variable("VOL_NAME"), variable("VOL_NAME")
     size = int(variable("VOL_SIZE")) * MIB
+    labels = {**wanted_labels(), LABEL: own}
     if wants_old_data() or given.get("EXTP_ORIGIN"):
         refuse_wiping()
     if wants_old_data():
@@ -218,9 +305,8 @@ def create():
     path = volume("id:" + made["id"])
     if made["size"] != size:
         raise Failure("exists", "the volume of disk %s has %d MiB, not %d" % (disk(), made["size"] // MIB, size // MIB), "remove the disk first")
-    if made["labels"].get(LABEL) != own:
-        ask("POST", path + "/labels", {LABEL: own})
     try:
+        set_labels(path, made["labels"], labels)
         set_limits(made["id"])
     except Failure:
         if text is None:
@@ -234,6 +320,38 @@ def create():
             if text is None:
                 request_removal(path, permanent=True)
             raise Failure(failure.code, str(failure), "give the disk another name, or take that volume with reuse_data=true") from failure
+
+
+def wanted_labels():
+    """Parses the `labels` parameter, by the same rules as the CSI driver."""
+    text = given.get("EXTP_LABELS")
+    if not text:
+        return {}
+    import re
+
+    labels = {}
+    for entry in filter(None, (each.strip() for each in re.split("[,;]", text))):
+        key, equals, value = (part.strip() for part in entry.partition("="))
+        if not equals:
+            problem = "has no value", "use the form KEY=VALUE;KEY=VALUE"
+        elif not re.fullmatch("[A-Za-z0-9][A-Za-z0-9._/-]{0,62}", key):
+            problem = "has an invalid key", "a key is 1 to 63 of A-Z a-z 0-9 . _ - / and starts with a letter or digit"
+        elif key.startswith(RESERVED_PREFIXES):
+            problem = "is reserved", "choose a key that starts with none of " + " ".join(RESERVED_PREFIXES)
+        elif key in labels:
+            problem = "is given twice", "remove one"
+        elif re.search(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]", value) or len(value.encode()) > MAX_LABEL_BYTES:
+            problem = "has an invalid value", "a value is up to 255 bytes of UTF-8 without control characters"
+        else:
+            labels[key] = value
+            continue
+        raise Failure("invalid-argument", "the label %r of disk %s %s" % (key, disk(), problem[0]), problem[1])
+    return labels
+
+
+def set_labels(path, current, wanted):
+    if any(current.get(key) != value for key, value in wanted.items()):
+        ask("POST", path + "/labels", wanted)
 
 
 def set_limits(volume_id):
@@ -273,13 +391,64 @@ def keep_before_adoption(there):
     print("archipelago: create: this node cannot read prealloc_wipe_disks, so snapshot '%s' keeps the data" % name, file=sys.stderr)
 
 
+def origin_object():
+    """The fields of a request to clone the origin, or None if that is no object. No snapshot name has a slash."""
+    origin, image_format = given.get("EXTP_ORIGIN", ""), given.get("EXTP_ORIGIN_FORMAT")
+    hint = "use the form origin=object:/ACCOUNT/CONTAINER/NAME"
+    if "/" not in origin:
+        if image_format:
+            raise Failure("invalid-argument", "origin_format applies only to an origin that is an object", hint)
+        return None
+    parts = origin.split("/", 3)
+    if parts[0] != "object:" or len(parts) < 4 or not all(parts):
+        raise Failure("invalid-argument", "origin '%s' is neither a snapshot nor an object path" % origin, hint)
+    if image_format not in (None, "", "auto", "raw"):
+        raise Failure("invalid-argument", "origin_format is '%s'" % image_format, "it is auto or raw")
+    return {"file": origin.partition(":")[2], "format": image_format or "auto"}
+
+
+def clone_object(body):
+    """The first clone of an image may unpack it, so the usual timeout applies to each poll of the job."""
+    seconds = int(settings["unpackSeconds"])
+    deadline = time.monotonic() + seconds
+    job = ask_value("POST", "/v1/files/clone?ifMissing=true", body, "prefer: respond-async\r\n")
+    # A node of version 0.3 has no jobs, and responds with the volume.
+    if "state" not in job:
+        return job
+    path = "/v1/jobs/" + encoded(job["id"])
+    while job["state"] == "running" and time.monotonic() < deadline:
+        restart_timeout()
+        job = ask_value("GET", path + "?waitMs=%d" % min(10000, left() * 1000 / 3))
+    restart_timeout()
+    if job["state"] == "running":
+        # Ganeti never repeats a VOL_NAME, so a volume that appeared later would belong to no disk.
+        try:
+            job = ask_value("POST", path + "/cancel")
+        except Failure as failure:
+            if failure.code != "conflict":
+                raise
+            job = ask_value("GET", path + "?waitMs=10000")
+        if job["state"] in ("running", "cancelled"):
+            hint = "unpack it once with `archipelago volume clone`; later clones share the result"
+            raise Failure("timeout", "object:%s was not unpacked within %d seconds" % (body["file"], seconds), hint)
+    if job["state"] != "done":
+        raise Failure(job["error"]["code"], job["error"]["message"], job["error"].get("hint"))
+    return job["result"]
+
+
 def make(name, size):
-    origin = given.get("EXTP_ORIGIN")
+    origin, source = given.get("EXTP_ORIGIN"), origin_object()
     body = {"name": name, "size": size}
     if given.get("EXTP_ACCOUNT"):
         body["account"] = given["EXTP_ACCOUNT"]
     if origin:
-        made = ask_value("POST", "/v1/snapshots/%s/clone?ifMissing=true" % encoded(origin), body)
+        if source:
+            made = clone_object({**body, **source})
+        else:
+            made = ask_value("POST", "/v1/snapshots/%s/clone?ifMissing=true" % encoded(origin), body)
+        for warning in made.get("warnings", []):
+            warning = warning.replace("; --account ", "; the parameter `account` ")
+            print("archipelago: create: warning: %s" % warning, file=sys.stderr)
         if made.get("accountInherited"):
             print("archipelago: create: disk %s belongs to account %s, as its origin does" % (disk(), made["account"]), file=sys.stderr)
         return made
@@ -310,17 +479,35 @@ def reuse(name, size):
         raise Failure("in-use", "volume '%s' is the disk %s of another instance (%s)" % (name, labels[LABEL], labels[INFO_LABEL]), hint)
     set_limits(there["id"])
     account = {ACCOUNT_LABEL: given["EXTP_ACCOUNT"]} if given.get("EXTP_ACCOUNT") else {}
-    changes = {LABEL: own, **account}
+    changes, wanted = {LABEL: own, **account}, wanted_labels()
     if labels.get(LABEL) != own:
         import json
 
         if not knows_wiping():
             keep_before_adoption(there)
         changes[ADOPTED_LABEL] = json.dumps({key: labels.get(key) for key in changes}, separators=(",", ":"))
-    ask("POST", volume("id:" + there["id"]) + "/labels", changes)
+        replaced = json.dumps({key: labels.get(key) for key in wanted}, separators=(",", ":")) if wanted else ""
+        changes.update(dict.fromkeys(replaced_keys(labels)))
+        for number, start in enumerate(range(0, len(replaced), MAX_LABEL_BYTES)):
+            changes["%s%02d" % (REPLACED_PREFIX, number)] = replaced[start : start + MAX_LABEL_BYTES]
+    ask("POST", volume("id:" + there["id"]) + "/labels", {**wanted, **changes})
+
+
+def replaced_keys(labels):
+    return sorted(key for key in labels if key.startswith(REPLACED_PREFIX))
 
 
 def attach():
+    try:
+        attach_volume()
+    except Failure as failure:
+        if not defer(failure):
+            raise
+        # No device, and a URI for no hypervisor.
+        print("\nunavailable:")
+
+
+def attach_volume():
     text = find()
     if text is None:
         raise Failure("not-found", "there is no volume for the disk %s" % disk(), "it was removed, or never created")
@@ -335,6 +522,8 @@ def attach():
     device = record["device"] if known else new_device(own)
     seconds = text[text.index('"reconnectSeconds":') + 19 :].partition(",")[0]
     node = '{"driver":"nbd","server":{"type":"unix","path":%s},"export":"id:%s","reconnect-delay":%s}'
+    # Ganeti reuses the URI on the target of a migration.
+    server = decoded((field(without_labels(text), "commonUri") or uri).partition("?socket=")[2])
     address = 'json:{"driver":"raw","file":%s}' % (node % (_json.encode_basestring_ascii(server), own, seconds))
     # It becomes the value of `file=`, where a comma is written twice.
     print("%s\nkvm:%s" % (device, address.replace(",", ",,")))
@@ -381,6 +570,8 @@ def give_back(path, labels):
     import json
 
     earlier = json.loads(labels.get(ADOPTED_LABEL, "{}"))
+    pieces = replaced_keys(labels)
+    earlier.update(json.loads("".join(labels[key] for key in pieces) or "{}"), **dict.fromkeys(pieces))
     kept = ask_value("POST", path + "/labels", {LABEL: None, INFO_LABEL: None, ADOPTED_LABEL: None, **earlier})
     print("archipelago: remove: volume '%s' was adopted with reuse_data=true, and is kept" % kept["name"], file=sys.stderr)
 
@@ -455,15 +646,36 @@ def snapshot():
 def open_volume():
     # Ganeti has decided where the instance runs; whoever had it before, as a host that is lost, changes nothing any more.
     exclusive = given.get("VOL_OPEN_EXCLUSIVE") != "False"
+    raise_deferred()
     path = found()
+    if not exclusive and given.get("EXTP_ACCESS") == "userspace":
+        refuse_foreign_alias(path)
     try:
         ask("POST", path + "/open", {"shared": not exclusive, "sticky": True, "force": exclusive})
         # `gnt-instance modify` changes the parameters without calling the provider.
         set_limits(decoded(path).rpartition(":")[2])
+        update_labels(path)
     except Failure as failure:
         # `gnt-backup export` opens a snapshot, which everybody may read.
         if failure.code != "read-only":
             raise
+
+
+def refuse_foreign_alias(path):
+    """A migrating guest would connect to a node that does not have the disk open, or to another cluster."""
+    if '"commonUri":null' in without_labels(ask("GET", path + "/uri")):
+        message = "disk %s cannot migrate: this host's common NBD socket does not lead to the provider's node" % disk()
+        raise Failure("conflict", message, "run `archipelago doctor` on this host")
+
+
+def update_labels(path):
+    try:
+        wanted = wanted_labels()
+        if wanted:
+            set_labels(path, ask_value("GET", path + "/uri")["labels"], wanted)
+    except Failure as failure:
+        # A wrong label must not keep an instance down after a failover.
+        print("archipelago: open: the labels are unchanged: %s" % failure, file=sys.stderr)
 
 
 def close():
@@ -481,8 +693,10 @@ def close():
 
 def verify():
     wants_old_data()
+    wanted_labels()
+    source = origin_object()
     ask("GET", "/readyz")
-    if given.get("EXTP_ORIGIN"):
+    if given.get("EXTP_ORIGIN") and not source:
         ask("GET", volume(given["EXTP_ORIGIN"]) + "/uri")
 
 
