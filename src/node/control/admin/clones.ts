@@ -43,11 +43,12 @@ export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
 async function createClone(
   cluster: ClusterAccess,
   { request }: CloneOptions,
-  { query, body }: Omit<Input<'cloneSnapshot'>, 'name'>,
+  { query, body }: Input<'cloneSnapshot'> | Input<'cloneFile'>,
   origin: string | null,
   create: (warnings: string[]) => Promise<VolumeRecord>,
 ): Promise<CloneView> {
-  const spec = { name: body.name, kind: 'volume', origin, sizeBytes: body.size, account: body.account } as const;
+  const image = 'file' in body ? body.file : undefined;
+  const spec = { name: body.name, kind: 'volume', origin, image, sizeBytes: body.size, account: body.account } as const;
   const warnings: string[] = [];
   const view = await createIfMissing(cluster, spec, query, async () => {
     const clone = await create(warnings);
@@ -84,6 +85,12 @@ async function cloneObject(
   const { file, name, size, format } = request;
   const createdAt = cluster.now();
   const key = parseObjectPath(file);
+  // A retry must not depend on the object, which may have been replaced by one that is larger or slow to unpack.
+  await cluster.barrier();
+  if (registry.isTaken(name))
+    throw new ArchipelagoError('exists', `the name ${JSON.stringify(name)} is taken`, {
+      hint: 'choose another name; volumes and snapshots share one name space',
+    });
   const disk = await mapOf(options, { ...key, reading: format }, size ?? null, job);
   const minBytes = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
   if (size !== undefined && size < minBytes)

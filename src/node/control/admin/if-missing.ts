@@ -4,7 +4,7 @@
  */
 import type { VolumeView } from '../../../api/admin.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
-import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import { ACCOUNT_LABEL, LINEAGE_LEVEL, type Registry, type VolumeRecord } from '../../../registry/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { viewVolume } from './volume-lists.ts';
 import { volumeView } from './volume-views.ts';
@@ -15,6 +15,8 @@ interface VolumeSpec {
   readonly kind: VolumeRecord['kind'];
   /** A name, or an id as `id:42`; null for an empty volume. */
   readonly origin: string | null;
+  /** The path of the object to clone. */
+  readonly image?: string | undefined;
   readonly sizeBytes?: number | undefined;
   readonly blockSizeBytes?: number | undefined;
   readonly account?: string | undefined;
@@ -52,13 +54,18 @@ function findMatching(registry: Registry, spec: VolumeSpec, error: unknown): Vol
 function describeMismatch(
   registry: Registry,
   existing: VolumeRecord,
-  { kind, origin, sizeBytes, blockSizeBytes, account }: VolumeSpec,
+  { kind, origin, image, sizeBytes, blockSizeBytes, account }: VolumeSpec,
 ): string | null {
   if (existing.kind !== kind) return `the request is for a ${kind}`;
   if (existing.originId !== (origin === null ? null : registry.idOf(origin))) {
     return existing.originId === null
       ? 'it was created empty'
       : `it was created from '${registry.originName(existing) ?? `id:${existing.originId}`}'`;
+  }
+  if (image !== undefined && existing.image !== image) {
+    if (existing.image !== undefined) return `it was created from object:${existing.image}`;
+    // A clone that was created below this level has a map, but no record of its object.
+    if (existing.root === null && registry.level >= LINEAGE_LEVEL) return 'it was created empty';
   }
   if (sizeBytes !== undefined && existing.sizeBytes !== sizeBytes)
     return `it has ${existing.sizeBytes} bytes, not ${sizeBytes}`;
