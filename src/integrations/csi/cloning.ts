@@ -9,6 +9,8 @@ import { removePermanently } from '../../api/permanent-removal.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
+import type { CapacityRange } from './messages.ts';
+import { isInRange } from './sizes.ts';
 
 const SOURCE_LABEL = 'kubernetes/clone-of';
 export const ACCOUNT_LABEL = 'archipelago/account';
@@ -60,6 +62,19 @@ export function cloneSnapshot(
   wanted: NewClone,
 ): Promise<VolumeView> {
   return api('cloneSnapshot', { name: `id:${snapshot.id}`, query: { ifMissing: true }, body: wanted });
+}
+
+/** Returns the clone of an earlier call if it satisfies this one. */
+export function checkEarlierClone(
+  clone: VolumeView,
+  { account }: Pick<NewClone, 'account'>,
+  range: CapacityRange | null,
+): VolumeView {
+  if (isInRange(range, clone.size) && (account === undefined || account === clone.labels[ACCOUNT_LABEL])) return clone;
+  throw new StatusError(
+    status.ALREADY_EXISTS,
+    `volume '${clone.name}' already exists with a different size or account`,
+  );
 }
 
 /** Returns the clone that an earlier call created from a source that has since been deleted, or null. */

@@ -8,11 +8,18 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { LIMIT_OPTIONS, parseLimits } from '../../api/io-limit-text.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { capabilityProblem, checkCapability, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
-import { ACCOUNT_LABEL, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
+import { cloneClassOrigin } from './class-origin.ts';
+import {
+  ACCOUNT_LABEL,
+  checkEarlierClone,
+  cloneOfDeleted,
+  cloneSnapshot,
+  cloneVolume,
+  type NewClone,
+} from './cloning.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
 import { list } from './lists.ts';
 import {
@@ -23,6 +30,7 @@ import {
   type Snapshot,
   type Volume,
 } from './messages.ts';
+import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
 import { find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
@@ -33,8 +41,6 @@ const MIN_XFS_BYTES = 300 * 2 ** 20;
 const MAX_LABEL_LENGTH = 255;
 /** Claim parameters that the provisioner passes with `--extra-create-metadata`. */
 const CLAIM = { namespace: 'csi.storage.k8s.io/pvc/namespace', name: 'csi.storage.k8s.io/pvc/name' };
-const PARAMETERS = new Set(['account', ...LIMIT_OPTIONS]);
-const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
 const CLAIM_LABEL = 'kubernetes/claim';
 /** CreateVolume created this volume, and has not returned it yet. */
 const UNFINISHED_LABEL = 'kubernetes/unfinished';
@@ -53,24 +59,18 @@ function volumeMethods(
     async CreateVolume({ name, capacityRange, volumeCapabilities, parameters, volumeContentSource: contentSource }) {
       requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
-      const unknown = Object.keys(parameters).filter(
-        (key) => !PARAMETERS.has(key) && !key.startsWith(KUBERNETES_PREFIX),
-      );
-      if (unknown.length > 0) throw new StatusError(status.INVALID_ARGUMENT, `unknown parameter ${unknown.join(', ')}`);
-      const limits = limitsIn(parameters);
+      const { account, limits, labels, origin } = parseParameters(parameters);
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
       const minBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
-      const created = await provision(
-        api,
-        { name, account: parameters.account },
-        capacityRange,
-        contentSource,
-        minBytes,
-      );
+      // The content source takes precedence, so that a class with an origin can restore its volumes' snapshots.
+      const created =
+        origin === null || contentSource?.snapshot || contentSource?.volume
+          ? await provision(api, { name, account }, capacityRange, contentSource, minBytes)
+          : await cloneClassOrigin(api, origin, { name, account }, capacityRange);
       const volume = { ...(await volumesOf(api))(created), contentSource };
       const [namespace, claim] = [parameters[CLAIM.namespace], parameters[CLAIM.name]];
-      const label = `${namespace}/${claim}`.slice(0, MAX_LABEL_LENGTH);
-      if (namespace && claim) await api('labelVolume', { name: `id:${created.id}`, body: { [CLAIM_LABEL]: label } });
+      if (namespace && claim) labels[CLAIM_LABEL] = `${namespace}/${claim}`.slice(0, MAX_LABEL_LENGTH);
+      if (Object.keys(labels).length > 0) await api('labelVolume', { name: `id:${created.id}`, body: labels });
       if (forReaders) {
         const prepare = () => prepareForReaders(api, devices, volume.volumeId, forReaders);
         await (isUnfinished ? removingIfRefused(api, created, prepare) : prepare());
@@ -112,14 +112,6 @@ function volumeMethods(
   };
 }
 
-/** Validates the limits fully, because a refusal after the creation would leave a volume behind. */
-function limitsIn(parameters: Record<string, string>) {
-  const limits = parseLimits(parameters, 'parameter ');
-  if (limits?.burstSeconds && !limits.iops && !limits.bandwidth)
-    throw new StatusError(status.INVALID_ARGUMENT, 'parameter burst needs iops or bandwidth');
-  return limits;
-}
-
 /** A volume that existed before the claim has data of its own, and must survive a refusal. */
 async function isNewOrUnfinished(api: AdminRequest, name: string): Promise<boolean> {
   const volume = await findVolume(api, name);
@@ -159,12 +151,7 @@ async function provision(
   }
   const clone = await cloneOfDeleted(api, wanted.name, await numberOf(api, sourceId), kind);
   if (clone === null) throw new StatusError(status.NOT_FOUND, `there is no ${kind} ${sourceId}`);
-  const fitsRange = clone.size >= (range?.requiredBytes ?? 0) && clone.size <= (range?.limitBytes || clone.size);
-  if (fitsRange && (wanted.account === undefined || wanted.account === clone.labels[ACCOUNT_LABEL])) return clone;
-  throw new StatusError(
-    status.ALREADY_EXISTS,
-    `volume '${clone.name}' already exists with a different size or account`,
-  );
+  return checkEarlierClone(clone, wanted, range);
 }
 
 function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {

@@ -4,6 +4,10 @@ import { SECTOR_BYTES, sizeProblem } from '../../base/index.ts';
 import { StatusError } from './errors.ts';
 import type { CapacityRange } from './messages.ts';
 
+export function isInRange(range: CapacityRange | null, sizeBytes: number): boolean {
+  return sizeBytes >= (range?.requiredBytes ?? 0) && sizeBytes <= (range?.limitBytes || sizeBytes);
+}
+
 /** `defaultBytes` is the size if the request specifies none. */
 export function sizeIn(range: CapacityRange | null, defaultBytes: number, minBytes = 0): number {
   const { requiredBytes = 0, limitBytes = 0 } = range ?? {};

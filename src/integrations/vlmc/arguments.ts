@@ -9,6 +9,7 @@ export interface Arguments {
   /** In MiB. */
   readonly size?: number;
   readonly snap?: string;
+  readonly format?: string;
   readonly account?: string;
   readonly readonly: boolean;
   readonly force: boolean;
@@ -30,7 +31,11 @@ const COMMANDS: Readonly<Record<string, readonly [help: string, ...Argument[]]>>
   create: [
     'create volume',
     ['-s', '--size', { type: 'int', nargs: '?', help: 'set size in MB for new volume' }],
-    ['--snap', { nargs: '?', help: 'create from snapshot' }],
+    ['--snap', { nargs: '?', help: 'create from snapshot, or from object:/ACCOUNT/CONTAINER/NAME' }],
+    [
+      '--format',
+      { choices: ['auto', 'raw'], help: "raw: use an object's bytes unchanged; default: detect the format" },
+    ],
     ['--account', { help: "the account that may download the volume's snapshots; by default that of --snap" }],
     ...VERSION_0,
     DEVICE,

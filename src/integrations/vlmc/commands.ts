@@ -4,8 +4,10 @@
 
 import type { CloneView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { cloneOrigin, parseOrigin } from '../../api/clone-origin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { NbdClient } from '../../gateway/nbd/client.ts';
+import { visible } from '../../terminal/text.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import type { Arguments } from './arguments.ts';
 import { hashOf } from './hash.ts';
@@ -25,18 +27,22 @@ export interface Tools {
 type Command = (args: Arguments, tools: Tools) => Promise<string>;
 
 export const COMMANDS: Readonly<Record<string, Command>> = {
-  async create({ name, size, snap, account }, { api, warn }) {
+  async create({ name, size, snap, format, account }, { api, warn }) {
     checkLength(name);
     if (size === undefined && snap === undefined) throw refusal('At least one of the size/snap args must be provided');
     checkName(name);
     const body = { name, account, size: size ? size * MIB : undefined };
-    // The node rejects a missing size, as after `--size 0`.
-    const create = () => api('createVolume', { body: body as typeof body & { size: number } });
-    const created: Partial<CloneView> = await withFailureMessage(
-      'creation',
-      snap ? api('cloneSnapshot', { name: snap, body }) : create(),
-    );
-    if (created.accountInherited) warn(`${name} belongs to account ${created.account}, as its snapshot does\n`);
+    const create = async (): Promise<Partial<CloneView>> => {
+      const origin = parseOrigin(snap, format);
+      if (origin !== null) return cloneOrigin(api, origin, body);
+      // The node rejects a missing size, as after `--size 0`.
+      return api('createVolume', { body: body as typeof body & { size: number } });
+    };
+    const created = await withFailureMessage('creation', create());
+    const source = created.originId === null ? 'object' : 'snapshot';
+    if (created.accountInherited) warn(`${name} belongs to account ${created.account}, as its ${source} does\n`);
+    // Clones of snapshots keep the original's empty standard error.
+    if (source === 'object') for (const warning of created.warnings ?? []) warn(`warning: ${visible(warning)}\n`);
     return '';
   },
 

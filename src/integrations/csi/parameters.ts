@@ -1,0 +1,46 @@
+/** Parses the parameters of a StorageClass. All are validated here: a later refusal would leave a volume behind. */
+import { status } from '@grpc/grpc-js';
+import { parseOrigin } from '../../api/clone-origin.ts';
+import { LIMIT_OPTIONS, parseLimits } from '../../api/io-limit-text.ts';
+import { labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
+import { StatusError } from './errors.ts';
+
+const PARAMETERS = new Set(['account', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS]);
+const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
+const RESERVED_LABEL_PREFIXES = ['archipelago/', 'ganeti.', 'kubernetes/'];
+/** A volume has at most 64 labels, including the reserved ones. */
+const MAX_LABELS = 56;
+
+const invalid = (message: string) => new StatusError(status.INVALID_ARGUMENT, message);
+
+export function parseParameters(parameters: Record<string, string>) {
+  const unknown = Object.keys(parameters).filter((key) => !PARAMETERS.has(key) && !key.startsWith(KUBERNETES_PREFIX));
+  if (unknown.length > 0) throw invalid(`unknown parameter ${unknown.join(', ')}`);
+  const limits = parseLimits(parameters, 'parameter ');
+  if (limits?.burstSeconds && !limits.iops && !limits.bandwidth)
+    throw invalid('parameter burst needs iops or bandwidth');
+  return {
+    account: parameters.account,
+    limits,
+    labels: parseLabels(parameters.labels ?? ''),
+    origin: parseOrigin(parameters.origin, parameters.originFormat),
+  };
+}
+
+/** The Ganeti provider has the same syntax. */
+function parseLabels(text: string): Record<string, string> {
+  const labels = new Map<string, string>();
+  for (const entry of text.split(/[,;]/).filter((each) => each.trim() !== '')) {
+    const [key = '', value] = entry.split(/=(.*)/s).map((part) => part.trim());
+    const subject = `label ${JSON.stringify(key)} in parameter labels`;
+    if (value === undefined) throw invalid(`${subject} has no value; use the form KEY=VALUE,KEY=VALUE`);
+    refuseProblem(subject, labelKeyProblem(key));
+    refuseProblem(`the value of ${subject}`, labelValueProblem(value));
+    const prefix = RESERVED_LABEL_PREFIXES.find((each) => key.startsWith(each));
+    if (prefix !== undefined) throw invalid(`${subject} is reserved; choose a key that does not start with ${prefix}`);
+    if (labels.has(key)) throw invalid(`${subject} is given twice`);
+    labels.set(key, value);
+  }
+  if (labels.size > MAX_LABELS) throw invalid(`parameter labels has ${labels.size} labels; the limit is ${MAX_LABELS}`);
+  return Object.fromEntries(labels);
+}
