@@ -25,6 +25,10 @@ const diagnosticsView = (z: Zod) =>
       suspended: z.boolean(),
       pending: z.boolean().describe('data was removed since the last cycle started'),
     }),
+    members: z
+      .array(z.object({ name: z.string(), addresses: z.array(z.string()) }))
+      .optional()
+      .describe('all nodes, with the multiaddrs of their control processes; since 0.5.0'),
     nodes: z.array(nodeDiagnostics(z)).describe('the nodes that responded; below feature level 4, only this one'),
   });
 

@@ -12,6 +12,7 @@ export type CheckName =
   | 'node'
   | 'quorum'
   | 'zones'
+  | 'hosts'
   | 'versions'
   | 'clock'
   | 'file-limits'
@@ -24,6 +25,7 @@ export type CheckName =
   | 'sockets'
   | 'nbd'
   | 'units'
+  | 'ganeti'
   | 'modules'
   | 'tools';
 

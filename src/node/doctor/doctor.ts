@@ -9,8 +9,10 @@ import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor
 import { MEASURE_LEVEL } from '../control/admin/diagnostics.ts';
 import { checkMembers, checkQuorum, checkSpace, checkVersions, checkZones } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
+import { checkGaneti } from './ganeti-checks.ts';
 import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
 import { checkModules, checkTools } from './host-checks.ts';
+import { checkHostLoss } from './host-loss-check.ts';
 import { findHostNodes, type HostNode } from './host-nodes.ts';
 import { checkClocks, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
 import { checkNbdPort } from './nbd-checks.ts';
@@ -33,6 +35,7 @@ export async function diagnose(
   const groups = await Promise.all([
     checkNodes(options, environment, around),
     attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
+    attempt('ganeti', 'The Ganeti installation', () => (around.host ? checkGaneti(environment.clock) : [])),
     attempt('modules', 'The kernel modules', () => checkModules('/')),
     checkTools(around.env['PATH'] ?? ''),
   ]);
@@ -116,7 +119,8 @@ async function checkCluster(
       ),
     ];
   }
-  const { view, request } = best;
+  const { view, request, diagnostics } = best;
+  const members = diagnostics instanceof ArchipelagoError ? undefined : diagnostics.members;
   const local = nodes.flatMap(({ name }) => name ?? []);
   const reported = nodes.flatMap(({ name, contact }) =>
     contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
@@ -127,6 +131,7 @@ async function checkCluster(
   return [
     ...checkQuorum(view, remedies),
     ...checkZones(view),
+    ...checkHostLoss(view.nodes, members, local, remedies),
     ...checkMembers(view, reported, remedies),
     ...checkVersions(view, local, version, remedies),
     ...checkSpace(view, remedies),

@@ -20,7 +20,7 @@ const MAX_SYNC_AGE_MS = 15 * 60_000;
 
 export interface DiagnosticsOptions {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'gc'>;
-  readonly registry: Pick<Registry, 'level' | 'collection' | 'removals'>;
+  readonly registry: Pick<Registry, 'level' | 'collection' | 'removals' | 'nodes'>;
   readonly links: () => Pick<ClusterLinks, 'memberNames'>;
   readonly relay: Pick<Relay, 'gather'>;
   readonly dataPid: () => number | null;
@@ -59,6 +59,7 @@ export class Diagnostics {
     const { suspended = false, wanted, cycle } = registry.collection();
     return {
       configFile: config.file,
+      members: registry.nodes().map(({ name, controlAddresses }) => ({ name, addresses: [...controlAddresses] })),
       gc: { suspended, pending: wanted > cycle || registry.removals.size > 0 },
       nodes: [{ name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 }, ...others],
     };
