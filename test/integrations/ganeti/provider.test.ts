@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { onAbort, startJob } from '../../../src/api/job.ts';
 import { installProvider } from '../../../src/integrations/ganeti/install.ts';
 import { runToEnd } from '../../e2e/support/processes.ts';
 import { serve } from '../../gateway/admin/serve.ts';
@@ -65,6 +66,48 @@ requireTools(['python3'])('the provider', () => {
         0,
         expect.stringMatching(/^\nkvm:json:\{"driver":"raw",,"file":\{"driver":"nbd",,.*\}\}\n$/),
       ]);
+    } finally {
+      await stop();
+    }
+  });
+
+  it("gives QEMU the common socket path, and refuses a migration if that is another node's", async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      const directory = installProvider(home, socketPath);
+      set(directory, 'node', '/bin/false');
+      const uri = (path: string) => `nbd+unix:///d?socket=${path}`;
+      const rest = { reconnectSeconds: 1, id: '1', labels: { commonUri: uri('/label') } };
+      const lookUp = vi.spyOn(admin.handlers, 'volumeUri');
+      const callWith = (action: string, fields: { commonUri?: string | null }) => {
+        lookUp.mockResolvedValue({ uri: uri('/own'), ...fields, ...rest });
+        return call(directory, action, { EXTP_ACCESS: 'userspace', VOL_OPEN_EXCLUSIVE: 'False' });
+      };
+      expect((await callWith('attach', { commonUri: uri('/common') })).stdout).toContain('"path":"/common"');
+      expect((await callWith('attach', {})).stdout).toContain('"path":"/own"');
+      expect((await callWith('open', { commonUri: null })).stderr).toContain('disk d cannot migrate');
+    } finally {
+      await stop();
+    }
+  });
+
+  it('cancels a clone that unpacks for longer than Ganeti waits', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      const directory = installProvider(home, socketPath);
+      set(directory, 'unpackSeconds', '0');
+      const job = startJob<never>(
+        'clone',
+        'd',
+        ({ signal }) => new Promise((_, reject) => onAbort(signal, () => reject(signal.reason))),
+      );
+      const cancelJob = async () => {
+        job.cancel();
+        return { state: 'cancelled' };
+      };
+      Object.assign(admin.handlers, { cloneFile: () => job, cancelJob });
+      expect((await call(directory, 'create', { EXTP_ORIGIN: 'object:/a/b/c' })).stderr).toContain('was not unpacked');
+      expect(job.signal.aborted).toBe(true);
     } finally {
       await stop();
     }
