@@ -49,6 +49,11 @@ export class ChangeQueue {
     this.target = target;
   }
 
+  /** True if a change has been sent and has not completed. */
+  get isBusy(): boolean {
+    return this.inFlight > 0;
+  }
+
   add(change: Change): void {
     this.waiting.push(change);
     if (this.waiting.length === 1 && !isJoinable(change)) this.send();

@@ -1,22 +1,24 @@
 /**
- * The client for a Ceph cluster. Numbered slots bound the operations that are in flight in librados.
+ * The client for a Ceph cluster. Reads, writes and each kind of blocking call have their own window of numbered slots,
+ * because a stalled OSD blocks each in its own way: a write needs all replicas, a read only the primary.
  *
  * Operation objects are pooled, so an operation allocates no promise and no closure. An operation references its buffer
  * until it completes: librados accesses that memory from its own threads, so no timeout releases it earlier. Operations
- * queue while all slots are in use, and callers must bound that queue.
+ * queue while their window is full, and callers must bound that queue.
  */
-import { assert, type Clock, type Log, type Timer } from '../../base/index.ts';
-import { type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
+import { assert, type Clock, type Log, type Timer, type VolumeId } from '../../base/index.ts';
+import { BLOCK, type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
 import { BLOCKLISTED, connectError } from './errors.ts';
+import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, WRITE_SLOTS, writeLimits } from './limits.ts';
+import { Window, type WindowLimits } from './window.ts';
 
-/** The limits on operations in flight in librados and on their bytes, of which librados keeps copies. */
-const SLOTS = 1024;
-const MAX_BYTES = 64 << 20;
-/** Separate slots for calls off the data path, so that a saturated data path cannot starve them. */
-const MAINTENANCE_SLOTS = 16;
 /** A slower operation is logged but not abandoned: only its completion determines its outcome. */
 const SLOW_MS = 10_000;
 const SLOW_CHECK_MS = 2000;
+
+/** `read` is asynchronous in librados. Each of the others blocks its own threads of the binding. */
+type CallKind = 'read' | 'monitors' | 'listing' | 'extents';
+type NativeCall = (cluster: NativeCluster, slot: number, binding: NativeBinding) => void;
 
 /** The receiver of an operation's completion. */
 export interface OperationTarget {
@@ -31,6 +33,8 @@ export class Operation {
   startedMs = 0;
   /** The steps of a mutation; 0 for a read. */
   steps = 0;
+  /** The volume in whose share of the write window the operation runs. Null for other writes, and for most reads. */
+  volume: VolumeId | null = null;
   kind = 0;
   first = 0;
   second = 0;
@@ -42,7 +46,11 @@ export class Operation {
   bytes: Uint8Array | null = null;
   /** The ranges of a joined write, in place of `bytes`. `length` is their total size. */
   extents: Extents | null = null;
-  /** The next operation in the wait queue. */
+  /** Replaces the read or the mutation. */
+  call: NativeCall | null = null;
+  /** See `WindowEntry`. */
+  flow = 0;
+  chargedBytes = 0;
   next: Operation | null = null;
 
   get sizeBytes(): number {
@@ -67,20 +75,18 @@ export interface RadosConnection {
 export class RadosClient {
   private readonly binding: NativeBinding;
   private readonly cluster: NativeCluster;
-  private readonly results = new Int32Array(2 * (SLOTS + MAINTENANCE_SLOTS));
-  private readonly slots: (Operation | null)[] = new Array<Operation | null>(SLOTS + MAINTENANCE_SLOTS).fill(null);
-  private readonly free: number[] = Array.from({ length: SLOTS }, (_, slot) => slot);
-  private readonly freeForMaintenance: number[] = Array.from(
-    { length: MAINTENANCE_SLOTS },
-    (_, place) => SLOTS + place,
-  );
-  private readonly waitingCalls: ((slot: number) => void)[] = [];
+  private readonly results: Int32Array;
+  /** The windows have consecutive ranges of the binding's slots. */
+  private readonly ranges: { readonly window: Window<Operation>; readonly first: number; readonly end: number }[] = [];
+  private readonly reads = this.addWindow(READ_SLOTS, READ_LIMITS);
+  private readonly writes = this.addWindow(WRITE_SLOTS, writeLimits(Number.POSITIVE_INFINITY));
+  private readonly calls: Record<CallKind, Window<Operation>> = {
+    read: this.reads,
+    monitors: this.addWindow(CALL_SLOTS, CALL_LIMITS),
+    listing: this.addWindow(CALL_SLOTS, CALL_LIMITS),
+    extents: this.addWindow(CALL_SLOTS, CALL_LIMITS),
+  };
   private readonly idle: Operation[] = [];
-  /** The wait queue, in strict FIFO order. */
-  private firstWaiting: Operation | null = null;
-  private lastWaiting: Operation | null = null;
-  private waiting = 0;
-  private bytesInFlight = 0;
   private readonly clock: Clock;
   private readonly log: Log;
   private timer: Timer | null = null;
@@ -92,13 +98,14 @@ export class RadosClient {
     this.clock = clock;
     this.log = log;
     this.binding = loadBinding();
+    this.results = new Int32Array(2 * this.ranges.at(-1)!.end);
     this.cluster = this.binding.open(this.results, (count) => this.deliver(count));
   }
 
   static async connect(connection: RadosConnection, clock: Clock, log: Log): Promise<RadosClient> {
     const client = new RadosClient(clock, log, connection.onBlocklisted);
     const { user, confFile, mapsPool, blocksPool, namespace } = connection;
-    const { result, text } = await client.call((cluster, slot, binding) =>
+    const { result, text } = await client.call('monitors', (cluster, slot, binding) =>
       binding.connect(cluster, slot, user, confFile, mapsPool, blocksPool, namespace),
     );
     if (result < 0) {
@@ -107,6 +114,18 @@ export class RadosClient {
     }
     client.watch();
     return client;
+  }
+
+  private addWindow(slots: number, limits: WindowLimits): Window<Operation> {
+    const first = this.ranges.at(-1)?.end ?? 0;
+    const window = new Window<Operation>(slots, limits, (slot, operation) => this.start(first + slot, operation));
+    this.ranges.push({ window, first, end: first + slots });
+    return window;
+  }
+
+  /** Sizes the write window. Until then it has the size for a large cluster. */
+  setOsdCount(count: number): void {
+    this.writes.limits = writeLimits(count);
   }
 
   /** Returns a pooled operation for the caller to fill in and `submit`. */
@@ -118,30 +137,27 @@ export class RadosClient {
 
   submit(operation: Operation): void {
     operation.startedMs = this.clock.nowMs();
-    if (this.lastWaiting === null) this.firstWaiting = operation;
-    else this.lastWaiting.next = operation;
-    this.lastWaiting = operation;
-    this.waiting++;
-    this.startWaiting();
-  }
-
-  private startWaiting(): void {
-    for (let next = this.firstWaiting; next !== null; next = this.firstWaiting) {
-      const size = next.sizeBytes;
-      // An operation larger than the limit runs alone.
-      if (this.free.length === 0 || (this.bytesInFlight > 0 && this.bytesInFlight + size > MAX_BYTES)) return;
-      this.firstWaiting = next.next;
-      if (next.next === null) this.lastWaiting = null;
-      next.next = null;
-      this.waiting--;
-      this.start(this.free.pop() as number, next);
+    const { steps, volume, kind } = operation;
+    if (steps === 0 && volume === null) {
+      // A generation belongs to one volume, image or gateway.
+      operation.flow = operation.first;
+      this.reads.submit(operation);
+      return;
     }
+    // Other writes have one flow for each kind of object.
+    operation.flow = volume ?? -1 - kind;
+    // The gateway limits the memory of uploads, and guarantees each account a share.
+    const isUpload = volume === null && kind === BLOCK;
+    if (steps !== 0 && !isUpload) operation.chargedBytes = operation.sizeBytes;
+    this.writes.submit(operation);
   }
 
   private start(slot: number, operation: Operation): void {
-    this.slots[slot] = operation;
-    const { kind, first, second, offset, bytes } = operation;
-    this.bytesInFlight += operation.sizeBytes;
+    const { kind, first, second, offset, bytes, call } = operation;
+    if (call !== null) {
+      call(this.cluster, slot, this.binding);
+      return;
+    }
     if (operation.steps === 0) {
       assert(bytes !== null, 'a read has a buffer');
       this.binding.read(this.cluster, slot, kind, first, second, offset, bytes);
@@ -153,31 +169,28 @@ export class RadosClient {
   }
 
   private deliver(count: number): void {
-    const { results, slots } = this;
+    const { results, ranges } = this;
     for (let at = 0; at < count; at++) {
       const slot = results[2 * at] as number;
       const result = results[2 * at + 1] as number;
       if (result === BLOCKLISTED) this.onBlocklisted();
-      const operation = slots[slot];
+      let range = 0;
+      while (slot >= ranges[range]!.end) range++;
+      const { window, first } = ranges[range]!;
+      const operation = window.slots[slot - first];
       assert(operation != null, 'a completed operation was submitted');
-      slots[slot] = null;
-      if (slot < SLOTS) this.free.push(slot);
-      this.bytesInFlight -= operation.sizeBytes;
-      this.ended(operation, result);
-      if (slot >= SLOTS) this.maintenanceEnded(slot);
+      // A call takes its text before the slot is reused.
+      operation.target?.completed(operation, result);
+      window.release(slot - first);
+      this.recycle(operation);
     }
-    this.startWaiting();
   }
 
-  private maintenanceEnded(slot: number): void {
-    const next = this.waitingCalls.shift();
-    if (next) next(slot);
-    else this.freeForMaintenance.push(slot);
-  }
-
-  private ended(operation: Operation, result: number): void {
-    const { target } = operation;
-    target?.completed(operation, result);
+  private recycle(operation: Operation): void {
+    operation.volume = null;
+    operation.call = null;
+    operation.flow = 0;
+    operation.chargedBytes = 0;
     operation.target = null;
     operation.waiter = null;
     operation.bytes = null;
@@ -191,18 +204,18 @@ export class RadosClient {
   }
 
   /** Makes a call off the data path. Resolves to the librados result and the call's text output. */
-  async call(
-    start: (cluster: NativeCluster, slot: number, binding: NativeBinding) => void,
-  ): Promise<{ result: number; text: string }> {
-    const slot =
-      this.freeForMaintenance.pop() ?? (await new Promise<number>((resolve) => this.waitingCalls.push(resolve)));
+  call(kind: CallKind, start: NativeCall): Promise<{ result: number; text: string }> {
     return new Promise((resolve) => {
+      let usedSlot = 0;
       const operation = this.take({
-        completed: (_, result) => resolve({ result, text: this.binding.takeText(this.cluster, slot) }),
+        completed: (_, result) => resolve({ result, text: this.binding.takeText(this.cluster, usedSlot) }),
       });
       operation.startedMs = this.clock.nowMs();
-      this.slots[slot] = operation;
-      start(this.cluster, slot, this.binding);
+      operation.call = (cluster, slot, binding) => {
+        usedSlot = slot;
+        start(cluster, slot, binding);
+      };
+      this.calls[kind].submit(operation);
     });
   }
 
@@ -218,12 +231,14 @@ export class RadosClient {
   private watch(): void {
     this.timer = this.clock.setTimer(SLOW_CHECK_MS, () => {
       const nowMs = this.clock.nowMs();
-      const slow = this.slots.reduce(
-        (count, operation) => count + (operation !== null && nowMs - operation.startedMs > SLOW_MS ? 1 : 0),
-        0,
-      );
+      let [slow, waiting] = [0, 0];
+      for (const { window } of this.ranges) {
+        for (const operation of window.slots) if (operation !== null && nowMs - operation.startedMs > SLOW_MS) slow++;
+        waiting += window.waiting;
+        window.dropIdleFlows();
+      }
       if (slow > 0 && !this.slowReported)
-        this.log.warn({ slow, waiting: this.waiting }, 'Ceph has not responded for some time; I/O is waiting');
+        this.log.warn({ slow, waiting }, 'Ceph has not responded for some time; I/O is waiting');
       if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph is responding again');
       this.slowReported = slow > 0;
       this.watch();
@@ -233,7 +248,7 @@ export class RadosClient {
   /** Must be called only after all operations have completed. */
   async close(): Promise<void> {
     this.timer?.cancel();
-    await this.call((cluster, slot, binding) => binding.close(cluster, slot));
+    await this.call('monitors', (cluster, slot, binding) => binding.close(cluster, slot));
     this.binding.dispose(this.cluster);
   }
 }

@@ -3,7 +3,7 @@ import { ArchipelagoError, type Clock, silentLog } from '../../base/index.ts';
 import { BLOCK, GUARD, PAGE, STAMP } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
-import { monitorCommand } from './monitors.ts';
+import { countOsds, monitorCommand } from './monitors.ts';
 import { hasFlag, isErasureCoded, lacksOverwrites, poolDetails } from './pools.ts';
 import { type RadosPlace, Superblocks } from './superblock.ts';
 
@@ -38,8 +38,8 @@ export class RadosInspector {
     return new RadosInspector(await RadosClient.connect(options, clock, silentLog), options);
   }
 
-  async osdCount(): Promise<number> {
-    return (await monitorCommand<{ num_osds: number }>(this.client, { prefix: 'osd stat' })).num_osds;
+  osdCount(): Promise<number> {
+    return countOsds(this.client);
   }
 
   async pools(): Promise<PoolReport[]> {

@@ -64,7 +64,7 @@ export async function* batchesOf(
   let ended = false;
   try {
     while (!ended) {
-      const { result, text } = await client.call((cluster, slot, binding) =>
+      const { result, text } = await client.call('listing', (cluster, slot, binding) =>
         binding.list(cluster, slot, pool, listing, LIST_BATCH, start),
       );
       if (result < 0) throw radosError(result, 'listing a pool');
@@ -75,7 +75,8 @@ export async function* batchesOf(
       if (positions.length > READ_AHEAD_BATCHES) cursor.position = positions.shift()!;
     }
   } finally {
-    if (!ended) await client.call((cluster, slot, binding) => binding.list(cluster, slot, pool, listing, 0, 0));
+    if (!ended)
+      await client.call('listing', (cluster, slot, binding) => binding.list(cluster, slot, pool, listing, 0, 0));
   }
 }
 

@@ -7,7 +7,13 @@ export async function monitorCommand<Reply>(
   request: Readonly<Record<string, string>>,
 ): Promise<Reply> {
   const json = JSON.stringify({ ...request, format: 'json' });
-  const { result, text } = await client.call((cluster, slot, binding) => binding.monitorCommand(cluster, slot, json));
+  const { result, text } = await client.call('monitors', (cluster, slot, binding) =>
+    binding.monitorCommand(cluster, slot, json),
+  );
   if (result < 0) throw radosError(result, `the command '${request['prefix']}' to Ceph's monitors`);
   return JSON.parse(text) as Reply;
+}
+
+export async function countOsds(client: RadosClient): Promise<number> {
+  return (await monitorCommand<{ num_osds: number }>(client, { prefix: 'osd stat' })).num_osds;
 }

@@ -35,6 +35,8 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
     this.volume?.operationStarted();
     const operation = this.begin(waiter);
+    // The OSD holds this read until the change has been replicated, so it can stall like a write.
+    if (this.volume !== null && this.changes?.isBusy) operation.volume = this.volume.volume;
     operation.offset = offset;
     // RADOS treats a zero-length read as a read of the whole object. Here it only checks that the object exists.
     operation.bytes = into.byteLength === 0 ? new Uint8Array(1) : into;
@@ -79,6 +81,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     const [first] = changes;
     assert(first !== undefined && this.volume !== null, 'the owner sends at least one change');
     const operation = this.begin(changes);
+    operation.volume = this.volume.volume;
     operation.steps = first.steps;
     operation.epoch = this.volume.epoch;
     operation.expectedBytes = EXPECTED_OBJECT_BYTES;

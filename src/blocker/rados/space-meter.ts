@@ -35,11 +35,11 @@ export async function storedBytes(
   first: number,
   second: number,
 ): Promise<number | null> {
-  const call = async (method: 'sumExtents' | 'stat') =>
-    (await client.call((cluster, slot, binding) => binding[method](cluster, slot, kind, first, second))).result;
+  const call = async (window: 'extents' | 'read', method: 'sumExtents' | 'stat') =>
+    (await client.call(window, (cluster, slot, binding) => binding[method](cluster, slot, kind, first, second))).result;
   // Only block objects have holes.
-  let result = kind === BLOCK ? await call('sumExtents') : NOT_SUPPORTED;
-  if (result === NOT_SUPPORTED) result = await call('stat');
+  let result = kind === BLOCK ? await call('extents', 'sumExtents') : NOT_SUPPORTED;
+  if (result === NOT_SUPPORTED) result = await call('read', 'stat');
   if (result < 0 && result !== MISSING) throw radosError(result, `measuring object ${first}/${second}`);
   return result === MISSING ? null : result;
 }

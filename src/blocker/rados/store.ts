@@ -25,6 +25,7 @@ import { BLOCK, PAGE } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
 import { listLogs, listNames, removeNames } from './listing.ts';
+import { countOsds } from './monitors.ts';
 import { immutableObject, restoreBlock, writeBlock } from './objects.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
@@ -51,6 +52,10 @@ export async function openRadosStore(options: RadosStoreOptions): Promise<NodeSt
   const superblocks = new Superblocks(client, options);
   try {
     await requireOverwrites(client, [options.mapsPool, options.blocksPool], log);
+    await countOsds(client).then(
+      (count) => client.setOsdCount(count),
+      (error: unknown) => log.warn({ error: String(error) }, "cannot count Ceph's OSDs: assuming a large cluster"),
+    );
     await superblocks.check(options.mustExist);
   } catch (error) {
     await client.close();
@@ -189,7 +194,7 @@ class RadosStore implements NodeStore {
   }
 
   async objectExists({ generation, index }: ObjectName): Promise<boolean> {
-    const { result } = await this.client.call((cluster, slot, binding) =>
+    const { result } = await this.client.call('read', (cluster, slot, binding) =>
       binding.stat(cluster, slot, BLOCK, generation, index),
     );
     if (result < 0 && result !== MISSING) throw radosError(result, `looking up object ${generation}/${index}`);

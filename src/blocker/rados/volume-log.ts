@@ -109,17 +109,24 @@ export async function readLog(client: RadosClient, volume: VolumeId): Promise<St
 
 /** Removes the header, the segments and the seal, regardless of their epoch. */
 export async function removeLog(client: RadosClient, volume: VolumeId): Promise<void> {
-  for (const segment of await readList(client, volume)) await removeObject(client, JOURNAL, volume, segment);
-  await removeObject(client, HEADER, volume, 0);
+  for (const segment of await readList(client, volume)) await removeObject(client, JOURNAL, volume, segment, volume);
+  await removeObject(client, HEADER, volume, 0, volume);
   // In the other order the log would be unsealed for a moment. In this one, a crash can leave an empty object behind.
-  await removeObject(client, JOURNAL, volume, SEAL_SEGMENT);
+  await removeObject(client, JOURNAL, volume, SEAL_SEGMENT, volume);
 }
 
-export async function removeObject(client: RadosClient, kind: number, first: number, second: number): Promise<boolean> {
+export async function removeObject(
+  client: RadosClient,
+  kind: number,
+  first: number,
+  second: number,
+  volume: VolumeId | null = null,
+): Promise<boolean> {
   const result = await client.run((operation) => {
     operation.kind = kind;
     operation.first = first;
     operation.second = second;
+    operation.volume = volume;
     operation.steps = REMOVE;
   });
   if (result < 0 && result !== MISSING) throw radosError(result, `removing object ${first}/${second}`);
@@ -178,6 +185,7 @@ function mutateLog(
 ): Promise<number> {
   return client.run((operation) => {
     operation.kind = kind;
+    operation.volume = volume;
     operation.first = volume;
     operation.second = segment;
     operation.epoch = epoch;
@@ -218,7 +226,7 @@ async function readAttribute(
   attribute: number,
   into: Uint8Array,
 ): Promise<number | null> {
-  const { result } = await client.call((cluster, slot, binding) =>
+  const { result } = await client.call('read', (cluster, slot, binding) =>
     binding.readAttribute(cluster, slot, volume, attribute, into),
   );
   if (result === MISSING) return null;

@@ -97,6 +97,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     this.operationStarted();
     const operation = this.client.take(this);
     operation.waiter = waiter;
+    operation.volume = this.volume;
     operation.kind = JOURNAL;
     operation.first = this.volume;
     operation.second = segment;
@@ -160,6 +161,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   writePage(generation: Generation, sequence: number, bytes: Uint8Array): Promise<void> {
     return this.during(async () => {
       const result = await this.client.run((operation) => {
+        operation.volume = this.volume;
         operation.kind = PAGE;
         operation.first = generation;
         operation.second = sequence;
@@ -175,6 +177,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     return this.during(async () => {
       for (const kind of [BLOCK, PAGE]) {
         const created = await this.client.run((operation) => {
+          operation.volume = this.volume;
           operation.kind = kind;
           operation.first = generation;
           operation.second = UNUSED_NUMBER;
@@ -182,7 +185,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
           operation.bytes = new Uint8Array(1);
         });
         if (created < 0) throw radosError(created, `new data in the ${kind === BLOCK ? 'blocks' : 'maps'} pool`);
-        await removeObject(this.client, kind, generation, UNUSED_NUMBER);
+        await removeObject(this.client, kind, generation, UNUSED_NUMBER, this.volume);
       }
     });
   }
@@ -255,6 +258,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     tolerated = 0,
   ): Promise<void> {
     const result = await this.client.run((operation) => {
+      operation.volume = this.volume;
       operation.kind = kind;
       operation.first = this.volume;
       operation.second = segment;
