@@ -17,6 +17,8 @@ import { NbdRequest } from './request.ts';
 
 /** Replaces `maxBytes` while the device is throttled. Further requests wait in the client. */
 const MAX_THROTTLED_BYTES = 4 << 20;
+/** Below this, a connection ignores the shared limit, which the requests of stalled volumes may have used up. */
+const GUARANTEED_BYTES = 1 << 20;
 
 /** The allowed flags, indexed by command. Every supported command accepts FUA, so 0 marks an unsupported one. */
 const ALLOWED_FLAGS: readonly number[] = [
@@ -50,7 +52,7 @@ const WRITE_PAST_END: Refusal = { ...PAST_END, errno: nbd.ENOSPC };
 export interface TransmissionLimits {
   readonly maxRequests: number;
   readonly maxBytes: number;
-  /** While all connections together hold more than this, each is limited to one request at a time. */
+  /** While all connections together hold more than this, each is limited to `GUARANTEED_BYTES` plus one request. */
   readonly maxSharedBytes: number;
 }
 
@@ -138,7 +140,7 @@ export class Transmission {
     const { requestsInFlight: requestsUnderWay, heldBytes, limits, shared } = this;
     if (requestsUnderWay >= limits.maxRequests || heldBytes >= limits.maxBytes) return true;
     if (heldBytes >= MAX_THROTTLED_BYTES && this.device.isThrottled) return true;
-    return heldBytes > 0 && shared.heldBytes - this.sharedBytes + heldBytes >= limits.maxSharedBytes;
+    return heldBytes >= GUARANTEED_BYTES && shared.heldBytes - this.sharedBytes + heldBytes >= limits.maxSharedBytes;
   }
 
   /** The bytes of requests in flight and of replies that the kernel has not accepted. */

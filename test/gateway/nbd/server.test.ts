@@ -340,6 +340,22 @@ describe('limits', () => {
     }
   });
 
+  it('a client keeps 1 MiB in flight while a stalled volume holds the shared limit', async () => {
+    const { schedule, open } = gate();
+    const volumes = { stalled: new RamVolume(MIB, { schedule }), other: new RamVolume(MIB, { schedule }) };
+    const { path } = await serve(volumes, { limits: { maxSharedBytes: 2 * MIB } });
+    for (const [name, volume] of Object.entries(volumes)) {
+      const client = new RawClient(path);
+      await client.attach(name);
+      client.send(...Array.from({ length: 40 }, () => requestHeader({ command: nbd.CMD_READ, length: MIB / 16 })));
+      await until(() => volume.submitted > 0);
+      await turns(20);
+    }
+    const submitted = [volumes.stalled.submitted, volumes.other.submitted];
+    open();
+    expect(submitted).toEqual([32, 16]);
+  });
+
   it('abandons the delayed writes of a throttled client that dies while its socket is not being read', async () => {
     const { schedule, open } = gate();
     const volume = Object.assign(new RamVolume(MIB, { schedule }), { isThrottled: true });
