@@ -99,6 +99,10 @@ export class PeerLink implements Link, SessionOwner {
     return this.session?.outstandingRequests ?? 0;
   }
 
+  get outstandingBytes(): number {
+    return this.session?.outstandingBytes ?? 0;
+  }
+
   canRequest(payloadBytes: number, replyBytes = DEFAULT_REPLY_BYTES): boolean {
     const can = this.queuedCalls.size === 0 && (this.usable?.canRequest(payloadBytes + replyBytes) ?? false);
     if (!can) this.blocked = true;

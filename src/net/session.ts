@@ -102,6 +102,10 @@ export class Session {
     return this.pending.size;
   }
 
+  get outstandingBytes(): number {
+    return this.pendingBytes;
+  }
+
   get writable(): boolean {
     return (
       this.pending.size < this.maxRequests &&

@@ -231,6 +231,8 @@ export interface Link {
   /** The bytes of frames in the send queue. */
   readonly queuedBytes: number;
   readonly outstandingRequests: number;
+  /** The credit that those requests hold. */
+  readonly outstandingBytes: number;
   /** Returns true if a request with these sizes would be accepted now. */
   canRequest(payloadBytes: number, replyBytes?: number): boolean;
   /**

@@ -17,6 +17,7 @@ export {
   VolumeIo,
 } from './device.ts';
 export { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
+export { DATA_LINK_LIMITS } from './forwarding/credit.ts';
 export { coordinateGroup } from './group-coordinator.ts';
 export type { GroupRequest } from './group-members.ts';
 export type { HandOverResult } from './handover.ts';

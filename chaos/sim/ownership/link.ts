@@ -55,6 +55,10 @@ export class SimLink implements Link {
     return this.outstanding.size;
   }
 
+  get outstandingBytes(): number {
+    return [...this.outstanding].reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
   canRequest(): boolean {
     return this.writable;
   }

@@ -9,7 +9,7 @@ import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
-import { type DeviceDirectory, IoMeter } from '../../volume/index.ts';
+import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { journalBootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
@@ -120,6 +120,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     clusterId: config.clusterId,
     purpose: 'data',
     traffic: ['bulk'],
+    limits: DATA_LINK_LIMITS,
     clock: systemClock,
     log,
   });

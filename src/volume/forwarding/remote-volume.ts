@@ -17,6 +17,7 @@ import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import type { Grant, Tokens } from '../limits/token-bucket.ts';
+import { isWithinShare } from './credit.ts';
 import type { SentSequences } from './sequences.ts';
 import {
   ATTACH,
@@ -113,6 +114,7 @@ export class RemoteVolume {
   /** Until then the end of a connection is harmless: an idle one may have been closing when the session started. */
   private hasUsedLink = false;
   private outstanding = 0;
+  private outstandingBytes = 0;
   private nextOrder = 0;
   private state: 'opening' | 'open' | 'ending' | 'ended' = 'opening';
 
@@ -223,6 +225,8 @@ export class RemoteVolume {
 
   private fits(io: VolumeIo): boolean {
     if (changes(io.kind) && io.sequence === 0 && !this.sequences.hasCapacity) return false;
+    // Beyond its share the session has I/O in flight, whose completion resumes it.
+    if (!isWithinShare(this.link, this.outstanding, this.outstandingBytes, payloadBytes(io))) return false;
     return this.link.canRequest(io.kind === IO_WRITE ? io.length : 0, io.kind === IO_READ ? io.length : 0);
   }
 
@@ -240,6 +244,7 @@ export class RemoteVolume {
     remote.receivedBytes = 0;
     remote.order = this.nextOrder++;
     this.outstanding++;
+    this.outstandingBytes += payloadBytes(io);
     this.link.request(
       IO,
       ioCodec.encode(request),
@@ -276,10 +281,7 @@ export class RemoteVolume {
       this.giveBack(remote);
       return;
     }
-    this.outstanding--;
-    remote.io = null;
-    this.idle.push(remote);
-    this.sequences.retire(io);
+    this.retire(remote, io);
     if (status === DONE) {
       if (io.kind === IO_READ)
         assert(remote.receivedBytes === io.length, 'the response to a read has the requested length');
@@ -300,12 +302,18 @@ export class RemoteVolume {
     }
     const { io } = remote;
     assert(io !== null, 'a response belongs to an I/O in flight');
+    this.retire(remote, io);
+    io.done(error);
+    if (this.state === 'ending') this.tryEnd();
+    else this.sendWaiting();
+  }
+
+  private retire(remote: RemoteIo, io: VolumeIo): void {
     this.outstanding--;
+    this.outstandingBytes -= payloadBytes(io);
     remote.io = null;
     this.idle.push(remote);
     this.sequences.retire(io);
-    io.done(error);
-    if (this.state === 'ending') this.tryEnd();
   }
 
   /** Keeps an I/O that the owner rejected, or whose outcome is unknown, for the successor of this session. */
@@ -376,4 +384,8 @@ export class RemoteVolume {
     for (let io = this.waiting.shift(); io !== null; io = this.waiting.shift()) unacknowledged.push(io);
     this.options.ended(unacknowledged);
   }
+}
+
+function payloadBytes({ kind, length }: VolumeIo): number {
+  return kind === IO_READ || kind === IO_WRITE ? length : 0;
 }
