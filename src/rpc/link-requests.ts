@@ -12,7 +12,7 @@ export interface LinkFormat {
   /** Returns the bytes to reserve for a response. If it does not fit, the request is repeated with the next size. */
   reservations(method: string): readonly number[];
   /** Returns the lane of a request that needs `bytes` of credit. */
-  lane(method: string, bytes: number): Lane;
+  lane(method: string, bytes: number, request: Uint8Array): Lane;
   /** The error for a response that exceeds the last size. */
   tooLong(): ArchipelagoError;
 }
@@ -43,7 +43,7 @@ export class LinkRequests {
     const queue = this.queues.get(link) ?? new LinkQueue(link, this.format.frameType);
     this.queues.set(link, queue);
     for (const replyBytes of this.format.reservations(method)) {
-      const lane = this.format.lane(method, request.byteLength + replyBytes);
+      const lane = this.format.lane(method, request.byteLength + replyBytes, request);
       const response = await this.pending.start<Uint8Array | null>(link.name, method, timeoutMs, signal, (id) => {
         const completion: Completion = {
           replied: (status, _, payload) => this.pending.take(id)?.resolve(status === COMPLETE ? payload : null),

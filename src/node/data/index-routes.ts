@@ -28,16 +28,33 @@ import type { IndexCall } from '../protocol.ts';
 import type { IndexChild } from './index-child.ts';
 
 const REPLY_BYTES = [256 << 10, 16 << 20];
-/** Long listings have their own lane. Both together leave link credit for the I/O of VMs. */
+/** Long listings have their own lane. All lanes together leave link credit for the I/O of VMs. */
 const SMALL_CALLS: Lane = { maxRequests: 128, maxBytes: 24 << 20 };
 const LARGE_CALLS: Lane = { maxRequests: 2, maxBytes: 33 << 20 };
+/** The calls that downloads need. Changes wait for the journal, and fill their own lane if that has stalled. */
+const LOOKUPS: Lane = { ...SMALL_CALLS };
+const LOOKUP_NAMES = new Set<string | undefined>([
+  'look',
+  'lookShared',
+  'findBucket',
+  'findLink',
+  'findVersion',
+  'configuration',
+  'pieces',
+] satisfies IndexCall['name'][]);
+/** An encoded call starts with its name, which ends within this many bytes. */
+const NAME_BYTES = 32;
 const INDEX_FRAMES: LinkFormat = {
   // `src/volume/forwarding/wire.ts` has the other frame types of bulk links.
   frameType: 32,
   // The reservation competes with the I/O of VMs. Only listings exceed the first size, and they are safe to repeat.
   reservations: () => REPLY_BYTES,
   maxReplyBytes: REPLY_BYTES[1]!,
-  lane: (_method, bytes) => (bytes < REPLY_BYTES[1]! ? SMALL_CALLS : LARGE_CALLS),
+  lane(_method, bytes, request) {
+    if (bytes >= REPLY_BYTES[1]!) return LARGE_CALLS;
+    const name = /^\{"name":"(\w+)"/.exec(String.fromCharCode(...request.subarray(0, NAME_BYTES)))?.[1];
+    return LOOKUP_NAMES.has(name) ? LOOKUPS : SMALL_CALLS;
+  },
   tooLong: () =>
     new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', {
       hint: 'list fewer names at a time',

@@ -86,3 +86,14 @@ it('a request is retried until there is an owner, except a bulk delete with an u
   expect(await here.ask('changeAccount', { account: 'demo', headers: {} })).toBe(null);
   expect(asked).toEqual(['removeAll', 'removeAll', 'changeAccount', 'changeAccount']);
 });
+
+it('a lookup passes the changes that wait for the journal of the index', async () => {
+  const journal = Promise.withResolvers<null>();
+  const [here] = await twoNodes(async (_, name) => (name === 'look' ? 'found' : journal.promise));
+  here.routes.update(ownedBy('n2'));
+  await here.routes.begin();
+  const changes = Promise.all(Array.from({ length: 150 }, () => here.routes.route({ name: 'once', request: {} })));
+  expect(await here.ask('look', { account: 'demo', container: null, name: null })).toBe('found');
+  journal.resolve(null);
+  await changes;
+});
