@@ -49,9 +49,8 @@ export async function examineRange(
         return blockHash(bytes.subarray(0, length));
     }
     const sha256 = known ?? range.sha256;
-    if (bytes === null) return [hashedReport(block, sha256)];
     // Data beyond the end of this snapshot may belong to a longer one. The hash of zeros may date from a truncation.
-    const coversBlock = isZero(bytes.subarray(length)) && sha256 !== ZERO_HASH;
+    const coversBlock = (bytes === null || isZero(bytes.subarray(length))) && sha256 !== ZERO_HASH;
     if (coversBlock && (known || (await isIndexedAs(sha256)) || (record.isComplete && !(await isInObject(block)))))
       return [hashedReport(block, sha256)];
   }

@@ -172,6 +172,17 @@ it.each(['0.3.0', 'unhashed'])('does not undo the restore of an unrecorded block
   expect([await names(), await hashIn(block), recorded()]).toEqual([[], blockHash(IMAGE), 0]);
 });
 
+it('does not undo the restore of a block that was missing during a scrub', async () => {
+  const wrong = Buffer.alloc(IMAGE.length, 'wrong');
+  await fixture.put('export', wrong);
+  const { block, clone } = await damagedImage(String(wrong), () => fixture.putOld('image', IMAGE));
+  await fixture.hashesOf({ snapshotMap: clone });
+  await fixture.damage(block, null);
+  await names();
+  await fixture.damage(block, String(IMAGE));
+  expect([await names(), await hashIn(block)]).toEqual([[], blockHash(IMAGE)]);
+});
+
 it('does not erase a restored block that was empty when its snapshot was hashed', async () => {
   const snapshotMap = await fixture.snapshot('monday', BLOCK_BYTES + 512, BLOCK_BYTES, { 0: '', 1: '' });
   await fixture.hashesOf({ snapshotMap });
