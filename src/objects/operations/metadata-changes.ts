@@ -12,6 +12,7 @@ import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { isKept } from '../core/versions.ts';
 import { openOther, requireUpgrade } from './context.ts';
 import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './effects.ts';
+import { enforceRenewal } from './large/reach.ts';
 import { type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { existingRecord } from './own-content.ts';
 import { ObjectError, unlessRefused } from './types.ts';
@@ -46,6 +47,7 @@ async function update(context: ObjectContext, describe: () => Update): Promise<R
   const attributes = keepsContent ? {} : { ...(tags && { tags }), ...(isPublic && { isPublic }) };
   enforceWrite(context, { ...described, attributes });
   const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) }, keepsContent);
+  if (keepsContent) await enforceRenewal(context, record);
   if (described.isMerge) await requireUpgrade(core);
   if (headersProblem(described.headers) !== null) throw new ObjectError('too-many-headers');
   if (isKept(record, found.container) && !allowsEffect(context, 'destroy-version'))

@@ -72,11 +72,13 @@ describe('a dynamic manifest', () => {
     status(caller, `PUT ${SWIFT}/drop/${name}?multipart-manifest=put`, {}, JSON.stringify([{ path }]));
 
   it.each(['bucket/d/part', 'drop/static'])("does not follow another user's later manifest to %s", async (path) => {
-    expect([await store('bob', 'drop/later'), await storeStatic('anna', 'later', path)]).toEqual([201, 201]);
+    expect(await store('bob', 'drop/later')).toBe(201);
     fixture.clock.advance(1000);
-    expect(await status('bob', `POST ${SWIFT}/drop/new?update`, { 'x-object-meta-note': 'renewed' })).toBe(202);
+    expect(await storeStatic('anna', 'later', path)).toBe(201);
+    fixture.clock.advance(1000);
     await expectUnreadable();
     await share('d', 'read=other');
+    expect(await status('bob', `POST ${SWIFT}/drop/new?update`, { 'x-object-meta-note': 'renewed' })).toBe(202);
     expect((await must('GET /drop/new')).text).toBe('current-content');
     await share('d', '');
     await must(`COPY ${SWIFT}/drop/new?multipart-manifest=get`, { destination: 'drop/new' });
@@ -91,6 +93,16 @@ describe('a dynamic manifest', () => {
     vi.spyOn(fixture.world.core.authentication, 'identityOf').mockResolvedValue(null);
     expect((await must(`GET ${SWIFT}/drop/new`)).text).toBe('current-content'.repeat(2));
     await storeStatic('anna', 'static', 'bucket/d/key');
+    await expectUnreadable();
+  });
+
+  it.each(['bob', 'anna'] as const)('gains no segments by a POST of %s and a removal', async (user) => {
+    await store('bob', 'drop/later');
+    fixture.clock.advance(1000);
+    await storeStatic('anna', 'later', 'bucket/d/part');
+    fixture.clock.advance(1000);
+    await status(user, `POST ${SWIFT}/drop/new?update`, { 'x-object-meta-note': 'renewed' });
+    vi.spyOn(fixture.world.core.authentication, 'identityOf').mockResolvedValue(null);
     await expectUnreadable();
   });
 

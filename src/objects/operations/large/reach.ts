@@ -4,7 +4,8 @@
  */
 import { LISTED_AT_ONCE } from '../../calls.ts';
 import type { ObjectKey } from '../../core/keys.ts';
-import { MANIFEST_LIMITS, parseSegmentPath } from '../../core/manifests.ts';
+import { MANIFEST_HEADER, MANIFEST_LIMITS, parseDynamicManifest, parseSegmentPath } from '../../core/manifests.ts';
+import type { ObjectRecord } from '../../core/records.ts';
 import { objectsIn } from '../../packed-list.ts';
 import { mayReadPrefix } from '../../policy/prefixes.ts';
 import { PATHS_AT_ONCE } from '../../sharing/calls.ts';
@@ -14,7 +15,7 @@ import { inspectOther, isVirtual, type RequestContext, withoutShares } from '../
 import { ownContentOf } from '../own-content.ts';
 import { ObjectError } from '../types.ts';
 import { entriesOf, tooManySegments } from './segments.ts';
-import { mayReadSegment } from './writer.ts';
+import { mayReadSegment, writerToAuthorize } from './writer.ts';
 
 type Writer = RequestContext<ObjectKey>;
 type SegmentPath = Omit<ObjectKey, 'account'>;
@@ -29,14 +30,39 @@ export async function enforcePrefixReach(writer: Writer, container: string, pref
   if (!mayReadPrefix(start, prefix, await sharesBelow(start))) throw new ObjectError('manifest-reach');
   if (isVirtual(core, start.resource)) return;
   const nested = new StaticReach(writer);
+  for await (const { name } of staticManifestsBelow(writer, container, prefix))
+    await nested.enforce({ container, name });
+}
+
+/**
+ * A change of metadata renews the time of a dynamic manifest. After its writer's removal, that time vouches for all
+ * older static manifests below the prefix.
+ */
+export async function enforceRenewal(client: Writer, dynamic: ObjectRecord): Promise<void> {
+  const segments = parseDynamicManifest(dynamic.headers[MANIFEST_HEADER] ?? '');
+  if (segments === null) return;
+  const { container, prefix } = segments;
+  let reach: StaticReach | undefined;
+  for await (const { name, modifiedAtMs } of staticManifestsBelow(client, container, prefix)) {
+    if (modifiedAtMs <= dynamic.modifiedAtMs) continue;
+    const { object } = await client.core.index.look({ account: client.resource.account, container, name });
+    const writer = object && (await writerToAuthorize(client, dynamic, object));
+    if (writer === null) continue;
+    reach ??= new StaticReach({ ...writer, resource: client.resource });
+    await reach.enforce({ container, name });
+  }
+}
+
+async function* staticManifestsBelow({ core, resource }: Writer, container: string, prefix: string) {
+  const { account } = resource;
   for (let [marker, count] = ['', 0]; count <= MANIFEST_LIMITS.totalSegments; count += LISTED_AT_ONCE) {
     const query = { ...PLAIN_LISTING, prefix, marker, limit: LISTED_AT_ONCE };
     const rows = objectsIn(await core.index.objects({ account, container, query })).filter((row) => 'name' in row);
-    for (const { name, sloEtag } of rows) if (sloEtag !== undefined) await nested.enforce({ container, name });
+    yield* rows.filter(({ sloEtag }) => sloEtag !== undefined);
     if (rows.length < LISTED_AT_ONCE) return;
     marker = rows.at(-1)!.name;
   }
-  throw tooManySegments(writer.resource);
+  throw tooManySegments(resource);
 }
 
 async function sharesBelow({ core, resource: { account, container, name }, found }: Writer) {

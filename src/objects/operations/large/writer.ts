@@ -31,7 +31,7 @@ export async function writerToAuthorize(
 ): Promise<RequestContext | null> {
   if (nested.writer === dynamic.writer) return null;
   const identity = await findWriter(reader.core, dynamic);
-  // An existing writer can renew the manifest's time with a POST, so the time counts only after the writer's removal.
+  // A removed writer has no rights left to check. `enforceRenewal` guards the time.
   const isRemoved = identity === null && dynamic.writer !== undefined;
   if (isRemoved && nested.modifiedAtMs <= dynamic.modifiedAtMs) return null;
   return { ...reader, principal: { identity, temporaryUrl: null, referer: reader.principal.referer } };
