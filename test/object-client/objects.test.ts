@@ -84,6 +84,20 @@ it('mv leaves the segments below the name of their large object', async () => {
     await expect(cp(from, 'box/new', { ...RECURSIVE, isMove: true })).rejects.toThrow('is a segment');
 });
 
+it.each([
+  ['?multipart-manifest=put', '[{"path":"box/disk"},{"path":"box/disk.more"}]', {}],
+  ['?multipart-manifest=put', '[{"path":"box/nested"},{"path":"box/disk.more"}]', {}],
+  ['', '', { 'x-object-manifest': 'box/disk' }],
+])('mv does not replace a segment with its own manifest (%#)', async (query, body, headers) => {
+  const { mv, cp, request, content } = await start({ disk: '1', 'disk.more': '2' });
+  await request('PUT', 'box/nested?multipart-manifest=put', '[{"path":"box/disk"}]');
+  await request('PUT', `box/joined${query}`, body, headers);
+  const error = await mv('box/joined', 'box/disk').catch(String);
+  expect([await content('box/disk'), error]).toEqual(['1', expect.stringContaining('segment')]);
+  await cp('box/joined', 'box/disk');
+  expect(await content('box/disk')).toBe('12');
+});
+
 it('a deletion and an overwrite can be undone', async () => {
   const { list, cp, rm, store, request, content, intercept, handler } = await start({ a: 'first', ab: '1' });
   await request('POST', 'box', undefined, { 'x-versions-enabled': 'true' });

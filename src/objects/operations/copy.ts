@@ -6,7 +6,7 @@ import { type Conditions, evaluateConditions, exactTime } from '../core/conditio
 import { type MetadataChange, metadataOfCopy } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import { type ObjectKey, objectKey } from '../core/keys.ts';
-import { type ByteRange, isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
+import { type ByteRange, isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
@@ -126,7 +126,10 @@ async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
   // A manifest names segments in its own account.
   if (found.object && isManifest(found.object) && resource.account !== to.account)
     throw new ObjectError('manifest-account');
-  if (found.object?.slo) await new StaticReach(source).enforce(resource);
+  if (found.object?.slo) await new StaticReach(source, to).enforce(resource);
+  const segments = parseDynamicManifest(found.object?.headers[MANIFEST_HEADER] ?? '');
+  if (segments?.container !== to.container || !to.name.startsWith(segments.prefix) || isSameKey(resource, to)) return;
+  if ((await openOther(source, 'write', to)).found.object?.size) throw new ObjectError('own-segment');
 }
 
 function withRemoval(options: CopyOptions, from: ObjectKey, { upload, modifiedAtMs, headers }: ObjectRecord) {

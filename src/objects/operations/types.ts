@@ -15,7 +15,8 @@ export type ObjectErrorReason =
   | ('manifest-by-url' | 'manifest-reach' | 'bad-manifest' | 'too-many-segments')
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade' | 'rate-limited')
   | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-range')
-  | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy' | 'manifest-account');
+  | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy')
+  | ('manifest-account' | 'own-segment');
 
 /** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */
 export class ObjectError extends Error {

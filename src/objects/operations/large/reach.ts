@@ -78,13 +78,16 @@ async function sharesBelow({ core, resource: { account, container, name }, found
 /** Authorizes the segments of stored static manifests, at every depth. */
 export class StaticReach {
   private readonly writer: Writer;
+  private readonly target: SegmentPath | undefined;
   private readonly manifests = new Set<string>();
   /** The containers in which the writer may read every object, which saves a lookup for each. */
   private readonly openContainers = new Set<string>();
   private visited = 0;
 
-  constructor(writer: Writer) {
+  /** `target` is the object that a move of the manifest replaces, and so must not be a segment. */
+  constructor(writer: Writer, target?: SegmentPath) {
     this.writer = writer;
+    this.target = target;
   }
 
   /** One manifest at a time is in memory. */
@@ -97,6 +100,8 @@ export class StaticReach {
         if (++this.visited > MANIFEST_LIMITS.totalSegments) throw tooManySegments(this.writer.resource);
         if ('data' in entry) continue;
         const segment = parseSegmentPath(entry.name)!;
+        if (segment.container === this.target?.container && segment.name === this.target.name)
+          throw new ObjectError('own-segment');
         if (entry.sub_slo && this.isNew(segment)) pending.push(segment);
         else if (!this.openContainers.has(segment.container)) await this.open(segment);
       }
