@@ -74,9 +74,10 @@ export class Container {
     return this.session.maxHashes * BLOCK_BYTES;
   }
 
-  /** Whether the container is in the user's own account. Other accounts do not see its shares and public links. */
-  get isOwn(): boolean {
-    return this.account === this.session.account;
+  /** Returns whether the user is an owner of the account. Other users do not see all shares and public links. */
+  async isOwned(): Promise<boolean> {
+    const response = await this.session.send({ method: 'HEAD', resource: [this.account] });
+    return response.status < 300 && response.headers['x-listing-filtered'] !== 'true';
   }
 
   /** Returns the location of an object as the user writes it. */
@@ -86,7 +87,7 @@ export class Container {
 
   /** Returns whether the container is missing from the user's own account. */
   async isCreatable(): Promise<boolean> {
-    return this.isOwn && (await this.send('', { method: 'HEAD' })).status === 404;
+    return this.account === this.session.account && (await this.send('', { method: 'HEAD' })).status === 404;
   }
 
   async create(): Promise<void> {

@@ -59,6 +59,31 @@ describe('a rename', () => {
     expect(await sync('in', BOX)).toMatchObject({ files: 2, transferredBytes: 0 });
   });
 
+  it('in a cycle does not show an excluded file to the readers of its folder', async () => {
+    const before = { 'd/a': 'one', 'd/b': 'two', 'd/open': 'open' };
+    const { sync, request, intercept, read } = await changedTree(before, { ...before, 'd/a': 'two', 'd/b': 'one' });
+    for (const [name, who] of Object.entries({ d: 'other', 'd/a': '.none', 'd/b': '.none' }))
+      await request('POST', `box/${name}?update`, undefined, { 'x-object-sharing': `read=${who}` });
+    let allowed = 2;
+    intercept(async ({ method }, handle) => (method === 'PUT' && allowed-- <= 0 ? text(500, 'Failed.') : handle()));
+    await expect(sync('in', BOX)).rejects.toThrow('HTTP 500');
+    intercept();
+    await sync(BOX, 'seen', { user: 'other:bob' });
+    expect(read('seen')).toEqual({ 'd/open': 'open' });
+    expect(await sync('in', BOX, DELETE)).toMatchObject({ transferredBytes: 0 });
+    await sync(BOX, 'copy');
+    expect(read('copy')).toEqual(read('in'));
+  });
+
+  it('in a cycle needs only the shares of its files', async () => {
+    const { sync, request, read } = await changedTree({ a: 'one', b: 'two' }, { a: 'two', b: 'one' });
+    for (const name of ['a', 'b'])
+      await request('POST', `box/${name}?update`, undefined, { 'x-object-sharing': 'write=other' });
+    await sync('in', BOX, { user: 'other:bob' });
+    await sync(BOX, 'copy');
+    expect(read('copy')).toEqual(read('in'));
+  });
+
   it('keeps the old name without --delete', async () => {
     const { sync, read } = await changedTree({ 'a/x': 'one' }, { b: 'one' });
     expect(await sync('in', BOX)).toMatchObject({ files: 1, transferredBytes: 0, deleted: 0 });
@@ -96,6 +121,20 @@ describe('a rename', () => {
     });
     expect(await sync('in', BOX, DELETE)).toMatchObject({ transferredBytes: 3 });
     expect(String((await request('GET', 'box/b')).body)).toBe('one');
+  });
+
+  it('keeps the content of a large object that takes the name of its segment', async () => {
+    const { sync, request } = await changedTree({ p: 'one', q: 'two' }, { p: 'onetwo' });
+    await request('PUT', 'box/a?multipart-manifest=put', JSON.stringify([{ path: '/box/p' }, { path: '/box/q' }]));
+    await sync('in', BOX, DELETE);
+    expect(String((await request('GET', 'box/p')).body)).toBe('onetwo');
+  });
+
+  it('keeps the content of a large object whose segment gets other content', async () => {
+    const { sync, request } = await changedTree({ p: 'one', q: 'two' }, { b: 'onetwo', p: 'other' });
+    await request('PUT', 'box/a?multipart-manifest=put', JSON.stringify([{ path: '/box/p' }, { path: '/box/q' }]));
+    await sync('in', BOX, DELETE);
+    expect(String((await request('GET', 'box/b')).body)).toBe('onetwo');
   });
 
   it('leaves the segments of a renamed or excluded large object in place', async () => {
@@ -169,6 +208,15 @@ describe('a quota', () => {
     await expect(sync('in', BOX, DELETE)).rejects.toThrow('box/a was not replaced, because its content has no other');
     expect((await request('HEAD', 'box/a')).headers).toHaveProperty(header);
     expect(String((await request('GET', 'box/a')).body)).toBe('three');
+  });
+
+  it("does not let a member's exchange end a public link, which the member cannot see", async () => {
+    const headers = { ...quota(8), 'x-container-read': 'demo:carl', 'x-container-write': 'demo:carl' };
+    const { sync, request } = await changedTree({ a: 'three', b: 'one' }, { a: 'one', b: 'three' }, headers);
+    await request('POST', 'box/a?update', undefined, { 'x-object-public': 'true' });
+    const error = await sync('in', BOX, { user: 'demo:carl' }).catch(String);
+    expect((await request('HEAD', 'box/a')).headers).toHaveProperty('x-object-public');
+    expect(error).toContain('has no other name');
   });
 
   it('admits a new file for which a shrinking one makes room', async () => {

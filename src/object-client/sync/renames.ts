@@ -3,7 +3,6 @@
  * name is overwritten. The origin of a transfer is the file of the destination that already has its content.
  */
 import { randomBytes } from 'node:crypto';
-import { basename } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import { ignoreUnlessFatal } from '../failures.ts';
 import { localError, type SyncRun } from './run.ts';
@@ -36,7 +35,8 @@ interface Steps<Transfer, Origin> {
 
 /** Returns a free name next to `path`. It is an ordinary name, so after an interruption `--delete` removes it. */
 export function temporaryName(path: string): string {
-  const stem = Buffer.byteLength(basename(path)) > MAX_STEM_BYTES ? path.slice(0, -basename(path).length) : path;
+  const folder = path.slice(0, path.lastIndexOf('/') + 1);
+  const stem = Buffer.byteLength(path.slice(folder.length)) > MAX_STEM_BYTES ? folder : path;
   return `${stem}.archipelago-old-${randomBytes(6).toString('hex')}`;
 }
 

@@ -51,7 +51,8 @@ export async function preserveOrigin(
   // While versioning is suspended, a write replaces the `null` version.
   const isRetained = versionId !== 'null' || (await container.getVersioning().catch(ignoreRefusal)) === 'on';
   if (typeof versionId === 'string' && isRetained) return { ...origin, object, versionId };
-  const name = temporaryName(origin.name);
+  // Next to the object, the folder's share would apply to the copy. The object's own share covers the names below it.
+  const name = temporaryName(hasOwnShare(object) ? `${origin.name}/` : origin.name);
   await place(container, { ...origin, object }, name, methods).catch((error: ArchipelagoError) => {
     ignoreRefusal(error);
     const message = `${origin.path} was not replaced, because its content has no other name yet: ${error.message}`;
@@ -89,9 +90,9 @@ async function place(
   }
 }
 
-function isShared({ name, headers }: RemoteObject): boolean {
-  return headers?.['x-object-shared-by'] === encodeURI(name) || headers?.['x-object-public'] !== undefined;
-}
+const hasOwnShare = ({ name, headers }: RemoteObject) => headers?.['x-object-shared-by'] === encodeURI(name);
+
+const isShared = (object: RemoteObject) => hasOwnShare(object) || object.headers?.['x-object-public'] !== undefined;
 
 /** A refusal would repeat in every run, unlike a failure of the server. */
 function ignoreRefusal(error: unknown): null {

@@ -56,6 +56,8 @@ class FolderUpload {
   private movable = new Set<RemoteObject>();
   /** The names that a full quota lets this run move even without `--delete`. */
   private exchanged = new Set<string>();
+  /** A moved manifest would still need its segments, whereas a copy has the content. */
+  private unmovable = new Set<RemoteObject>();
 
   constructor(run: SyncRun, container: Container, prefix: string, entries: LocalEntry[], objects: RemoteObject[]) {
     this.run = run;
@@ -81,7 +83,9 @@ class FolderUpload {
     const keepsFiles = origins.size > 0 || files.some(({ existing }) => existing !== null);
     const reused = Array.from(origins.values(), ({ object }) => object);
     const deletions = run.mayDelete ? await this.planDeletions(extraneous, replaced, reused, keepsFiles) : [];
-    if (container.isOwn) this.exchanged = exchangedNames(origins);
+    const exchanged = exchangedNames(origins);
+    if (exchanged.size > 0 && (await container.isOwned())) this.exchanged = exchanged;
+    this.unmovable = new Set(await this.findEndangered(reused, replaced));
     await transferInOrder(run, changed, origins, {
       isShrinking: ({ bytes, existing }) => bytes < (existing?.bytes ?? 0),
       transfer: (file, origin, isLastUse) => this.transfer(file, origin, isLastUse),
@@ -129,6 +133,15 @@ class FolderUpload {
     return deletions;
   }
 
+  /** Returns the origins that may be large objects, if the run may replace a segment of one of them. */
+  private async findEndangered(reused: readonly RemoteObject[], replaced: readonly RemoteObject[]) {
+    const manifests = reused.filter(({ merkleHash }) => merkleHash === null);
+    if (manifests.length === 0 || replaced.length === 0) return [];
+    const all = [...this.objects.values()];
+    const free = new Set(await withoutSegments(this.container, all, manifests).catch(ignoreUnlessFatal));
+    return replaced.every((object) => free.has(object)) ? [] : manifests;
+  }
+
   private async transfer(file: FileUpload, origin: RemoteOrigin | null, isLastUse: boolean): Promise<void> {
     const { run, container } = this;
     const method = origin && (await reuseOrigin(run, container, file, origin, this.methodsFor(origin, isLastUse)));
@@ -141,7 +154,7 @@ class FolderUpload {
   /** A move needs no quota. A name that the source still has is moved only for that, because it vanishes briefly. */
   private methodsFor({ name, object, versionId, isTemporary }: RemoteOrigin, isLastUse: boolean) {
     if (isTemporary) return ['move', 'copy'] as const;
-    if (!isLastUse || versionId !== undefined) return ['copy'] as const;
+    if (!isLastUse || versionId !== undefined || this.unmovable.has(object)) return ['copy'] as const;
     const { mayDelete } = this.run;
     if (mayDelete && this.movable.has(object)) return ['move', 'copy'] as const;
     const mayVanish = this.exchanged.has(name) || (mayDelete && this.entries.get(name)?.kind === 'file');
