@@ -1,4 +1,4 @@
-/** Two service nodes on one host, in namespaces that hide the machine's own directories and end all processes. */
+/** Three service nodes on one host, in namespaces that hide the machine's own directories and end all processes. */
 import { expect, it } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { LAUNCHER, run } from './support/processes.ts';
@@ -6,10 +6,10 @@ import { LAUNCHER, run } from './support/processes.ts';
 const SCRIPT = `
 for directory in /run /srv /etc/systemd/system; do mount -t tmpfs -o mode=755 none $directory; done
 mkdir /run/archipelago /etc/systemd/system/multi-user.target.wants
-touch /etc/systemd/system/multi-user.target.wants/archipelago@n{1,2}.service
+touch /etc/systemd/system/multi-user.target.wants/archipelago@n{1,2,3}.service
 unset ARCHIPELAGO_RUN_DIR ARCHIPELAGO_SOCKET
 cd /srv
-"$@" up --detach --nodes 2 --store file >&2
+"$@" up --detach --nodes 3 --store file >&2
 "$@" volume create disk --size 1M >&2
 "$@" volume uri disk
 for node in n1 n2; do "$@" volume uri disk --node $node --format libvirt | grep -o "socket='.*'"; done
