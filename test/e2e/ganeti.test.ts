@@ -1,14 +1,12 @@
 /**
  * Runs the ExtStorage provider through Ganeti's own classes. Each cluster node acts as a host with a Ganeti node
- * daemon.
+ * daemon. That reaches interrupted and failed operations in seconds; ganeti-guide.test.ts has the real daemons.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../../chaos/process/qemu/guest.ts';
-import { TravellingGuest } from '../../chaos/process/qemu/travel.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
@@ -16,8 +14,6 @@ import { shareCluster } from './support/cluster.ts';
 import { atTestEnd, run } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
-/** The number of writes that the guest completes on each host. */
-const STAY = 50;
 
 interface Disk {
   readonly volume: string;
@@ -73,7 +69,7 @@ class Host {
   }
 }
 
-const suite = requireTools(['ganeti', 'qemu-io', 'qemu-system-x86_64', 'perl', 'losetup', 'root']);
+const suite = requireTools(['ganeti', 'qemu-io', 'perl', 'losetup', 'root']);
 
 suite("Ganeti's disks", () => {
   const cluster = shareCluster();
@@ -140,6 +136,7 @@ suite("Ganeti's disks", () => {
 
     await host('n1').do('Snapshot', disk, 'web-root@monday', 32);
     await host('n1').do('Grow', disk, 32, false, true, false);
+    expect(Number(readFileSync(`/sys/block/${basename(made.device)}/size`, 'utf8')) * 512).toBe(64 * MIB);
     expect((await info('web-root')).size).toBe(64 * MIB);
     const clone = newDisk('copy', 48, { origin: 'web-root@monday' });
     await qemu(await host('n2').do('Create', clone), 'read -P 7 0 1M', 'read -P 0 40M 1M');
@@ -288,42 +285,6 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', await snapshotOf(onCandidate)])).error?.code).toBe('not-found');
   });
 
-  it('boot a guest as Ganeti 3.1 does, and migrate it to a host that behaves like 3.0', async () => {
-    const disk = newDisk(null, 64);
-    const [n1, n2] = [host('n1'), host('n2')];
-    const at1 = await n1.do('Create', disk);
-    await n1.do('Open', disk, false, true);
-    const client = await NbdClient.connect(cluster().uri(disk.volume, 'n1'));
-    await client.write(0, bootSector(), { fua: true });
-    await client.close();
-    const cached = 'cache.direct=on,cache.no-flush=off';
-    const blockdev = `driver=raw,node-name=disk,discard=ignore,${cached},file.driver=host_device,file.filename=${at1.device},file.aio=threads`;
-    const guest = await TravellingGuest.boot(atTestEnd, temporaryDirectory(), 'vm', {
-      options: ['-blockdev', blockdev],
-    });
-    await guest.progress(STAY);
-
-    const at2 = await n2.do('Find', disk);
-    await n2.do('Close', disk);
-    await n1.do('Open', disk, false, false);
-    await n2.do('Open', disk, false, false);
-    const drive = `file=${at2.address},format=raw,if=none,cache=none,id=disk,auto-read-only=off`;
-    await guest.migrate({ options: ['-drive', drive] }, STAY, async () => {
-      await n1.do('Close', disk);
-      await n2.do('Open', disk, false, true);
-      await n1.do('Shutdown', disk);
-    });
-    await guest.end();
-    const reports = guest.reports();
-    expect(problemsOfReports(reports)).toEqual([]);
-    const reader = await NbdClient.connect(cluster().uri(disk.volume, 'n3'));
-    expect(
-      problemsOfDisk(Buffer.from(await reader.read(0, (reports.length + 64) * SECTOR_BYTES)), reports.length),
-    ).toEqual([]);
-    await reader.close();
-    await n2.do('Remove', disk);
-  });
-
   it('follow an instance that migrates, fails to migrate, and loses its host', async () => {
     const disk = newDisk(null, 32);
     const [n1, n2, n3] = [host('n1'), host('n2'), host('n3')];
@@ -356,6 +317,7 @@ suite("Ganeti's disks", () => {
     await n2.do('Open', disk, false, true);
     await n1.do('Shutdown', disk);
     expect((await info(disk.volume)).hold).toMatchObject({ mode: 'exclusive', nodes: ['n2'] });
+    expect(await cluster().owner(disk.volume)).toBe('n2');
     await throughDevice(moved, 'read -P 5 0 1M');
     await qemu(await n2.do('Find', disk), 'read -P 5 0 1M', 'write -P 3 0 1M', 'flush');
 

@@ -26,6 +26,8 @@ REMOVING_LABEL = "archipelago/removing"
 MAX_ANSWER = 16 << 20
 # For how long a device that was detached may still count as a client.
 LEAVING = 5
+# For how many seconds `grow` waits for the device.
+GROWING = 15
 
 given = os.environ
 
@@ -295,6 +297,7 @@ def create():
     name, own = given.get("VOL_CNAME") or variable("VOL_NAME"), variable("VOL_NAME")
     size = int(variable("VOL_SIZE")) * MIB
     labels = {**wanted_labels(), LABEL: own}
+    refuse_unusable_access()
     if wants_old_data() or given.get("EXTP_ORIGIN"):
         refuse_wiping()
     if wants_old_data():
@@ -360,6 +363,21 @@ def set_limits(volume_id):
     options = ["--%s=%s" % (name, value) for name, value in values.items() if value]
     if options:
         run("volume", "limit", "id:" + volume_id, *options)
+
+
+def refuse_unusable_access():
+    """Ganeti 3.1 would create the disk, fail to start the instance, and refuse to change the disk's `access`."""
+    if given.get("EXTP_ACCESS") != "userspace":
+        return
+    try:
+        with open(os.path.join(os.path.dirname(settings["ganetiConfig"]), "ssconf_release_version"), "rb") as file:
+            version = file.read()
+    except OSError:
+        # No data depends on this check.
+        return
+    if version.startswith(b"3.1."):
+        message = "disk %s cannot have access=userspace: Ganeti 3.1 accepts no NBD URI" % disk()
+        raise Failure("invalid-argument", message, "use access=kernelspace")
 
 
 def refuse_wiping():
@@ -620,7 +638,26 @@ def delete_when_unused(path, permanent):
 
 
 def grow():
-    ask("POST", found() + "/resize", {"size": int(variable("VOL_NEW_SIZE")) * MIB})
+    path, size = found(), int(variable("VOL_NEW_SIZE")) * MIB
+    ask("POST", path + "/resize", {"size": size})
+    # Ganeti 3.1 resizes the guest's disk next, which QEMU refuses until the device has grown.
+    try:
+        record = device_of(decoded(path).rpartition(":")[2])
+        if record is not None:
+            wait_for_size(record["device"], size)
+    except (Failure, OSError) as failure:
+        # The volume has grown, and Ganeti must record that.
+        print("archipelago: grow: the device may still have its old size: %s" % failure, file=sys.stderr)
+
+
+def wait_for_size(device, size):
+    deadline = time.monotonic() + min(GROWING, left())
+    while time.monotonic() < deadline:
+        with open("/sys/class/block/%s/size" % os.path.basename(device), encoding="ascii") as file:
+            if int(file.read()) * 512 >= size:
+                return
+        time.sleep(0.02)
+    raise Failure("timeout", "%s has not grown in time" % device)
 
 
 def setinfo():
@@ -651,14 +688,24 @@ def open_volume():
     if not exclusive and given.get("EXTP_ACCESS") == "userspace":
         refuse_foreign_alias(path)
     try:
-        ask("POST", path + "/open", {"shared": not exclusive, "sticky": True, "force": exclusive})
+        hold = ask("POST", path + "/open", {"shared": not exclusive, "sticky": True, "force": exclusive})
         # `gnt-instance modify` changes the parameters without calling the provider.
         set_limits(decoded(path).rpartition(":")[2])
         update_labels(path)
+        if exclusive:
+            move_ownership(path, field(hold, "holder"))
     except Failure as failure:
         # `gnt-backup export` opens a snapshot, which everybody may read.
         if failure.code != "read-only":
             raise
+
+
+def move_ownership(path, node):
+    """A migrated guest's first write does not move the volume, because the source host is still attached then."""
+    try:
+        ask("POST", path + "/migrate", {"to": node})
+    except Failure as failure:
+        print("archipelago: open: another node may still own the volume, and serve its I/O: %s" % failure, file=sys.stderr)
 
 
 def refuse_foreign_alias(path):
