@@ -31,6 +31,7 @@ const LONG_ONLY = [
   ...files('e2e/soak-*', 'e2e/{containers,older-versions,qemu-migration,sync-delta}', 'chaos/fresh-seeds/*'),
   // They build the Debian package, or boot hosts with systemd.
   ...files('e2e/{debian-package*,host-setup*,journal,kubernetes-pods,operating,systemd*}'),
+  ...files('e2e/ganeti-{guide,story}'),
   // Loops of faults, and the slowest files of features that CI also tests elsewhere. CI has no time for them.
   ...files(
     'e2e/faults-{commands,data-process,index-process,killed-cluster,migration,node}',

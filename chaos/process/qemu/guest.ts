@@ -68,9 +68,52 @@ const LISTING = `
   00 00 00 00 00 00 00 00 | sector: dq 0
 `;
 
+/** Follows LISTING in `resumingBootSector`. */
+const RESUMING = `
+  ba 02 06              | idle:   mov dx, 0x602          ; ACPI: enable the power button
+  b8 00 01              |         mov ax, 0x100
+  ef                    |         out dx, ax
+  fb                    |         sti
+  f4 f4 f4 f4           |         times 4 hlt            ; the timer has 18 ticks per second
+  b2 00                 |         mov dl, 0              ; ACPI: status
+  ed                    |         in ax, dx
+  f6 c4 01              |         test ah, 1
+  0f 84 65 ff           |         jz next
+  b2 04                 |         mov dl, 4              ; ACPI: power off
+  b8 00 20              |         mov ax, 0x2000
+  ef                    |         out dx, ax
+  eb aa                 |         jmp halt
+  66 31 db              | resume: xor ebx, ebx
+  66 43                 | scan:   inc ebx
+  66 89 1e 90 7c        |         mov [sector], ebx
+  be 88 7c              |         mov si, packet
+  8a 16 00 06           |         mov dl, [0x600]
+  b4 42                 |         mov ah, 0x42           ; extended read
+  cd 13                 |         int 0x13
+  72 85                 |         jc failed
+  66 3b 1e 00 80        |         cmp ebx, [0x8000]
+  74 e5                 |         je scan
+  e9 3e ff              |         jmp next + 2
+`;
+
 /** The first sector of the guest's disk. */
 export function bootSector(): Buffer {
-  const code = LISTING.split('\n').map((line) => (line.split('|')[0] as string).replaceAll(' ', ''));
+  return assemble(LISTING);
+}
+
+/**
+ * A guest for a platform that stops and restarts it. It starts at the first number that its disk lacks, so after a
+ * restart a lost write appears as a repeated report. It idles between writes, and obeys the power button.
+ */
+export function resumingBootSector(): Buffer {
+  const sector = assemble(LISTING + RESUMING);
+  sector.write('e9a300', 0x10, 'hex'); // `xor ebx, ebx` becomes `jmp resume`
+  sector.write('eb46', 0x50, 'hex'); // `jmp next` becomes `jmp idle`
+  return sector;
+}
+
+function assemble(listing: string): Buffer {
+  const code = listing.split('\n').map((line) => (line.split('|')[0] as string).replaceAll(' ', ''));
   const sector = Buffer.alloc(SECTOR_BYTES);
   sector.set(Buffer.from(code.join(''), 'hex'));
   sector.writeUInt16BE(0x55aa, SECTOR_BYTES - 2);

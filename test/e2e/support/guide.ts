@@ -11,11 +11,15 @@ const PAGES = [
   'docs/guides/disaster-recovery.md',
 ];
 
-const sections = PAGES.flatMap((page) => readFileSync(page, 'utf8').split(/^## /m).slice(1));
-
 /** The text of each section, by its heading. */
-export const SECTIONS = new Map(sections.map((text) => [text.slice(0, text.indexOf('\n')), text]));
-if (SECTIONS.size !== sections.length) throw new Error('two sections have the same heading, which hides one of them');
+export function readSections(...pages: readonly string[]): ReadonlyMap<string, string> {
+  const texts = pages.flatMap((page) => readFileSync(page, 'utf8').split(/^## /m).slice(1));
+  const sections = new Map(texts.map((text) => [text.slice(0, text.indexOf('\n')), text]));
+  if (sections.size !== texts.length) throw new Error('two sections have the same heading, which hides one of them');
+  return sections;
+}
+
+export const SECTIONS = readSections(...PAGES);
 
 export interface Step {
   /** The last number of its host's address. */
@@ -28,13 +32,14 @@ export interface Step {
 const COMMAND = /^.*<<'?(\w+)'?\n[\s\S]*?^\1$|^(?:.*[|\\]\n)*.+$/gm;
 
 /** Each command of a section, once for each host that the first line of its block names. */
-export function stepsOf(title: string): Step[] {
-  return Array.from(SECTIONS.get(title)!.matchAll(/^( *)```sh\n([\s\S]*?)^\1```$/gm)).flatMap(
+export function stepsOf(title: string, sections = SECTIONS): Step[] {
+  return Array.from(sections.get(title)!.matchAll(/^( *)```sh\n([\s\S]*?)^\1```$/gm)).flatMap(
     ([, indent = '', block = '']) => {
       const [heading = '', ...lines] = block.split('\n').map((line) => line.slice(indent.length));
-      if (!heading.startsWith('# on 10.0.0.')) throw new Error(`a block of '${title}' names no host: ${heading}`);
+      if (!/^# on (10\.0\.0\.|node)\d/.test(heading))
+        throw new Error(`a block of '${title}' names no host: ${heading}`);
       const commands = lines.join('\n').match(COMMAND)!;
-      return Array.from(heading.matchAll(/10\.0\.0\.(\d)/g)).flatMap(([, host]) =>
+      return Array.from(heading.matchAll(/(?:10\.0\.0\.|node)(\d)/g)).flatMap(([, host]) =>
         commands.map((command) => ({ host: Number(host), command })),
       );
     },

@@ -18,7 +18,7 @@ import { eventually } from './wait.ts';
 export const HOST_TOOLS = ['root', 'systemd-nspawn', 'mmdebstrap', 'apt-ftparchive', 'host-packages', 'ip'];
 
 /** Systems with Ganeti, for the long tier. They also need the tool `host-variants`. */
-type Variant = 'debian-12' | 'debian-13';
+export type Variant = 'debian-12' | 'debian-13';
 
 const BRIDGE_ADDRESS = '10.0.0.254';
 const CEPH = join(import.meta.dirname, '../../../chaos/ceph/cluster.ts');
@@ -73,11 +73,23 @@ export class Hosts {
 
   /**
    * Starts a Ceph cluster of chaos/ceph on the bridge. Resolves to its directory, which has `ceph.conf` and `keyring`.
+   * It runs the Ceph of the hosts' system if that has the daemons, and otherwise that of this machine.
    */
   async startCeph(): Promise<string> {
     const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS };
     const program = `await (await import(${JSON.stringify(CEPH)})).startCeph(${JSON.stringify(options)})`;
-    await run('nsenter', [...this.network.enter, process.execPath, '--input-type=module', '--eval', program]);
+    const usr = join(this.network.root, 'usr');
+    const system = existsSync(join(usr, 'bin/ceph-osd'))
+      ? ['unshare', '--mount', 'sh', '-c', 'mount --bind -o ro "$0" /usr && exec "$@"', usr]
+      : [];
+    await run('nsenter', [
+      ...this.network.enter,
+      ...system,
+      process.execPath,
+      '--input-type=module',
+      '--eval',
+      program,
+    ]);
     return options.directory;
   }
 }

@@ -8,7 +8,7 @@ import { atTestEnd, run } from './processes.ts';
 import { newPlace } from './rados.ts';
 
 /** Prints the total size of the objects in a namespace. */
-const RADOS_BYTES = `
+export const RADOS_BYTES = `
 import rados, sys
 conf, user, namespace, *pools = sys.argv[1:]
 total = 0
