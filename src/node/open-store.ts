@@ -30,7 +30,7 @@ export async function openStore(
   const { store, clusterId } = config;
   if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
   if (store.kind === 'file') {
-    const options = { ...store, clusterId, clock: systemClock, log, ...role };
+    const options = { ...store, clusterId, clock: systemClock, log, usesLogThread: store.sharedDirectory, ...role };
     if (!role.usesReadHelper || store.sharedDirectory) return openFileStore(options);
     return openFileStore({ ...options, smallReads: openSmallReads(installation().directory, systemClock, log) });
   }

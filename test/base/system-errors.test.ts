@@ -12,7 +12,6 @@ import {
 } from '../../src/base/index.ts';
 import { systemFiles } from '../../src/blocker/file/file-system.ts';
 import { usingReserve } from '../../src/blocker/file/reserve-files.ts';
-import { checkFenceOnServer } from '../../src/blocker/file/shared-fence.ts';
 import { qemuError } from '../../src/images/qemu-nbd.ts';
 import { localError } from '../../src/object-client/sync/run.ts';
 import { openFailure } from '../../src/raft/storage/recovery.ts';
@@ -53,11 +52,6 @@ it('names an error that Node calls unknown', () => {
     code: 'io-error',
     message: expect.stringContaining('ESTALE'),
   });
-});
-
-it('takes a stale handle of a fence directory for its removal', () => {
-  const files = { ...systemFiles, writeFileSync: failing(systemError('ESTALE')) };
-  expect(systemErrorName(thrownBy(() => checkFenceOnServer(files, '/log')))).toBe('ENOENT');
 });
 
 describe.each([

@@ -85,7 +85,11 @@ describe('an owner on another host', () => {
     };
     const forgetful = await openFiles(directory, {
       bootId: 'elsewhere',
-      files: { ...sharedFiles, readdirSync },
+      files: {
+        ...sharedFiles,
+        readdirSync,
+        promises: { ...sharedFiles.promises, readdir: async (path) => readdirSync(path) },
+      },
       sharedDirectory: true,
     });
     const before = await forgetful.takeOver(VOLUME, 1 as Epoch, false);

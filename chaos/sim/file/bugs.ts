@@ -130,6 +130,8 @@ export const BUGS: readonly FileBug[] = [
         if (removesVolume || !path.includes('/claims/')) remove(path, options);
         if (VOLUME.test(path)) removesVolume = false;
       };
+      const unlink = calls.unlinkSync.bind(calls);
+      calls.unlinkSync = (path) => (!removesVolume && path.includes('/claims/')) || unlink(path);
       calls.rmdirSync = (path) => (!removesVolume && path.endsWith('/claims')) || removeDirectory(path);
     },
   },

@@ -158,7 +158,7 @@ export class FileCalls implements FileSystem {
     this.disk.rename({ ...before, to: null }, { ...after, to: node });
   }
 
-  private unlinkSync(path: string): void {
+  unlinkSync(path: string): void {
     const node = this.find(path);
     if (node instanceof Directory) throw failure('EISDIR', path);
     this.disk.rename({ ...this.place(path), to: null });
@@ -364,6 +364,7 @@ export class FileCalls implements FileSystem {
 
   open: FileSystem['open'] = (path, flags, _mode, done) => this.later(() => this.openSync(path, flags), done);
   close: FileSystem['close'] = (fd, done) => this.later(() => this.closeSync(fd), done);
+  fstat: FileSystem['fstat'] = (fd, done) => this.later(() => this.fstatSync(fd), done);
   read: FileSystem['read'] = (fd, into, offset, length, position, done) =>
     this.later(() => this.readSync(fd, into, offset, length, position), done);
   write: FileSystem['write'] = (fd, data, offset, length, position, done) =>

@@ -50,6 +50,15 @@ export async function unlessGone(sync: Promise<void>): Promise<void> {
   }
 }
 
+/** Unlike `rmSync`, this looks the path up only once, and keeps the number of every error. */
+export function unlinkIfPresent(files: FileSystem, path: string): void {
+  try {
+    files.unlinkSync(path);
+  } catch (error) {
+    if (!isSystemError(error, 'ENOENT')) throw error;
+  }
+}
+
 /** Writes a whole file and syncs it. The caller must sync the directory entry. */
 export async function writeDurably(
   files: FileSystem,

@@ -6,7 +6,7 @@
  * - A opened the file before B's rename, so it has the old inode. A write that lands before the copy has read that
  *   range is included in the copy, which is allowed for an unacknowledged write. A later write is discarded.
  * - A opens the path after the rename and gets the copy. B's log, under B's epoch, existed before B fenced anything. A
- *   checks for such a log after every open, finds it, and closes the file unused (`ObjectOwner.supersededNow`).
+ *   checks for such a log after every open, finds it, and closes the file unused (`ObjectOwner.superseded`).
  * - A creates an object with O_EXCL. The name was free, so B's map does not refer to it. A uses a generation under
  *   which B no longer names objects, so the object is an orphan.
  * - A removes an object. The record that drops the map entry was in A's journal, and A's lease was checked after that.
@@ -28,7 +28,7 @@ import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { closeFile, openFile, syncData } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import type { FileStoreParts } from './parts.ts';
-import { writeAll, ZEROS } from './transfer.ts';
+import { sizeOf, writeAll, ZEROS } from './transfer.ts';
 
 /** The size of each read, and the granularity at which zeros are skipped. */
 const PIECE_BYTES = 1 << 20;
@@ -55,7 +55,7 @@ export async function replaceByCopy(
   try {
     fd = await openCopy(parts, path, temporary);
     await syncData(files, fd);
-    const { size } = files.fstatSync(fd);
+    const size = parts.isShared ? await sizeOf(files, fd) : files.fstatSync(fd).size;
     await mayBeReplaced();
     await files.promises.rename(temporary, path);
     return { fd, sizeBytes: size };

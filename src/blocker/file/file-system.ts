@@ -41,6 +41,7 @@ export interface FileSystem {
   renameSync(from: string, to: string): void;
   rmSync(path: string, options: RemoveOptions): void;
   rmdirSync(path: string): void;
+  unlinkSync(path: string): void;
 
   open(
     path: string,
@@ -49,6 +50,7 @@ export interface FileSystem {
     done: (error: NodeJS.ErrnoException | null, fd: number) => void,
   ): void;
   close(fd: number, done: Done): void;
+  fstat(fd: number, done: (error: NodeJS.ErrnoException | null, status: { readonly size: number }) => void): void;
   read(fd: number, into: Uint8Array, offset: number, length: number, position: number, done: Transferred): void;
   write(fd: number, data: Uint8Array, offset: number, length: number, position: number, done: Transferred): void;
   ftruncate(fd: number, length: number, done: Done): void;
@@ -103,8 +105,10 @@ export const systemFiles: FileSystem = {
   renameSync: fs.renameSync,
   rmSync: fs.rmSync,
   rmdirSync: fs.rmdirSync,
+  unlinkSync: fs.unlinkSync,
   open: fs.open,
   close: fs.close,
+  fstat: fs.fstat,
   read: fs.read,
   write: fs.write,
   ftruncate: fs.ftruncate,

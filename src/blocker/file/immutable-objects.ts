@@ -43,6 +43,10 @@ export class ImmutableObjects implements ObjectOwner {
     await this.table.close();
   }
 
+  async superseded(): Promise<null> {
+    return null;
+  }
+
   supersededNow(): null {
     return null;
   }
@@ -57,10 +61,6 @@ export class ImmutableObjects implements ObjectOwner {
 
   fenced(): void {
     assert(false, 'an immutable object is never fenced');
-  }
-
-  prepareGeneration(): void {
-    assert(false, 'a reader never creates an object');
   }
 
   created(): void {

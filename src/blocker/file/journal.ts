@@ -4,11 +4,13 @@ import { type ArchipelagoError, assert, CoalescedRuns, isSystemError } from '../
 import { refuse } from '../errors.ts';
 import type { StoreWaiter } from '../store.ts';
 import { Descriptor } from './descriptors.ts';
-import { syncData, syncDirectory } from './durability.ts';
-import type { FileSystem } from './file-system.ts';
+import { openFile, syncData, syncDirectory } from './durability.ts';
 import { segmentName } from './layout.ts';
 import type { FileStoreParts } from './parts.ts';
-import { writeWhole, writeWholeSync } from './transfer.ts';
+import { recordOwner } from './takeover.ts';
+import { truncateFile, writeAll, writeWhole, writeWholeSync } from './transfer.ts';
+
+const SEGMENT_FLAGS = constants.O_RDWR | constants.O_CREAT;
 
 interface Segment {
   readonly number: number;
@@ -36,8 +38,8 @@ export interface JournalOwner {
   operationEnded(): void;
   /** Called after a record has been appended and before it is acknowledged. Throws system errors. */
   recorded(): void;
-  /** Called before modifying a segment that was copied from the previous owner. */
-  changesCopy(): void;
+  /** Replaces `recorded` in a shared directory. */
+  recordedOnServer(): Promise<void>;
   /** Reports a failed sync, after which durability is unknown. */
   syncFailed(error: unknown): void;
   /** Translates a system error in the log's directory. */
@@ -62,13 +64,16 @@ export class Journal {
   append(number: number, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
     assert(!this.appending, 'at most one append to a journal is in flight');
     if (this.owner.failure !== null) return refuse(waiter, this.owner.failure);
+    if (this.owner.parts.isShared) return this.appendOnServer(this.segment(number), position, bytes, waiter);
     let segment: Segment;
     let descriptor: Descriptor;
     try {
       segment = this.segment(number);
       descriptor = this.opened(segment);
-      if (segment.tailUnknown || position < segment.length)
-        truncate(this.owner.parts.files, segment, descriptor, position);
+      if (segment.tailUnknown || position < segment.length) {
+        this.owner.parts.files.ftruncateSync(descriptor.fd, position);
+        truncated(segment, position);
+      }
     } catch (error) {
       return refuse(waiter, this.owner.logError(error, `opening ${segmentName(number)}`));
     }
@@ -180,6 +185,46 @@ export class Journal {
     return false;
   }
 
+  /** The same steps as in `append`, without a synchronous call. */
+  private appendOnServer(segment: Segment, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
+    assert(position <= segment.length, 'a journal append leaves no gap');
+    const { owner } = this;
+    const complete = (error: ArchipelagoError | null) => {
+      this.appending = false;
+      owner.operationEnded();
+      waiter.storeDone(error);
+    };
+    this.appending = true;
+    owner.operationStarted();
+    this.writeOnServer(segment, position, bytes).then(
+      () => complete(owner.syncFailure),
+      (error: unknown) => complete(owner.logError(error, `appending to ${segmentName(segment.number)}`)),
+    );
+    return false;
+  }
+
+  private async writeOnServer(segment: Segment, position: number, bytes: Uint8Array): Promise<void> {
+    const { files, reserve, runLogTask } = this.owner.parts;
+    if (segment.descriptor === null && segment.isCopy) await runLogTask('recordOwner', this.owner.logDirectory, null);
+    const descriptor =
+      segment.descriptor ?? this.attach(segment, await openFile(files, this.path(segment.number), SEGMENT_FLAGS));
+    this.current = segment;
+    descriptor.users++;
+    try {
+      if (segment.tailUnknown || position < segment.length) {
+        await truncateFile(files, descriptor.fd, position);
+        truncated(segment, position);
+      }
+      segment.tailUnknown = true;
+      reserve?.recordJournal(position + bytes.byteLength);
+      await writeAll(files, descriptor.fd, bytes, position);
+      await this.owner.recordedOnServer();
+      appended(segment, bytes.byteLength);
+    } finally {
+      descriptor.leave();
+    }
+  }
+
   private segment(number: number): Segment {
     if (this.current !== null && this.current.number === number) return this.current;
     let segment = this.segments.get(number);
@@ -190,17 +235,20 @@ export class Journal {
   }
 
   private opened(segment: Segment): Descriptor {
-    if (segment.descriptor === null) {
-      const { parts } = this.owner;
-      if (segment.isCopy) this.owner.changesCopy();
-      const fd = parts.files.openSync(this.path(segment.number), constants.O_RDWR | constants.O_CREAT, 0o600);
-      segment.descriptor = new Descriptor(fd, parts);
-      if (!this.segments.has(segment.number)) {
-        this.segments.set(segment.number, segment);
-        this.entriesAdded = true;
-      }
-    }
+    const { parts, logDirectory } = this.owner;
+    if (segment.descriptor === null && segment.isCopy) recordOwner(parts, logDirectory, null);
+    const descriptor =
+      segment.descriptor ?? this.attach(segment, parts.files.openSync(this.path(segment.number), SEGMENT_FLAGS, 0o600));
     this.current = segment;
+    return descriptor;
+  }
+
+  private attach(segment: Segment, fd: number): Descriptor {
+    segment.descriptor = new Descriptor(fd, this.owner.parts);
+    if (!this.segments.has(segment.number)) {
+      this.segments.set(segment.number, segment);
+      this.entriesAdded = true;
+    }
     return segment.descriptor;
   }
 
@@ -215,8 +263,7 @@ function appended(segment: Segment, length: number): void {
   segment.dirty = true;
 }
 
-function truncate(files: FileSystem, segment: Segment, descriptor: Descriptor, position: number): void {
-  files.ftruncateSync(descriptor.fd, position);
+function truncated(segment: Segment, position: number): void {
   segment.length = Math.min(segment.length, position);
   segment.tailUnknown = false;
   segment.dirty = true;

@@ -1,6 +1,8 @@
 /**
  * The files in a log that describe its unsynced data for the next owner: `unsynced`, `failures` and `lost`. The methods
  * throw system errors.
+ *
+ * A shared directory has no unsynced data. Its logs can only inherit `lost`.
  */
 import type { Epoch } from '../../base/index.ts';
 import { ObjectNames } from '../object-names.ts';
@@ -8,6 +10,7 @@ import type { ObjectName } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
 import { UNSYNCED } from './layout.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
+import type { LogParts } from './parts.ts';
 import { recordFailures, type TakenLog } from './takeover.ts';
 
 export class LogMarkers {
@@ -16,6 +19,7 @@ export class LogMarkers {
   /** The lost writes that a previous owner recorded, until they have been copied. */
   lost: LostWrites | null;
   private readonly files: FileSystem;
+  private readonly isShared: boolean;
   private readonly logDirectory: string;
   private readonly adoptedFailures: number;
   /** True while the log has the `unsynced` marker, which makes the next owner sync the whole file system. */
@@ -26,7 +30,8 @@ export class LogMarkers {
    */
   private readonly lostObjects = new ObjectNames();
 
-  constructor(files: FileSystem, log: TakenLog) {
+  constructor({ files, isShared }: LogParts, log: TakenLog) {
+    this.isShared = isShared;
     this.files = files;
     this.logDirectory = log.logDirectory;
     this.knownFailures = log.knownFailures;
@@ -42,7 +47,7 @@ export class LogMarkers {
 
   /** Marks the log for an owner that takes over before the next sync: a handover does not list all unsynced data. */
   markUnsynced(): void {
-    if (this.hasUnsyncedMarker) return;
+    if (this.hasUnsyncedMarker || this.isShared) return;
     this.files.writeFileSync(`${this.logDirectory}/${UNSYNCED}`, '', { mode: 0o600 });
     this.hasUnsyncedMarker = true;
   }
@@ -52,7 +57,7 @@ export class LogMarkers {
    * the count shows that.
    */
   adopted(): void {
-    if (this.adoptedFailures >= this.knownFailures) return;
+    if (this.adoptedFailures >= this.knownFailures || this.isShared) return;
     this.knownFailures = this.adoptedFailures;
     recordFailures(this.files, this.logDirectory, this.knownFailures);
   }
@@ -67,6 +72,12 @@ export class LogMarkers {
     if (!this.hasUnsyncedMarker || hasUnsyncedPages) return;
     files.rmSync(`${logDirectory}/${UNSYNCED}`, { force: true });
     this.hasUnsyncedMarker = false;
+  }
+
+  /** Replaces `synced` in a shared directory. */
+  async syncedOnServer(): Promise<void> {
+    if (this.lost !== null) await this.files.promises.rm(`${this.logDirectory}/${LOST}`, { force: true });
+    this.lost = null;
   }
 
   /** Records the objects that may have lost writes. Unless the list `isComplete`, any object may have. */

@@ -1,32 +1,31 @@
 /** The entry point of the worker thread of `log-thread.ts`. */
-import { parentPort } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
 import { systemFiles } from './file-system.ts';
-import type { LogRequest, LogResponse } from './log-thread.ts';
+import { executeLogTask } from './log-tasks.ts';
+import type { LogPlace, LogRequest, LogResponse } from './log-thread.ts';
+import { nfsFiles } from './nfs-files.ts';
 import { isDead } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
 import { usingReserve } from './reserve-files.ts';
 import { releasePiece } from './reserve-pieces.ts';
 import { onServer } from './shared-files.ts';
-import { takeLogOver } from './takeover.ts';
 
-function execute(request: LogRequest): unknown {
-  if ('remove' in request) return systemFiles.rmSync(request.remove, { recursive: true, force: true });
-  const { place, volume, epoch, clean } = request;
-  const files = usingReserve(systemFiles, () => releasePiece(place.directory, 0));
-  const parts: LogParts = {
-    ...place,
-    files: place.isShared ? onServer(files) : files,
-    isDead: (owner) => isDead(owner, place.process),
-  };
-  return takeLogOver(parts, volume, epoch, clean);
-}
+const place: LogPlace = workerData;
+const files = usingReserve(place.isNfs ? nfsFiles : systemFiles, () => releasePiece(place.directory, 0));
+const parts: LogParts = {
+  ...place,
+  files: place.isShared ? onServer(files) : files,
+  isDead: (owner) => isDead(owner, place.process),
+};
 
-function respond(request: LogRequest): LogResponse {
+function respond({ task, args }: LogRequest): LogResponse {
   try {
-    return { value: execute(request) };
+    return { value: executeLogTask(parts, task, args) };
   } catch (error) {
-    return { error: ArchipelagoError.from(error, 'the log of a volume').toBody() };
+    if (error instanceof ArchipelagoError) return { error: error.toBody() };
+    const { message, code, errno, syscall, path } = error as NodeJS.ErrnoException;
+    return { systemError: { message, code, errno, syscall, path } };
   }
 }
 

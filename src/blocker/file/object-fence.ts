@@ -9,6 +9,8 @@ import type { ObjectFile } from './object-file.ts';
 export function fenceFile(file: ObjectFile): Promise<Copy> {
   const { logDirectory, parts } = file.owner;
   assert(logDirectory !== null, 'an immutable object is never fenced');
+  // On NFS, a rename over a file that this host has open is not atomic.
+  if (parts.isShared) file.detach();
   const temporary = fenceCopyPath(logDirectory, file.generation, file.index);
   const copy = () => replaceByCopy(parts, file.path, temporary, () => mayBeReplaced(file));
   return parts.reserve?.fencing(copy) ?? copy();
@@ -16,11 +18,13 @@ export function fenceFile(file: ObjectFile): Promise<Copy> {
 
 /**
  * The page cache may have dropped unsynced data of the old file before it was copied. The kernel reports that only on
- * a sync of that inode, and no process syncs it after the rename, so it must be synced now.
+ * a sync of that inode, and no process syncs it after the rename, so it must be synced now. A file server has no
+ * unsynced data.
  */
 async function mayBeReplaced(file: ObjectFile): Promise<void> {
   const { owner } = file;
   await owner.logSettled();
+  if (owner.parts.isShared) return;
   if (!file.isUnsynced && !owner.hasAdopted(file)) return;
   try {
     await file.makeDurable();
@@ -31,12 +35,22 @@ async function mayBeReplaced(file: ObjectFile): Promise<void> {
 }
 
 /** Translates an error of `fenceFile`. */
-export function fenceError(file: ObjectFile, error: unknown): ArchipelagoError {
+export async function fenceError(file: ObjectFile, error: unknown): Promise<ArchipelagoError> {
   // A later owner may have cancelled our fences or removed our log.
-  const stale = file.owner.supersededNow();
+  const stale = await file.owner.superseded();
   if (stale !== null) return stale;
   const { path } = error as NodeJS.ErrnoException;
   return isSystemError(error, 'ENOENT') && path === file.path
     ? objectMissing(file.generation, file.index)
     : ArchipelagoError.from(error, `fencing ${file.path}`);
+}
+
+/** Resolves to the action of another host that explains a failed transfer, or to null. */
+export async function causeOnServer({ owner, path, generation, index }: ObjectFile): Promise<ArchipelagoError | null> {
+  const refusal = await owner.superseded();
+  if (refusal?.code === 'stale-epoch') return refusal;
+  return owner.parts.files.promises.stat(path).then(
+    () => null,
+    (error: unknown) => (isSystemError(error, 'ENOENT') ? objectMissing(generation, index) : null),
+  );
 }

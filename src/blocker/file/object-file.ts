@@ -12,8 +12,8 @@ import { storeFull } from '../upload-gate.ts';
 import { Descriptor, type DescriptorHolder } from './descriptors.ts';
 import { syncData, syncFile, unlessGone } from './durability.ts';
 import { objectPath } from './layout.ts';
-import { fenceError, fenceFile } from './object-fence.ts';
-import { createFile, reopenFile } from './object-open.ts';
+import { causeOnServer, fenceError, fenceFile } from './object-fence.ts';
+import { createFile, createOnServer, openOnServer, reopenFile } from './object-open.ts';
 import type { ObjectOwner } from './object-owner.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import type { FileStoreParts } from './parts.ts';
@@ -169,15 +169,35 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       return this.park('create', offset, data.byteLength, data, waiter);
     if (this.descriptor !== null) return refuse(waiter, objectExists(this.generation, this.index));
     if (this.parts.reserve?.lacksInodes) return refuse(waiter, storeFull());
+    if (this.parts.isShared) return this.createLater(offset, data, waiter);
     let fd: number;
     try {
       fd = createFile(this);
     } catch (error) {
-      return refuse(
-        waiter,
-        isSystemError(error, 'EEXIST') ? objectExists(this.generation, this.index) : this.failed('creating', error),
-      );
+      return refuse(waiter, this.creationError(error));
     }
+    return this.putFirst(fd, offset, data, waiter);
+  }
+
+  private createLater(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+    this.gated = true;
+    this.owner.operationStarted();
+    createOnServer(this).then(
+      (fd) => {
+        this.putFirst(fd, offset, data, waiter);
+        this.owner.operationEnded();
+        this.openGate();
+      },
+      (error: unknown) => this.finish(waiter, this.creationError(error)),
+    );
+    return false;
+  }
+
+  private creationError(error: unknown): ArchipelagoError {
+    return isSystemError(error, 'EEXIST') ? objectExists(this.generation, this.index) : this.failed('creating', error);
+  }
+
+  private putFirst(fd: number, offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const descriptor = new Descriptor(fd, this.parts);
     this.size = 0;
     this.residency.clear();
@@ -192,17 +212,23 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   remove(waiter: StoreWaiter): boolean {
     if (this.gated || this.owner.failure !== null) return this.park('remove', 0, 0, ZEROS, waiter);
-    const stale = this.owner.supersededNow();
+    const { isShared } = this.parts;
+    const stale = isShared ? null : this.owner.supersededNow();
     if (stale !== null) return refuse(waiter, stale);
     this.gated = true;
     this.owner.operationStarted();
     this.detach();
+    if (!isShared) this.unlink(waiter);
+    else void this.owner.superseded().then((refusal) => (refusal ? this.finish(waiter, refusal) : this.unlink(waiter)));
+    return false;
+  }
+
+  private unlink(waiter: StoreWaiter): void {
     this.parts.files.unlink(this.path, (error) => {
       const gone = error === null || isSystemError(error, 'ENOENT');
       if (gone) this.owner.removed(this);
       this.finish(waiter, gone ? null : this.failed('removing', error));
     });
-    return false;
   }
 
   fence(waiter: StoreWaiter): boolean {
@@ -219,14 +245,12 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     try {
       const { fd, sizeBytes } = await fenceFile(this);
       this.detach();
-      this.size = sizeBytes;
       this.residency.clear();
-      this.descriptor = new Descriptor(fd, this.parts);
-      this.parts.descriptors.add(this);
+      this.use(fd, sizeBytes);
       this.owner.fenced(this);
       this.finish(waiter, null);
     } catch (error) {
-      this.finish(waiter, fenceError(this, error));
+      this.finish(waiter, await fenceError(this, error));
     }
   }
 
@@ -265,7 +289,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return this.lastSync;
   }
 
-  /** A removed object needs no sync. */
+  /** A removed object needs no sync, and neither does a closed one on a file server. */
   private async syncNow(): Promise<void> {
     const descriptor = this.descriptor;
     if (descriptor !== null) {
@@ -277,7 +301,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       }
       return;
     }
-    await unlessGone(syncFile(this.parts.files, this.path));
+    if (!this.parts.isShared) await unlessGone(syncFile(this.parts.files, this.path));
   }
 
   /** Writes the first `length` bytes of `data`, synchronously if that will not block. */
@@ -326,7 +350,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.begin(descriptor);
     readWhole(reader, descriptor.fd, into, present, offset, (error) => {
       this.end(descriptor);
-      if (error !== null) return waiter.storeDone(this.failed('reading', error));
+      if (error !== null) return this.transferFailed(descriptor, 'reading', error, waiter);
       into.fill(0, present);
       this.residency.mark(offset, present);
       waiter.storeDone(null);
@@ -346,7 +370,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return (error) => {
       this.end(descriptor);
       this.recordChange();
-      if (error !== null) return waiter.storeDone(this.failed(what, error));
+      if (error !== null) return this.transferFailed(descriptor, what, error, waiter);
       this.residency.mark(offset, length);
       waiter.storeDone(this.owner.syncFailure);
     };
@@ -365,8 +389,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
         this.size = offset;
         this.pooledWrites?.truncated();
         this.recordChange();
-      }
-      waiter.storeDone(error === null ? this.owner.syncFailure : this.failed('truncating', error));
+        waiter.storeDone(this.owner.syncFailure);
+      } else this.transferFailed(descriptor, 'truncating', error, waiter);
       this.openGate();
     });
     return false;
@@ -397,6 +421,20 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   private failed(what: string, error: unknown): ArchipelagoError {
     return ArchipelagoError.from(error, `${what} ${this.path}`);
+  }
+
+  /**
+   * A file server can invalidate a descriptor, typically because another host has replaced or removed the file. The
+   * error then names that cause, and the next operation opens the file again.
+   */
+  private transferFailed(descriptor: Descriptor, what: string, error: unknown, waiter: StoreWaiter): void {
+    const failure = this.failed(what, error);
+    if (!this.parts.isShared || failure.code !== 'io-error') {
+      waiter.storeDone(failure);
+      return;
+    }
+    if (this.descriptor === descriptor && isSystemError(error, 'ESTALE', 'EBADF')) this.detach();
+    void causeOnServer(this).then((cause) => waiter.storeDone(cause ?? failure));
   }
 
   /** Queues an operation until the gate opens, and opens the file if the operation needs that. */
@@ -432,6 +470,16 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   private open(): void {
     this.gated = true;
+    if (this.parts.isShared) {
+      openOnServer(this).then(
+        ({ fd, sizeBytes }) => {
+          this.use(fd, sizeBytes);
+          this.openGate();
+        },
+        (error: unknown) => this.openFailed(error),
+      );
+      return;
+    }
     this.parts.files.open(this.path, this.owner.openFlags, 0o600, (error, fd) => {
       if (error !== null) this.openFailed(error);
       else this.openGate(this.attach(fd));
@@ -459,7 +507,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return null;
   }
 
-  private openFailed(error: NodeJS.ErrnoException): void {
+  private use(fd: number, sizeBytes: number): void {
+    this.size = sizeBytes;
+    this.descriptor = new Descriptor(fd, this.parts);
+    this.parts.descriptors.add(this);
+  }
+
+  private openFailed(error: unknown): void {
     const failure = isSystemError(error, 'ENOENT')
       ? objectMissing(this.generation, this.index)
       : this.failed('opening', error);

@@ -1,18 +1,51 @@
-/** The synchronous ways to open the file of a block object. */
+/** The ways to open the file of a block object. Those for a shared directory make no synchronous call. */
 import { constants } from 'node:fs';
+import { dirname } from 'node:path';
 import { isSystemError } from '../../base/index.ts';
+import { openFile } from './durability.ts';
 import type { ObjectFile } from './object-file.ts';
+import { closeAll } from './pending-sync.ts';
+import { sizeOf } from './transfer.ts';
+
+const NEW_FILE = constants.O_RDWR | constants.O_CREAT | constants.O_EXCL;
+const NEW_DIRECTORY = { recursive: true, mode: 0o700 };
 
 /** Creates the file, and its directory if necessary. Throws system errors. */
-export function createFile({ owner, path, generation }: ObjectFile): number {
+export function createFile({ owner, path }: ObjectFile): number {
   const { dataFiles } = owner.parts;
-  const flags = constants.O_RDWR | constants.O_CREAT | constants.O_EXCL;
   try {
-    return dataFiles.openSync(path, flags, 0o600);
+    return dataFiles.openSync(path, NEW_FILE, 0o600);
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw error;
-    owner.prepareGeneration(generation);
-    return dataFiles.openSync(path, flags, 0o600);
+    dataFiles.mkdirSync(dirname(path), NEW_DIRECTORY);
+    return dataFiles.openSync(path, NEW_FILE, 0o600);
+  }
+}
+
+export async function createOnServer({ owner, path }: ObjectFile): Promise<number> {
+  const { dataFiles } = owner.parts;
+  try {
+    return await openFile(dataFiles, path, NEW_FILE);
+  } catch (error) {
+    if (!isSystemError(error, 'ENOENT')) throw error;
+    await dataFiles.promises.mkdir(dirname(path), NEW_DIRECTORY);
+    return openFile(dataFiles, path, NEW_FILE);
+  }
+}
+
+/** Opens the file, and then checks for a later owner. */
+export async function openOnServer({ owner, path }: ObjectFile): Promise<{ fd: number; sizeBytes: number }> {
+  const { files } = owner.parts;
+  const fd = await openFile(files, path, owner.openFlags);
+  try {
+    const sizeBytes = await sizeOf(files, fd).finally(async () => {
+      const refusal = await owner.superseded();
+      if (refusal !== null) throw refusal;
+    });
+    return { fd, sizeBytes };
+  } catch (error) {
+    closeAll(files, [fd]);
+    throw error;
   }
 }
 

@@ -1,5 +1,5 @@
 /** The callbacks through which an object file reports to its owner. */
-import type { ArchipelagoError, Generation } from '../../base/index.ts';
+import type { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectFile } from './object-file.ts';
 import type { FileStoreParts } from './parts.ts';
 
@@ -18,12 +18,9 @@ export interface ObjectOwner {
   readonly syncFailure: ArchipelagoError | null;
   /** True if the owner's unsynced objects must not be evicted, however few descriptors are left. */
   readonly keepsUnsyncedOpen: boolean;
-  /** Creates the directory for the objects of a generation. */
-  prepareGeneration(generation: Generation): void;
-  /**
-   * Returns a `stale-epoch` error if a later owner has taken over, otherwise null. It is synchronous, because it only
-   * lists a small directory that the takeover has already read.
-   */
+  /** Resolves to a `stale-epoch` error if a later owner has taken over, to the error of the check, or to null. */
+  superseded(): Promise<ArchipelagoError | null>;
+  /** The same for a directory that is not shared. It only lists a small directory that the takeover has read. */
   supersededNow(): ArchipelagoError | null;
   created(file: ObjectFile): void;
   /** Resolves once the owner's log would survive a power failure. */

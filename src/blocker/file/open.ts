@@ -1,21 +1,28 @@
 /** Opens the file store for a node: volume data, plus the data that belongs to no volume. */
-import { silentLog } from '../../base/index.ts';
+import { ArchipelagoError, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../store.ts';
 import { backupPartsIn } from './backup-parts.ts';
 import { systemFiles } from './file-system.ts';
+import { isOnNfs, nfsFiles } from './nfs-files.ts';
 import { Reserve } from './reserve.ts';
-import { usingReserve } from './reserve-files.ts';
+import { filesFor } from './reserve-files.ts';
 import { readStatusRecord, writeStatusRecord } from './status-records.ts';
 import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts';
 import { readIncarnation, writeIncarnation } from './superblock.ts';
 
 export async function openFileStore(options: FileStoreOptions): Promise<NodeStore> {
-  const { directory, clusterId, clock, log = silentLog } = options;
+  const { directory, clusterId, clock, log = silentLog, sharedDirectory = false } = options;
   const reserve = options.reserve === undefined ? null : new Reserve(directory, clock, log);
-  const files = options.files ?? usingReserve(systemFiles, () => reserve?.release('log') === true);
+  const isNfs =
+    sharedDirectory &&
+    (await isOnNfs(directory).catch((error: unknown) => {
+      throw ArchipelagoError.from(error, `opening the store in ${directory}`);
+    }));
+  const system = isNfs ? nfsFiles : systemFiles;
+  const files = options.files ?? filesFor('log', system, reserve, sharedDirectory);
   // Garbage collection can do without the registry backup, which may be large.
-  const backupFiles = options.files ?? usingReserve(systemFiles, () => reserve?.release('page') === true);
-  return Object.assign(await openVolumes(options, reserve), {
+  const backupFiles = options.files ?? filesFor('page', system, reserve, sharedDirectory);
+  return Object.assign(await openVolumes(options, reserve, isNfs), {
     readStatusRecord: (node: string) => readStatusRecord(files, directory, node),
     writeStatusRecord: (node: string, record: Uint8Array) => writeStatusRecord(files, directory, node, record),
     incarnation: () => readIncarnation(files, directory, clusterId),

@@ -3,6 +3,7 @@ import type { Clock, Log, Turns } from '../../base/index.ts';
 import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
 import type { HeldObjects } from './held-objects.ts';
+import type { RunLogTask } from './log-tasks.ts';
 import type { OwnerProcess } from './owner-process.ts';
 import type { Reserve } from './reserve.ts';
 import type { SmallReads } from './small-reads.ts';
@@ -44,7 +45,8 @@ export interface SpaceParts {
 export interface FileStoreParts extends LogParts, SpaceParts {
   readonly clock: Clock;
   readonly log: Log;
-  /** The largest transfer that may be synchronous. It is 0 if a remote server must acknowledge writes. */
+  readonly runLogTask: RunLogTask;
+  /** The largest transfer that may be synchronous. It is negative in a shared directory, where none may be. */
   readonly smallBytes: number;
   readonly smallReads: SmallReads;
   readonly descriptors: DescriptorCache;

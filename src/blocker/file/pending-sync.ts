@@ -80,7 +80,8 @@ export function closeAll(files: FileSystem, descriptors: number[]): void {
 /** Objects that are removed meanwhile are skipped. */
 function* filesOf(parts: FileStoreParts, batch: PendingSync): Iterable<() => Promise<void>> {
   for (const file of batch.objects) yield () => file.makeDurable();
-  for (const { generation, index } of batch.adopted)
+  // In a shared directory, the previous owner's writes were durable when they completed.
+  for (const { generation, index } of parts.isShared ? [] : batch.adopted)
     yield () => unlessGone(syncFile(parts.files, objectPath(parts.directory, generation, index)));
   for (const fd of takeAll(batch.pages)) yield () => syncAndClose(parts.files, fd);
 }

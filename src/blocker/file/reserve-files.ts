@@ -3,13 +3,20 @@
 import { isOutOfSpace } from '../../base/index.ts';
 import { storeFull } from '../upload-gate.ts';
 import type { FileSystem } from './file-system.ts';
+import type { Reserve, ReserveUse } from './reserve.ts';
+
+/** In a shared directory, asynchronous calls also release asynchronously. */
+export function filesFor(use: ReserveUse, files: FileSystem, reserve: Reserve | null, isShared: boolean): FileSystem {
+  if (reserve === null) return usingReserve(files, () => false);
+  return usingReserve(files, () => reserve.release(use), isShared ? () => reserve.releaseLater(use) : undefined);
+}
 
 /** `release` returns false when nothing is left to release; the call then fails with `no-space`. */
-export function usingReserve(files: FileSystem, release: () => boolean): FileSystem {
-  const rethrowUnlessReleased = (error: unknown): void => {
-    if (!isOutOfSpace(error)) throw error;
-    if (!release()) throw storeFull(error);
-  };
+export function usingReserve(
+  files: FileSystem,
+  release: () => boolean,
+  releaseLater = async () => release(),
+): FileSystem {
   const retrySync =
     <Args extends unknown[], Result>(call: (...args: Args) => Result) =>
     (...args: Args): Result => {
@@ -17,7 +24,8 @@ export function usingReserve(files: FileSystem, release: () => boolean): FileSys
         try {
           return call(...args);
         } catch (error) {
-          rethrowUnlessReleased(error);
+          if (!isOutOfSpace(error)) throw error;
+          if (!release()) throw storeFull(error);
         }
       }
     };
@@ -28,7 +36,8 @@ export function usingReserve(files: FileSystem, release: () => boolean): FileSys
         try {
           return await call(...args);
         } catch (error) {
-          rethrowUnlessReleased(error);
+          if (!isOutOfSpace(error)) throw error;
+          if (!(await releaseLater())) throw storeFull(error);
         }
       }
     };
@@ -36,8 +45,7 @@ export function usingReserve(files: FileSystem, release: () => boolean): FileSys
   const retryCallback = (call: (done: Done) => void, done: Done): void =>
     call((error, result) => {
       if (!isOutOfSpace(error)) done(error, result);
-      else if (release()) retryCallback(call, done);
-      else done(storeFull(error), result);
+      else void releaseLater().then((freed) => (freed ? retryCallback(call, done) : done(storeFull(error), result)));
     });
   const { promises } = files;
   return {

@@ -4,6 +4,7 @@
  * reserves an inode.
  */
 import { readdirSync, unlinkSync } from 'node:fs';
+import { readdir, unlink } from 'node:fs/promises';
 import { isSystemError } from '../../base/index.ts';
 import { RESERVE } from './layout.ts';
 
@@ -38,8 +39,22 @@ export function releasePiece(directory: string, keep: number): boolean {
     unlinkSync(piecePath(directory, last));
     return true;
   } catch (error) {
-    // If only the piece is missing, another process has released it. Otherwise the caller reports its own error.
-    const { syscall } = error as NodeJS.ErrnoException;
-    return isSystemError(error, 'ENOENT') && syscall === 'unlink';
+    return isReleasedByAnother(error);
   }
+}
+
+export async function releasePieceLater(directory: string, keep: number): Promise<boolean> {
+  try {
+    const last = Math.max(-1, ...piecesAmong(await readdir(`${directory}/${RESERVE}`)));
+    if (last < keep) return false;
+    await unlink(piecePath(directory, last));
+    return true;
+  } catch (error) {
+    return isReleasedByAnother(error);
+  }
+}
+
+/** True if only the piece is missing. After any other error, the caller reports its own lack of space. */
+function isReleasedByAnother(error: unknown): boolean {
+  return isSystemError(error, 'ENOENT') && (error as NodeJS.ErrnoException).syscall === 'unlink';
 }

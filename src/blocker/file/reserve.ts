@@ -22,7 +22,7 @@ import {
 import type { IndexReserve } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import { RESERVE } from './layout.ts';
-import { pieceBytes, piecePath, piecesAmong, piecesFor, releasePiece } from './reserve-pieces.ts';
+import { pieceBytes, piecePath, piecesAmong, piecesFor, releasePiece, releasePieceLater } from './reserve-pieces.ts';
 
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
@@ -112,12 +112,24 @@ export class Reserve implements IndexReserve {
 
   /** Returns false if no piece is left for that use. */
   release(use: ReserveUse): boolean {
+    this.recordFull();
+    return use !== 'data' && releasePiece(this.directory, this.piecesKeptFrom(use));
+  }
+
+  async releaseLater(use: ReserveUse): Promise<boolean> {
+    this.recordFull();
+    return use !== 'data' && releasePieceLater(this.directory, this.piecesKeptFrom(use));
+  }
+
+  private recordFull(): void {
     this.isTight = true;
     this.wasFull = true;
-    if (use === 'data') return false;
+  }
+
+  private piecesKeptFrom(use: Exclude<ReserveUse, 'data'>): number {
     const capacityBytes = this.state?.capacityBytes ?? 0;
     const keptBytes = { log: 0, fence: capacityBytes / 128, page: capacityBytes / 24 }[use];
-    return releasePiece(this.directory, piecesFor(Math.min(keptBytes, minReserveBytes(this.hasLongJournals) / 2)));
+    return piecesFor(Math.min(keptBytes, minReserveBytes(this.hasLongJournals) / 2));
   }
 
   /** Records a journal length that a takeover would have to copy. */

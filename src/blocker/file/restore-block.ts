@@ -9,7 +9,7 @@ import type { ObjectName } from '../store.ts';
 import { closeFile, openFile, syncData, syncDirectory } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { objectPath, unfinishedPath } from './layout.ts';
-import { writeAll } from './transfer.ts';
+import { truncateFile, writeAll } from './transfer.ts';
 
 export async function restoreBlock(files: FileSystem, directory: string, name: ObjectName, bytes: Uint8Array) {
   const path = objectPath(directory, name.generation, name.index);
@@ -31,9 +31,7 @@ async function overwrite(files: FileSystem, path: string, flags: number, bytes: 
   const fd = await openFile(files, path, flags);
   try {
     await writeAll(files, fd, bytes, 0);
-    await new Promise<void>((resolve, reject) =>
-      files.ftruncate(fd, bytes.byteLength, (error) => (error === null ? resolve() : reject(error))),
-    );
+    await truncateFile(files, fd, bytes.byteLength);
     await syncData(files, fd);
   } finally {
     await closeFile(files, fd);

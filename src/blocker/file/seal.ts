@@ -7,10 +7,10 @@
  */
 import { ArchipelagoError, type Epoch, isSystemError, type VolumeId } from '../../base/index.ts';
 import { volumeText } from '../errors.ts';
-import { syncDirectory, unlessGone } from './durability.ts';
+import { syncDirectory, unlessGone, unlinkIfPresent } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { epochOf, UNSEALED, volumePath } from './layout.ts';
-import type { LogParts } from './parts.ts';
+import type { FileStoreParts, LogParts } from './parts.ts';
 
 /** The maximum number of attempts to remove an `unsealed` directory in which its owner keeps creating probes. */
 const SEAL_ATTEMPTS = 64;
@@ -24,7 +24,7 @@ function logsBelow(directory: string, names: readonly string[], below: Epoch): s
 }
 
 /** Seals the logs among `names` whose epoch is below `below`. Throws system errors. */
-export function sealLogsSync(files: FileSystem, directory: string, names: readonly string[], below: Epoch): void {
+export function sealLogsSync({ files }: LogParts, directory: string, names: readonly string[], below: Epoch): void {
   for (const log of logsBelow(directory, names, below)) removeMarker(files, `${log}/${UNSEALED}`);
 }
 
@@ -32,12 +32,12 @@ function removeMarker(files: FileSystem, marker: string): void {
   for (let attempt = 0; attempt < SEAL_ATTEMPTS; attempt++) {
     try {
       // Not only probes: an NFS client renames a file that is removed while it is open.
-      if (attempt > 0) for (const name of files.readdirSync(marker)) files.rmSync(`${marker}/${name}`, { force: true });
+      if (attempt > 0) for (const name of files.readdirSync(marker)) unlinkIfPresent(files, `${marker}/${name}`);
       files.rmdirSync(marker);
       return;
     } catch (error) {
       if (isSystemError(error, 'ENOENT')) return;
-      if (!isSystemError(error, 'ENOTEMPTY')) throw error;
+      if (!isSystemError(error, 'ENOTEMPTY', 'EBUSY')) throw error;
     }
   }
   throw new ArchipelagoError('unavailable', `cannot remove ${marker}: its owner keeps checking it`, {
@@ -46,12 +46,12 @@ function removeMarker(files: FileSystem, marker: string): void {
 }
 
 /** Implements `BlockStore.sealLog`. */
-export async function sealLog(parts: LogParts, volume: VolumeId, below: Epoch): Promise<void> {
+export async function sealLog(parts: FileStoreParts, volume: VolumeId, below: Epoch): Promise<void> {
   const { files, isShared } = parts;
   const directory = volumePath(parts.directory, volume);
   try {
     const names = await files.promises.readdir(directory);
-    sealLogsSync(files, directory, names, below);
+    await parts.runLogTask('sealLogsSync', directory, names, below);
     if (isShared) for (const log of logsBelow(directory, names, below)) await unlessGone(syncDirectory(files, log));
   } catch (error) {
     const { path } = error as NodeJS.ErrnoException;

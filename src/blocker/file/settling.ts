@@ -7,10 +7,9 @@ import type { VolumeLog } from '../store.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from './durability.ts';
 import { HEADER, SETTLED, segmentOf, TEMPORARY, VOLUMES, volumePath } from './layout.ts';
 import { removeIfEmpty } from './listing.ts';
-import { LOST } from './lost-writes.ts';
 import type { FileStoreParts } from './parts.ts';
 import { syncAndClose } from './pending-sync.ts';
-import { findLogs, isIntact, READ_ATTEMPTS, readFailures, readLog, readLost } from './stored-logs.ts';
+import { READ_ATTEMPTS, readFailures } from './stored-logs.ts';
 
 /**
  * The number of log files that are synced concurrently: half of libuv's default thread pool. The other half remains for
@@ -39,12 +38,12 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
   } finally {
     for (const fd of open) await closeFile(files, fd);
   }
-  if (!files.readdirSync(logDirectory).includes(SETTLED)) {
-    const names = files
-      .readdirSync(logDirectory)
-      .filter((name) => (name === HEADER || segmentOf(name) !== null) && !copies?.has(name));
-    // This owner may have dropped journal segments meanwhile.
-    await forEachBounded(names, atOnce, (name) => unlessGone(syncFile(files, `${logDirectory}/${name}`)));
+  const present = parts.isShared ? await files.promises.readdir(logDirectory) : files.readdirSync(logDirectory);
+  if (!present.includes(SETTLED)) {
+    const names = present.filter((name) => (name === HEADER || segmentOf(name) !== null) && !copies?.has(name));
+    // This owner may have dropped journal segments meanwhile. A file server has no unsynced data.
+    if (!parts.isShared)
+      await forEachBounded(names, atOnce, (name) => unlessGone(syncFile(files, `${logDirectory}/${name}`)));
     await syncDirectory(files, logDirectory);
     if (copies === null) await expectWrittenBack(parts, logDirectory);
     await files.promises.writeFile(`${logDirectory}/${SETTLED}`, '', { mode: 0o600 });
@@ -77,15 +76,14 @@ export async function discardCopy({ files }: FileStoreParts, logDirectory: strin
  * owner, which may have failed to record it. The page cache then still has the content, and only a sync of the file
  * system shows the error.
  */
-async function expectWrittenBack({ files, fileSystemSyncs, isShared }: FileStoreParts, path: string): Promise<void> {
+async function expectWrittenBack(parts: FileStoreParts, path: string): Promise<void> {
+  const { files, fileSystemSyncs, isShared } = parts;
   const syncing = isShared ? Promise.resolve() : fileSystemSyncs.cover(readFailures(files, path));
   const isSynced = await syncing.then(
     () => true,
     (error: unknown) => (error instanceof ArchipelagoError ? false : Promise.reject(error)),
   );
-  if (isSynced && !files.readdirSync(path).includes(LOST) && isIntact(files, path)) return;
-  // The owner is running, and has modified its copy after settling it.
-  if (files.readdirSync(path).includes(SETTLED)) return;
+  if (await parts.runLogTask('isWrittenBack', path, isSynced)) return;
   throw new ArchipelagoError('io-error', `write-back may have failed for part of ${path}`, {
     hint: 'opening the volume, as `archipelago volume check` does, copies its log again',
   });
@@ -100,17 +98,16 @@ export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): P
   const directory = volumePath(parts.directory, volume);
   for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
     try {
-      const { source } = findLogs(parts, directory, parts.files.readdirSync(directory));
+      const source = await parts.runLogTask('readNewestLog', directory);
       if (source === null) return null;
-      const { header, segments } = readLog(parts.files, source.path);
-      const lost = readLost(parts.files, source);
+      const { header, segments, lost } = source;
       // No guest waits for this read, and its syncs would delay takeovers that guests do wait for.
       await parts.takeovers.whenIdle();
       // The owner may have died before settling the log, and there may have been no takeover since.
       await settle(parts, { logDirectory: source.path, leftovers: [], copies: null });
       await syncDirectory(parts.files, source.path);
       // A new owner may have copied the log before we read it. Its copy is then the valid log.
-      if (findLogs(parts, directory, parts.files.readdirSync(directory)).source?.path === source.path)
+      if ((await parts.runLogTask('findNewestLog', directory))?.path === source.path)
         return {
           epoch: source.epoch,
           header,

@@ -1,25 +1,35 @@
 /**
  * Detects that an owner has been superseded in a directory that several hosts share. A host's cached directory listing
- * may be stale, so only the server is authoritative. Before it fences anything, a new owner removes the `claims`
- * directories of all previous owners (`takeover.ts`). So if a file can no longer be created there, another owner has
- * taken over.
+ * may be stale, so only the server is authoritative, and clients always send an exclusive create to it.
+ *
+ * Before it fences anything, a new owner removes the `claims` directories of all previous owners (`takeover.ts`). It
+ * spares only an empty one, in a handover. So the owner creates a file there, and then lists the logs once. For as long
+ * as that file exists, no takeover has completed, and a check is one call that writes nothing.
  */
-
-import { ERRNO, isSystemError } from '../../base/index.ts';
+import { constants } from 'node:fs';
+import { dirname } from 'node:path';
+import { CoalescedRuns, type Epoch, isSystemError, type VolumeId } from '../../base/index.ts';
+import { closeFile, openFile } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { FENCE_COPIES } from './layout.ts';
+import { refuseStale } from './takeover.ts';
 
 const PROBE_FILE = 'question';
+const EXCLUSIVE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL;
 
-/** Throws the system error, which is `ENOENT` if the directory is gone. */
-export function checkFenceOnServer(files: FileSystem, logDirectory: string): void {
-  const path = `${logDirectory}/${FENCE_COPIES}/${PROBE_FILE}`;
-  try {
-    files.writeFileSync(path, '', { mode: 0o600 });
-    files.rmSync(path, { force: true });
-  } catch (error) {
-    // An NFS client returns ESTALE for a removed directory that it had cached.
-    if (isSystemError(error, 'ESTALE')) throw Object.assign(error as Error, { code: 'ENOENT', errno: -ERRNO.ENOENT });
-    throw error;
-  }
+/** A run rejects with `stale-epoch`, or with a system error: ENOENT or ESTALE if the directory is gone. */
+export function fenceChecks(files: FileSystem, logDirectory: string, volume: VolumeId, epoch: Epoch): CoalescedRuns {
+  let isListed = false;
+  return new CoalescedRuns(async () => {
+    try {
+      const fd = await openFile(files, `${logDirectory}/${FENCE_COPIES}/${PROBE_FILE}`, EXCLUSIVE);
+      isListed = false;
+      await closeFile(files, fd);
+    } catch (error) {
+      if (!isSystemError(error, 'EEXIST')) throw error;
+    }
+    if (isListed) return;
+    refuseStale(await files.promises.readdir(dirname(logDirectory)), volume, epoch);
+    isListed = true;
+  });
 }

@@ -30,10 +30,6 @@ export function onServer(files: FileSystem): FileSystem {
       files.renameSync(from, to);
       syncNow(files, dirname(to));
     },
-    ftruncateSync: (fd, length) => {
-      files.ftruncateSync(fd, length);
-      files.fdatasyncSync(fd);
-    },
     open: (path, flags, mode, done) => files.open(path, synchronous(flags), mode, done),
     ftruncate: (fd, length, done) => {
       files.ftruncate(fd, length, (error) => (error === null ? files.fdatasync(fd, done) : done(error)));

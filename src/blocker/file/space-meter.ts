@@ -7,23 +7,29 @@ import { ArchipelagoError, hex16, isSystemError, type VolumeId } from '../../bas
 import type { SpaceMeter } from '../space-meter.ts';
 import type { VolumeLog } from '../store.ts';
 import { BLOCKS, objectPath, PAGES, pagePath, volumePath } from './layout.ts';
-import type { LogParts } from './parts.ts';
-import { findLogs, READ_ATTEMPTS, readLog, readLost } from './stored-logs.ts';
+import type { FileStoreParts, LogParts } from './parts.ts';
+import { findNewestLog, READ_ATTEMPTS, readNewestLog } from './stored-logs.ts';
 
 const UNIT_BYTES = 512;
 
-export function fileSpaceMeter(parts: LogParts): SpaceMeter {
-  const { directory } = parts;
+export function fileSpaceMeter({ directory, runLogTask }: FileStoreParts): SpaceMeter {
+  const measureOne = async (path: string, isRecursive: boolean) =>
+    (await runLogTask('measurePaths', [path], isRecursive))[0] as number;
   return {
-    async sizesOf(kind, names) {
+    sizesOf(kind, names) {
       const pathOf = kind === 'object' ? objectPath : pagePath;
-      return names.map(({ generation, index }) => measure(pathOf(directory, generation, index), false));
+      const paths = names.map(({ generation, index }) => pathOf(directory, generation, index));
+      return runLogTask('measurePaths', paths, false);
     },
-    overheadOf: async (kind, generation) =>
-      measure(`${directory}/${kind === 'object' ? BLOCKS : PAGES}/${hex16(generation)}`, false),
-    sizeOfLog: async (volume) => measure(volumePath(directory, volume), true),
-    peekLog: async (volume) => peekLog(parts, volume),
+    overheadOf: (kind, generation) =>
+      measureOne(`${directory}/${kind === 'object' ? BLOCKS : PAGES}/${hex16(generation)}`, false),
+    sizeOfLog: (volume) => measureOne(volumePath(directory, volume), true),
+    peekLog: (volume) => runLogTask('peekLog', volume),
   };
+}
+
+export function measurePaths(_parts: LogParts, paths: readonly string[], isRecursive: boolean): number[] {
+  return paths.map((path) => measure(path, isRecursive));
 }
 
 function measure(path: string, isRecursive: boolean): number {
@@ -38,17 +44,14 @@ function measure(path: string, isRecursive: boolean): number {
   }
 }
 
-function peekLog(parts: LogParts, volume: VolumeId): VolumeLog | null {
-  const { files } = parts;
+export function peekLog(parts: LogParts, volume: VolumeId): VolumeLog | null {
   const directory = volumePath(parts.directory, volume);
   for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
     try {
-      const { source } = findLogs(parts, directory, files.readdirSync(directory));
+      const source = readNewestLog(parts, directory);
       if (source === null) return null;
-      const { header, segments } = readLog(files, source.path);
-      const lost = readLost(files, source);
-      // A new owner removes the previous log file by file, so a read of that log may be incomplete.
-      if (findLogs(parts, directory, files.readdirSync(directory)).source?.path === source.path)
+      const { header, segments, lost } = source;
+      if (findNewestLog(parts, directory)?.path === source.path)
         return { epoch: source.epoch, header, segments, isCacheLost: !source.isCached, lost };
     } catch (error) {
       const { path } = error as NodeJS.ErrnoException;

@@ -42,12 +42,14 @@ import { HeldObjects } from './held-objects.ts';
 import { ImmutableObjects } from './immutable-objects.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
+import { inlineLogTasks } from './log-tasks.ts';
 import { LogThread } from './log-thread.ts';
+import { nfsFiles } from './nfs-files.ts';
 import { isDead, type OwnerProcess, thisProcess } from './owner-process.ts';
 import { PageReads } from './page-reads.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
-import type { Reserve } from './reserve.ts';
-import { usingReserve } from './reserve-files.ts';
+import type { Reserve, ReserveUse } from './reserve.ts';
+import { filesFor } from './reserve-files.ts';
 import { restoreBlock } from './restore-block.ts';
 import { sealLog } from './seal.ts';
 import { readLogDurably } from './settling.ts';
@@ -55,13 +57,12 @@ import { onServer } from './shared-files.ts';
 import { type SmallReads, TimedReads } from './small-reads.ts';
 import { fileSpaceMeter } from './space-meter.ts';
 import { StallBackoff } from './stall-backoff.ts';
-import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
 import { defaultSyncLimits, SyncSlots } from './sync-slots.ts';
 import { FileSystemSyncs, SYNCS } from './syncfs.ts';
 import { canSyncfsByDescriptor } from './syncfs-command.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
-import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
+import { noSpaceForTakeover } from './takeover-space.ts';
 import { UnsyncedFiles } from './unsynced-files.ts';
 import { FileVolumeStore, type VolumeStoreObserver } from './volume-store.ts';
 import { WholeBlocks } from './whole-blocks.ts';
@@ -93,8 +94,10 @@ export interface FileStoreOptions {
    * the data that earlier processes have left. The store closes it.
    */
   readonly errorDescriptor?: number | undefined;
-  /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
+  /** The scheduler of this process's takeovers. */
   readonly takeovers?: Turns;
+  /** Starts the thread of `log-thread.ts` even without `takeovers`. With `files` there is never one. */
+  readonly usesLogThread?: boolean;
   /** The number of files that a volume syncs concurrently. The default follows the size of libuv's thread pool. */
   readonly syncParallelism?: number;
   /** The same for all volumes together. */
@@ -129,33 +132,35 @@ export interface StoreHost {
   readonly warnings?: Ext4Warnings | undefined;
 }
 
-export async function openFileStore(options: FileStoreOptions, reserve: Reserve | null = null): Promise<BlockStore> {
+export async function openFileStore(
+  options: FileStoreOptions,
+  reserve: Reserve | null = null,
+  isNfs = false,
+): Promise<BlockStore> {
   const { directory, sharedDirectory } = options;
-  const system =
-    options.servesGuests === false && !sharedDirectory ? withBriefCalls(systemFiles, options.clock) : systemFiles;
-  const filesFor = (release: () => boolean): FileSystem => {
-    const files = usingReserve(system, release);
-    return options.files ?? (sharedDirectory ? onServer(files) : files);
+  const isShared = sharedDirectory === true;
+  const plain = isNfs ? nfsFiles : systemFiles;
+  const system = options.servesGuests === false && !isShared ? withBriefCalls(plain, options.clock) : plain;
+  const viewFor = (use: ReserveUse): FileSystem => {
+    const files = filesFor(use, system, reserve, isShared);
+    return options.files ?? (isShared ? onServer(files) : files);
   };
-  const files = filesFor(() => reserve?.release('log') === true);
-  const space = {
-    reserve,
-    dataFiles: filesFor(() => reserve?.release('data') === true),
-    fenceFiles: filesFor(() => reserve?.release('fence') === true),
-    pageFiles: filesFor(() => reserve?.release('page') === true),
-  };
+  const files = viewFor('log');
+  const space = { reserve, dataFiles: viewFor('data'), fenceFiles: viewFor('fence'), pageFiles: viewFor('page') };
   await prepareDirectory(files, directory, options.clusterId);
   if (options.reserve === 'maintain') await reserve?.maintain();
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
-  const thread = options.takeovers !== undefined && options.files === undefined ? await LogThread.start() : null;
+  const place = { directory, bootId, process, isShared, isAlone: sharedDirectory === false, isNfs };
+  const hasThread = (options.takeovers !== undefined || options.usesLogThread) && options.files === undefined;
+  const thread = hasThread ? await LogThread.start(place) : null;
   const mount = files.mountOf(directory);
   const closesUnsynced =
     options.closesUnsynced ??
     (options.takeovers !== undefined && syncfsReportsErrors(mount) && (await canSyncfsByDescriptor()));
   const warnings = sharedDirectory ? undefined : new Ext4Warnings(files, `${directory}/${SYNCS}`, bootId, mount);
   const host: StoreHost = { bootId, files, space, warnings, process, isDead: (owner) => isDead(owner, process) };
-  const parts = assembleParts({ ...options, closesUnsynced }, host);
+  const parts = assembleParts({ ...options, closesUnsynced }, host, thread);
   await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
     parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');
   });
@@ -167,10 +172,14 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
  * @public Simulated processes open their stores with it.
  */
 export function storeIn(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost): BlockStore {
-  return new FileStore(null, assembleParts(options, host));
+  return new FileStore(null, assembleParts(options, host, null));
 }
 
-function assembleParts(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost): FileStoreParts {
+function assembleParts(
+  options: Omit<FileStoreOptions, 'bootId' | 'files'>,
+  host: StoreHost,
+  thread: LogThread | null,
+): FileStoreParts {
   const { perVolume, total } = defaultSyncLimits();
   const { directory, clock, sharedDirectory, syncParallelism = perVolume, syncSlots = total } = options;
   const isShared = sharedDirectory === true;
@@ -180,14 +189,13 @@ function assembleParts(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host
   const { maxUnsynced = closesUnsynced ? MAX_UNSYNCED : Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 2) } = options;
   const { files, space = { reserve: null, dataFiles: files, fenceFiles: files, pageFiles: files } } = host;
   const { errorDescriptor } = options;
+  const logParts = { ...host, directory, isShared, isAlone: sharedDirectory === false };
   return {
-    ...host,
+    ...logParts,
     ...space,
-    directory,
     clock,
-    isShared,
-    isAlone: sharedDirectory === false,
-    smallBytes: isShared ? 0 : SMALL_BYTES,
+    runLogTask: isShared && thread !== null ? thread.run : inlineLogTasks(logParts),
+    smallBytes: isShared ? -1 : SMALL_BYTES,
     smallReads: options.smallReads ?? new TimedReads(files, clock),
     log: options.log ?? silentLog,
     descriptors,
@@ -248,7 +256,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     const taken =
       thread === null
         ? takeLogOver(parts, volume, epoch, clean)
-        : await parts.takeovers.offload(thread.takeLogOver(parts, volume, epoch, clean));
+        : await parts.takeovers.offload(thread.run('takeLogOver', volume, epoch, clean));
     const quiet = clean || this.isQuiet(taken.predecessor, wasOpen || this.isOpen(volume));
     const store = new FileVolumeStore(this.parts, volume, epoch, taken, this);
     this.volumes.add(store);
@@ -269,7 +277,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   async expectTakeoverSpace(volume: VolumeId): Promise<void> {
     const { reserve } = this.parts;
     if (!reserve?.isTight) return;
-    const neededBytes = takeoverBytes(this.parts, volume);
+    const neededBytes = await this.parts.runLogTask('takeoverBytes', volume);
     if (!(await reserve.fitsTakeover(neededBytes))) throw noSpaceForTakeover(neededBytes);
   }
 
@@ -318,8 +326,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     }
   }
 
-  async readHeader(volume: VolumeId): Promise<Uint8Array | null> {
-    return readNewestHeader(this.parts, volume);
+  readHeader(volume: VolumeId): Promise<Uint8Array | null> {
+    return this.parts.runLogTask('readNewestHeader', volume);
   }
 
   readLog(volume: VolumeId): Promise<VolumeLog | null> {
@@ -355,13 +363,16 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   }
 
   async removeLog(volume: VolumeId): Promise<void> {
-    const path = volumePath(this.parts.directory, volume);
+    const { directory, files, isShared, runLogTask } = this.parts;
+    const path = volumePath(directory, volume);
     // A takeover that has not settled would put a file into the directory that is being emptied, and that cannot be
     // removed then.
     await Promise.allSettled(this.takingOver);
     await Promise.all(this.settling);
     try {
-      await (this.thread?.remove(path) ?? this.parts.files.promises.rm(path, { recursive: true, force: true }));
+      // Through libuv's thread pool, this takes thirty calls for a log.
+      if (this.thread === null && !isShared) await files.promises.rm(path, { recursive: true, force: true });
+      else await (this.thread?.run ?? runLogTask)('removeLogs', path);
       await this.removalSyncs.run();
     } catch (error) {
       throw ArchipelagoError.from(error, `removing ${path}`);
@@ -401,9 +412,9 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   async close(): Promise<void> {
     this.isClosing = true;
     await Promise.allSettled(this.takingOver);
-    await this.thread?.end();
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
     await Promise.all(this.settling);
+    await this.thread?.end();
     await this.readers.close();
     this.parts.fileSystemSyncs.close();
     await this.parts.reserve?.close();

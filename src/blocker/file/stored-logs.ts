@@ -2,7 +2,19 @@ import { ArchipelagoError, crc32, EMPTY, type Epoch, isSystemError, type VolumeI
 import { hex8, volumeText } from '../errors.ts';
 import type { JournalSegment } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
-import { BOOT, epochOf, FAILURES, HEADER, MOUNT, OWNER, SETTLED, segmentOf, UNSYNCED, volumePath } from './layout.ts';
+import {
+  BOOT,
+  epochOf,
+  FAILURES,
+  HEADER,
+  MOUNT,
+  NEW_HEADER,
+  OWNER,
+  SETTLED,
+  segmentOf,
+  UNSYNCED,
+  volumePath,
+} from './layout.ts';
 import { decodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
@@ -37,13 +49,34 @@ export const READ_ATTEMPTS = 8;
 export function readNewestHeader(parts: LogParts, volume: VolumeId): Uint8Array | null {
   const directory = volumePath(parts.directory, volume);
   try {
-    const { source } = findLogs(parts, directory, parts.files.readdirSync(directory));
-    return source && readOrNull(parts.files, `${source.path}/${HEADER}`);
+    const source = findNewestLog(parts, directory);
+    return source && readHeader(parts.files, source.path);
   } catch (error) {
     // The volume was never owned, was just removed, or a new owner's log replaced this one during the read.
     if (isSystemError(error, 'ENOENT')) return null;
     throw ArchipelagoError.from(error, `reading the header of ${volumeText(volume)} in ${directory}`);
   }
+}
+
+/** `directory` is that of the volume. Throws system errors. */
+export function findNewestLog(parts: LogParts, directory: string): TrustedLog | null {
+  return findLogs(parts, directory, parts.files.readdirSync(directory)).source;
+}
+
+/** A new owner removes the previous log file by file, so the caller must check that it is still the newest. */
+export function readNewestLog(
+  parts: LogParts,
+  directory: string,
+): (TrustedLog & LogContent & { readonly lost: LostWrites | null }) | null {
+  const source = findNewestLog(parts, directory);
+  return source && { ...source, ...readLog(parts.files, source.path), lost: readLost(parts.files, source) };
+}
+
+/** `isSynced` is false if a sync of the file system has reported an error since the log was written. */
+export function isWrittenBack({ files }: LogParts, path: string, isSynced: boolean): boolean {
+  if (isSynced && !files.readdirSync(path).includes(LOST) && isIntact(files, path)) return true;
+  // The owner is running, and has modified its copy after settling it.
+  return files.readdirSync(path).includes(SETTLED);
 }
 
 /** Finds a volume's newest valid log. A log is valid if it is settled, or still intact in the page cache. */
@@ -77,7 +110,7 @@ export function readCopied(files: FileSystem, path: string): CopyChecksum | null
 }
 
 /** Returns true if a copied log still matches its checksum. Earlier versions recorded no checksum. */
-export function isIntact(files: FileSystem, path: string): boolean {
+function isIntact(files: FileSystem, path: string): boolean {
   let copied: CopyChecksum | null;
   try {
     copied = readCopied(files, path);
@@ -149,10 +182,10 @@ function mountOfLog(files: FileSystem, path: string, now: string): string {
  * segments, records would be missing, so the header must be the same before and after the segments are read.
  */
 export function readLog(files: FileSystem, directory: string): LogContent {
-  let header = readOrNull(files, `${directory}/${HEADER}`);
+  let header = readHeader(files, directory);
   for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
     const content = readSegments(files, directory);
-    const again = readOrNull(files, `${directory}/${HEADER}`);
+    const again = readHeader(files, directory);
     if (content !== null && equal(header, again)) return { header, ...content };
     header = again;
   }
@@ -160,6 +193,18 @@ export function readLog(files: FileSystem, directory: string): LogContent {
     'unavailable',
     `cannot get a consistent read of ${directory}: its previous owner keeps replacing the header`,
   );
+}
+
+/**
+ * On NFS, a rename over a file that the same host is reading takes two steps: the client first renames the old file to
+ * `.nfs…`. Between them, or for good if that host is lost, the header is the file that was about to replace it.
+ */
+function readHeader(files: FileSystem, directory: string): Buffer | null {
+  const header = readOrNull(files, `${directory}/${HEADER}`);
+  if (header !== null) return header;
+  const isBeingReplaced = files.readdirSync(directory).some((name) => name.startsWith('.nfs'));
+  const replacement = isBeingReplaced ? readOrNull(files, `${directory}/${NEW_HEADER}`) : null;
+  return readOrNull(files, `${directory}/${HEADER}`) ?? replacement;
 }
 
 /** Returns null if a segment was removed during the read. */

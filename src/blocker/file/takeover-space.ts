@@ -6,7 +6,7 @@ import type { ArchipelagoError, VolumeId } from '../../base/index.ts';
 import { storeFull } from '../upload-gate.ts';
 import { volumePath } from './layout.ts';
 import type { LogParts } from './parts.ts';
-import { findLogs, readLog } from './stored-logs.ts';
+import { readNewestLog } from './stored-logs.ts';
 
 const MIB = 2 ** 20;
 
@@ -17,8 +17,7 @@ const MIB = 2 ** 20;
 export function takeoverBytes(parts: LogParts, volume: VolumeId): number {
   const directory = volumePath(parts.directory, volume);
   try {
-    const { source } = findLogs(parts, directory, parts.files.readdirSync(directory));
-    const segments = source === null ? [] : readLog(parts.files, source.path).segments;
+    const segments = readNewestLog(parts, directory)?.segments ?? [];
     return (1 + Math.ceil(segments.reduce((sum, { bytes }) => sum + bytes.byteLength, 0) / MIB)) * MIB;
   } catch {
     // There is no log yet, or it is being replaced. The caller has a lack of space to report either way.

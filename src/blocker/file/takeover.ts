@@ -25,7 +25,7 @@
 import { constants } from 'node:fs';
 import { ArchipelagoError, type Epoch, hex16, isSystemError, type VolumeId } from '../../base/index.ts';
 import { superseded, volumeText } from '../errors.ts';
-import { closeFile } from './durability.ts';
+import { closeFile, unlinkIfPresent } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import {
   BOOT,
@@ -105,7 +105,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     refuseStale(names, volume, epoch);
     // An owner without a lease acknowledges I/O until its log is sealed, so the seal must precede the read. A drained
     // owner acknowledges nothing more, and rmdir would lengthen the pause of a handover.
-    if (!clean) sealLogsSync(files, directory, names, epoch);
+    if (!clean) sealLogsSync(parts, directory, names, epoch);
     const logDirectory = `${directory}/${hex16(epoch)}`;
     const { source, damaged } = findLogs(parts, directory, names);
     const newest = damaged ?? source;
@@ -218,20 +218,22 @@ function cancelFences(files: FileSystem, directory: string, drained: boolean): v
     try {
       const names = files.readdirSync(directory);
       if (drained && names.length === 0) return;
-      for (const name of names) files.rmSync(`${directory}/${name}`, { force: true });
+      for (const name of names) unlinkIfPresent(files, `${directory}/${name}`);
       files.rmdirSync(directory);
       return;
     } catch (error) {
       if (isSystemError(error, 'ENOENT')) return;
-      if (!isSystemError(error, 'ENOTEMPTY')) throw error;
+      // NFS cannot remove a file while this host has it open.
+      if (!isSystemError(error, 'ENOTEMPTY', 'EBUSY')) throw error;
     }
   }
   throw new ArchipelagoError('unavailable', `cannot empty ${directory}: a previous owner is still fencing objects`);
 }
 
-function refuseStale(names: readonly string[], volume: VolumeId, epoch: Epoch): void {
-  const refusal = successor(names, volume, epoch);
-  if (refusal !== null) throw refusal;
+/** Throws `stale-epoch` if the names in a volume's directory include the log of a later owner. */
+export function refuseStale(names: readonly string[], volume: VolumeId, epoch: Epoch): void {
+  const newest = names.reduce((highest, name) => Math.max(highest, epochOf(name) ?? 0), 0);
+  if (newest > epoch) throw superseded(volume, epoch, newest);
 }
 
 function isLeftover(name: string, epoch: number): boolean {
@@ -279,13 +281,4 @@ export function recordOwner({ files, process }: LogParts, logDirectory: string, 
   files.writeFileSync(`${logDirectory}/${OWNER}`, JSON.stringify({ ...process, [MOUNT]: true, copied }), {
     mode: 0o600,
   });
-}
-
-/**
- * Returns a `stale-epoch` error if an owner with a later epoch has taken over, otherwise null. A removed volume has no
- * owner at all.
- */
-export function successor(names: readonly string[], volume: VolumeId, epoch: Epoch): ArchipelagoError | null {
-  const newest = names.reduce((highest, name) => Math.max(highest, epochOf(name) ?? 0), 0);
-  return newest > epoch ? superseded(volume, epoch, newest) : null;
 }

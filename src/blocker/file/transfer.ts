@@ -58,6 +58,18 @@ export function writeAll(files: FileSystem, fd: number, data: Uint8Array, positi
   );
 }
 
+export function sizeOf(files: FileSystem, fd: number): Promise<number> {
+  return new Promise((resolve, reject) =>
+    files.fstat(fd, (error, status) => (error === null ? resolve(status.size) : reject(error))),
+  );
+}
+
+export function truncateFile(files: FileSystem, fd: number, length: number): Promise<void> {
+  return new Promise((resolve, reject) =>
+    files.ftruncate(fd, length, (error) => (error === null ? resolve() : reject(error))),
+  );
+}
+
 /** Throws system errors. */
 export function writeWholeSync(
   files: FileSystem,
@@ -81,7 +93,7 @@ export async function isAllocated(
   position: number,
   length: number,
 ): Promise<boolean> {
-  const { size } = files.fstatSync(fd);
+  const size = await sizeOf(files, fd);
   if (position + length <= size && (await files.promises.stat(path)).blocks * 512 >= size) return true;
   const skipped = position & PAGE_MASK;
   const pages = new Uint8Array((skipped + length + PAGE_MASK) & ~PAGE_MASK);

@@ -6,7 +6,6 @@ import {
   type Epoch,
   forEachBounded,
   type Generation,
-  hex16,
   isSystemError,
   SerialQueue,
   type VolumeId,
@@ -18,7 +17,7 @@ import { storeCall } from '../store-call.ts';
 import { storeFull } from '../upload-gate.ts';
 import { syncData, syncDirectory, writeDurably } from './durability.ts';
 import { Journal, type JournalOwner } from './journal.ts';
-import { BLOCKS, HEADER, NEW_HEADER, PAGES, pagePath, volumePath } from './layout.ts';
+import { HEADER, NEW_HEADER, PAGES, pagePath, volumePath } from './layout.ts';
 import { LogMarkers } from './log-markers.ts';
 import { LogSettling } from './log-settling.ts';
 import type { ObjectFile } from './object-file.ts';
@@ -30,9 +29,9 @@ import { closeKept, syncAndClose, syncPending } from './pending-sync.ts';
 import { RecentFailedSyncs } from './recent-failed-syncs.ts';
 import { isUnsealed } from './seal.ts';
 import { discardCopy } from './settling.ts';
-import { checkFenceOnServer } from './shared-fence.ts';
+import { fenceChecks } from './shared-fence.ts';
 import { SyncBatches } from './sync-batches.ts';
-import { recordCache, recordOwner, successor, type TakenLog } from './takeover.ts';
+import { recordCache, refuseStale, type TakenLog } from './takeover.ts';
 
 /** The number of pages that stay open until the next sync. Further pages are synced immediately. */
 const PAGES_OPEN = 64;
@@ -56,6 +55,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private readonly objects: ObjectTable;
   private readonly journal: Journal;
   private readonly rounds: CoalescedRuns;
+  /** Null unless the directory is shared. */
+  private readonly fenceChecks: CoalescedRuns | null;
   private readonly failedSyncs: RecentFailedSyncs;
   private readonly observer: VolumeStoreObserver;
   private readonly batches: SyncBatches;
@@ -88,9 +89,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       log.segments.map(({ number, bytes }) => [number, bytes.byteLength]),
     );
     this.rounds = new CoalescedRuns(() => this.syncRound());
+    this.fenceChecks = parts.isShared ? fenceChecks(parts.files, log.logDirectory, volume, epoch) : null;
     this.failedSyncs = new RecentFailedSyncs(parts);
     this.batches = new SyncBatches(parts);
-    this.markers = new LogMarkers(parts.files, log);
+    this.markers = new LogMarkers(parts, log);
     this.pages = new PageWrites(parts);
     this.newMount = log.newMount;
     this.settling = new LogSettling(parts, log, (error) => {
@@ -191,7 +193,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private async syncRound(): Promise<void> {
     await this.logSettled();
     if (this.failure !== null) throw this.failure;
-    const failures = this.failedSyncs.read();
+    const failures = this.parts.isShared ? this.markers.knownFailures : this.failedSyncs.read();
     // The markers describe the whole log, so they may change only after a sync that includes the journal.
     const { batches, markers } = this;
     const includesJournal = this.isJournalDue || markers.areOutdatedAt(failures);
@@ -205,7 +207,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       if (!includesJournal || this.journal.isDurable) await syncBatch();
       // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
       else await forEachBounded([syncBatch, () => this.journal.sync()], 2, (sync) => sync());
-      if (includesJournal) markers.synced(failures, this.pageWrites > 0 || batches.pending.pages.length > 0);
+      if (this.parts.isShared) await markers.syncedOnServer();
+      else if (includesJournal) markers.synced(failures, this.pageWrites > 0 || batches.pending.pages.length > 0);
     } catch (error) {
       throw this.fail(error, 'syncing');
     } finally {
@@ -323,31 +326,33 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   // The callbacks of `ObjectOwner` and `JournalOwner`.
 
-  prepareGeneration(generation: Generation): void {
-    this.parts.dataFiles.mkdirSync(`${this.parts.directory}/${BLOCKS}/${hex16(generation)}`, {
-      recursive: true,
-      mode: 0o700,
-    });
-  }
-
   /**
    * Checks for a later owner's log. It must be called after every open by path: a file that a later owner has fenced
    * must not be modified, and that owner's log existed before its fence. Only opens pay for this check, not every
    * operation.
    */
-  supersededNow(): ArchipelagoError | null {
-    let refusal: ArchipelagoError | null;
+  async superseded(): Promise<ArchipelagoError | null> {
+    if (this.fenceChecks === null) return this.supersededNow();
     try {
-      if (this.parts.isShared) checkFenceOnServer(this.parts.files, this.logDirectory);
-      refusal = successor(
-        this.parts.files.readdirSync(volumePath(this.parts.directory, this.volume)),
-        this.volume,
-        this.epoch,
-      );
+      await this.fenceChecks.run();
+      return null;
     } catch (error) {
-      refusal = this.logError(error, 'checking for a later owner');
+      return this.checkFailed(error);
     }
-    if (refusal?.code === 'stale-epoch') this.failure ??= refusal;
+  }
+
+  supersededNow(): ArchipelagoError | null {
+    try {
+      refuseStale(this.parts.files.readdirSync(volumePath(this.parts.directory, this.volume)), this.volume, this.epoch);
+      return null;
+    } catch (error) {
+      return this.checkFailed(error);
+    }
+  }
+
+  private checkFailed(error: unknown): ArchipelagoError {
+    const refusal = this.logError(error, 'checking for a later owner');
+    if (refusal.code === 'stale-epoch') this.failure ??= refusal;
     return refusal;
   }
 
@@ -404,12 +409,13 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (file.isUnused && !file.isUnsynced) this.objects.delete(file);
   }
 
-  changesCopy(): void {
-    recordOwner(this.parts, this.logDirectory, null);
-  }
-
   recorded(): void {
     if (this.newMount !== null) recordCache(this.parts, this.logDirectory, this.newMount);
+    this.newMount = null;
+  }
+
+  async recordedOnServer(): Promise<void> {
+    if (this.newMount !== null) await this.parts.runLogTask('recordCache', this.logDirectory, this.newMount);
     this.newMount = null;
   }
 
@@ -424,7 +430,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   /** Translates a system error. A missing log means that a later owner has taken over and removed it. */
   logError(error: unknown, what: string): ArchipelagoError {
-    if (!isSystemError(error, 'ENOENT')) return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
+    if (!isSystemError(error, 'ENOENT', 'ESTALE'))
+      return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
     return new ArchipelagoError(
       'stale-epoch',
       `${volumeText(this.volume)} was taken over from epoch ${this.epoch}: ${this.logDirectory} is gone`,
@@ -440,8 +447,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   private fail(error: unknown, what: string): ArchipelagoError {
     // All other syncs tolerate missing files, so ENOENT means that the log is gone. No data is lost, and the next owner
-    // serves the flush.
-    if (isSystemError(error, 'ENOENT')) this.failure ??= this.logError(error, what);
+    // serves the flush. NFS returns ESTALE for an open file that the next owner has replaced or removed.
+    if (isSystemError(error, 'ENOENT', 'ESTALE')) this.failure ??= this.logError(error, what);
     if (this.failure?.code === 'stale-epoch') return this.failure;
     this.recordLostWrites();
     if (this.failure === null) {
