@@ -3,7 +3,7 @@ export { localBackupParts } from './file/backup-parts.ts';
 export { countsWarnings } from './file/ext4-warnings.ts';
 export { openSmallReads } from './file/native-reads.ts';
 export { openFileStore } from './file/open.ts';
-export { changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
+export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';

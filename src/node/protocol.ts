@@ -240,8 +240,8 @@ const STORE_METHODS = {
   collectRemovals: method<{ begun: GcCycleStart; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
   stopRemovals: method<None>(ESSENTIAL),
   /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
-  lookAtShared: method<{ id: string }>(ESSENTIAL),
-  judgeShared: method<{ id: string }, string[]>(ESSENTIAL),
+  lookAtShared: method<{ id: string }, readonly string[]>(ESSENTIAL),
+  judgeShared: method<{ id: string }, { stale: string[]; unsafe: string[] }>(ESSENTIAL),
   storeStatus: method<None, StoreStatus>(ESSENTIAL),
 };
 

@@ -32,14 +32,14 @@ suite('GlusterFS', () => {
     return { first, second, end: async () => void (await Promise.all([first.close(), second.close()])) };
   };
 
-  it('distinguishes a coherent mount from one that caches', () => {
-    const staleAt = (host: string): string[] => {
-      const look = startCoherenceProbe(join(hosts, host), host);
-      changeProbeFiles(join(hosts, 'there'), host);
-      return look.verify();
+  it('distinguishes a coherent mount from one that caches', async () => {
+    const staleAt = async (host: string): Promise<string[]> => {
+      const probe = await startCoherenceProbe(join(hosts, host), host);
+      await Promise.all(probe.ids.map((id) => changeProbeFiles(join(hosts, 'there'), id)));
+      return probe.verify();
     };
-    expect(staleAt('here')).toEqual([]);
-    expect(staleAt('caching')).toContain('data');
+    expect(await staleAt('here')).toEqual([]);
+    expect(await staleAt('caching')).toContain('data');
   });
 
   // The state that one host leaves for the other.

@@ -2,109 +2,125 @@
  * Checks cache coherence: this host must see another host's changes to the shared directory immediately. A mount that
  * caches data, names or listings would hide the previous owner's last writes from a new owner. So one host reads a few
  * files, another host changes them, and the first reads them again.
+ *
+ * Reading one property can refresh the cache of another: a listing updates the names in it, and a read updates the
+ * size. Each property therefore has a directory of its own. All have the same files, which every version can change.
  */
-import {
-  closeSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
-import { ArchipelagoError } from '../../base/index.ts';
+import { constants } from 'node:fs';
+import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/index.ts';
+import { closeFile, openFile } from './durability.ts';
+import { type FileSystem, systemFiles } from './file-system.ts';
+import { usingReserve } from './reserve-files.ts';
+import { releasePiece, releasePieceLater } from './reserve-pieces.ts';
+import { readWhole, sizeOf, writeAll } from './transfer.ts';
 
 const OLD = Buffer.alloc(4096, 1);
 const NEW = Buffer.alloc(4096, 2);
+const PRIVATE = { mode: 0o600 };
 
-/** The files of one probe, below the store directory. */
-class ProbeFiles {
-  readonly directory: string;
+/** Overwritten in place, and then extended. */
+const WRITTEN = 'written';
+/** Replaced by a rename. */
+const REPLACED = 'replaced';
+/** Does not exist at first. */
+const CREATED = 'made';
 
-  constructor(store: string, id: string) {
-    this.directory = `${store}/probe-${id}`;
-  }
+/** Resolves to true if the change is visible. `fd` is a descriptor of `WRITTEN` from before the change. */
+type SeesChange = (files: FileSystem, directory: string, fd: number) => Promise<boolean>;
 
-  /** Overwritten in place, and then extended. */
-  get written(): string {
-    return `${this.directory}/written`;
-  }
+const PROPERTIES: Readonly<Record<string, SeesChange>> = {
+  data: (files, _, fd) =>
+    new Promise((resolve, reject) => {
+      const found = Buffer.alloc(NEW.byteLength);
+      readWhole(files, fd, found, found.byteLength, 0, (error) => (error ? reject(error) : resolve(found.equals(NEW))));
+    }),
+  sizes: async (files, _, fd) => (await sizeOf(files, fd)) === 2 * NEW.byteLength,
+  'files that replace others': async (files, directory) =>
+    (await files.promises.readFile(`${directory}/${REPLACED}`)).equals(NEW),
+  listings: async (files, directory) => (await files.promises.readdir(directory)).includes(CREATED),
+  names: (files, directory) =>
+    files.promises.stat(`${directory}/${CREATED}`).then(
+      () => true,
+      (error: unknown) => (isSystemError(error, 'ENOENT') ? false : Promise.reject(error)),
+    ),
+};
 
-  /** Replaced by a rename. */
-  get replaced(): string {
-    return `${this.directory}/replaced`;
-  }
-
-  /** Does not exist at first. */
-  get created(): string {
-    return `${this.directory}/made`;
-  }
+export interface CoherenceProbe {
+  /** The other host must call `changeProbeFiles` with each of these. */
+  readonly ids: readonly string[];
+  /** Returns the properties that are stale, and removes the files. It must be called exactly once. */
+  verify(): Promise<string[]>;
 }
 
-/**
- * Creates and reads the probe files. `verify` reads them again and returns the kinds of state that were stale; it must
- * be called exactly once.
- */
-export function startCoherenceProbe(store: string, id: string): { verify(): string[] } {
-  const place = new ProbeFiles(store, id);
-  let fd: number | null = null;
-  const found = Buffer.alloc(OLD.byteLength);
-  const end = () => {
-    if (fd !== null) closeSync(fd);
-    fd = null;
-    rmSync(place.directory, { recursive: true, force: true });
-  };
+const directoryOf = (store: string, id: string) => `${store}/probe-${id}`;
+
+/** A node must be able to start on a full store. */
+function probeFiles(store: string): FileSystem {
+  return usingReserve(
+    systemFiles,
+    () => releasePiece(store, 0),
+    () => releasePieceLater(store, 0),
+  );
+}
+
+/** Creates the probe files, and reads them so that a caching mount retains them. */
+export async function startCoherenceProbe(
+  store: string,
+  id: string,
+  files = probeFiles(store),
+): Promise<CoherenceProbe> {
+  const probes = Object.entries(PROPERTIES).map(([property, seesChange], index) => {
+    const own = `${id}-${index}`;
+    return { property, seesChange, id: own, directory: directoryOf(store, own), fd: -1, isFresh: false };
+  });
+  const forEach = (work: (probe: (typeof probes)[number]) => Promise<unknown>) =>
+    forEachBounded(probes, probes.length, work).catch((error: unknown) => {
+      throw ArchipelagoError.from(error, `probing the mount of ${store}`);
+    });
+  const end = () =>
+    forEach(async ({ fd, directory }) => {
+      if (fd >= 0) await closeFile(files, fd);
+      await files.promises.rm(directory, { recursive: true, force: true });
+    }).catch(() => {
+      // A caching mount cannot remove the files that it does not see. That must not hide the result.
+    });
   try {
-    mkdirSync(place.directory, { mode: 0o700 });
-    for (const path of [place.written, place.replaced]) writeFileSync(path, OLD, { mode: 0o600 });
-    fd = openSync(place.written, 'r');
-    readSync(fd, found, 0, found.byteLength, 0);
-    readFileSync(place.replaced);
-    readdirSync(place.directory);
-    statSync(place.created, { throwIfNoEntry: false });
+    await forEach(async (probe) => {
+      await files.promises.mkdir(probe.directory, { mode: 0o700 });
+      for (const name of [WRITTEN, REPLACED])
+        await files.promises.writeFile(`${probe.directory}/${name}`, OLD, PRIVATE);
+      probe.fd = await openFile(files, `${probe.directory}/${WRITTEN}`, constants.O_RDONLY);
+    });
+    await forEach(({ seesChange, directory, fd }) => seesChange(files, directory, fd));
   } catch (error) {
-    end();
-    throw ArchipelagoError.from(error, `probing the mount of ${store}`);
+    await end();
+    throw error;
   }
   return {
-    verify() {
-      try {
-        const old: string[] = [];
-        readSync(fd!, found, 0, found.byteLength, 0);
-        if (!found.equals(NEW)) old.push('data');
-        if (fstatSync(fd!).size !== 2 * NEW.byteLength) old.push('sizes');
-        if (!readFileSync(place.replaced).equals(NEW)) old.push('files that replace others');
-        if (!readdirSync(place.directory).includes('made')) old.push('listings');
-        if (statSync(place.created, { throwIfNoEntry: false }) === undefined) old.push('names');
-        return old;
-      } catch (error) {
-        throw ArchipelagoError.from(error, `probing the mount of ${store}`);
-      } finally {
-        end();
-      }
+    ids: probes.map((probe) => probe.id),
+    async verify() {
+      await forEach(async (probe) => {
+        probe.isFresh = await probe.seesChange(files, probe.directory, probe.fd).catch((error: unknown) => {
+          // The mount has cached the handle of a file that has been replaced.
+          if (isSystemError(error, 'ESTALE')) return false;
+          throw error;
+        });
+      }).finally(end);
+      return probes.filter(({ isFresh }) => !isFresh).map(({ property }) => property);
     },
   };
 }
 
-/** Changes the probe files. Another host calls this between the two reads. */
-export function changeProbeFiles(store: string, id: string): void {
-  const place = new ProbeFiles(store, id);
+/** Changes the files of one property. Another host calls this between the two reads. */
+export async function changeProbeFiles(store: string, id: string): Promise<void> {
+  const files = probeFiles(store);
+  const directory = directoryOf(store, id);
   try {
-    const fd = openSync(place.written, 'rs+');
-    try {
-      writeSync(fd, NEW, 0, NEW.byteLength, 0);
-      writeSync(fd, NEW, 0, NEW.byteLength, NEW.byteLength);
-    } finally {
-      closeSync(fd);
-    }
-    writeFileSync(`${place.replaced}.new`, NEW, { mode: 0o600 });
-    renameSync(`${place.replaced}.new`, place.replaced);
-    writeFileSync(place.created, '', { mode: 0o600 });
+    const fd = await openFile(files, `${directory}/${WRITTEN}`, constants.O_RDWR | constants.O_SYNC);
+    await writeAll(files, fd, Buffer.concat([NEW, NEW]), 0).finally(() => closeFile(files, fd));
+    await files.promises.writeFile(`${directory}/${REPLACED}.new`, NEW, PRIVATE);
+    await files.promises.rename(`${directory}/${REPLACED}.new`, `${directory}/${REPLACED}`);
+    await files.promises.writeFile(`${directory}/${CREATED}`, '', PRIVATE);
   } catch (error) {
     throw ArchipelagoError.from(error, `changing another host's probe files in ${store}`);
   }

@@ -256,6 +256,7 @@ class ControlProcess {
       reachable: () => this.links.memberNames().filter((name) => this.links.isConnected(name)),
       change: (node, id) => this.links.call(node, 'changeShared', { id }),
       clock: systemClock,
+      log: this.log,
       end: (error) => this.endRefused(error),
     });
   }

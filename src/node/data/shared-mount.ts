@@ -1,32 +1,40 @@
 /** This host's part of the cache coherence check for a shared directory. See `control/membership/mount-check.ts`. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { changeProbeFiles, startCoherenceProbe } from '../../blocker/index.ts';
+import { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from '../../blocker/index.ts';
 import type { NodeConfig } from '../config.ts';
+import { nfsMountOf, unsafeOptions } from '../nfs-mount.ts';
 
 export class SharedMount {
   private readonly directory: string | null;
-  private readonly probes = new Map<string, ReturnType<typeof startCoherenceProbe>>();
+  private readonly probes = new Map<string, CoherenceProbe>();
 
   constructor({ store }: NodeConfig) {
     this.directory = store.kind === 'file' ? store.directory : null;
   }
 
-  start(id: string): void {
-    this.probes.set(id, startCoherenceProbe(this.shared(), id));
+  /** Returns the ids to pass to another node's `change`. */
+  async start(id: string): Promise<readonly string[]> {
+    const probe = await startCoherenceProbe(this.shared(), id);
+    this.probes.set(id, probe);
+    return probe.ids;
   }
 
-  /** Returns what is still stale since `look`. */
-  judge(id: string): string[] {
+  /** Returns what is still stale since `start`, and the problems of the mount's options. */
+  async judge(id: string): Promise<{ stale: string[]; unsafe: string[] }> {
     const probe = this.probes.get(id);
     this.probes.delete(id);
     if (probe === undefined)
       throw new ArchipelagoError('not-found', 'no check of the shared directory is in progress with this id');
-    return probe.verify();
+    const stale = await probe.verify();
+    const mount = await nfsMountOf(this.shared()).catch((error: unknown) => {
+      throw ArchipelagoError.from(error, `reading the mount options of ${this.shared()}`);
+    });
+    return { stale, unsafe: mount === null ? [] : unsafeOptions(mount).map(({ problem }) => problem) };
   }
 
   /** Changes the files for the check of another node. */
-  change(id: string): void {
-    changeProbeFiles(this.shared(), id);
+  change(id: string): Promise<void> {
+    return changeProbeFiles(this.shared(), id);
   }
 
   private shared(): string {

@@ -2,14 +2,27 @@
  * Checks the cache coherence of a shared directory, with two other nodes: this node reads files, the other changes
  * them, and this node must see the changes. Connected nodes are tried before this node serves, and others when they
  * connect. A node on the same host may share the mount, so checks continue until two were with other hosts.
+ *
+ * An error is no pass. Until one check has passed, an I/O error keeps a starting node from serving. A node that started
+ * alone exits if its own part keeps failing.
  */
 import { randomBytes } from 'node:crypto';
-import { ArchipelagoError, type Clock } from '../../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  forEachBounded,
+  type Log,
+  SerialQueue,
+  type Timer,
+} from '../../../base/index.ts';
 import type { Member } from '../cluster-links.ts';
 import type { DataChannel } from '../data-child.ts';
 
 const RETRY_MS = 1_000;
 const CHECKS = 2;
+/** The number of consecutive I/O errors at which an unchecked node stops serving. */
+const MAX_OWN_ERRORS = 5;
+const HINT = 'mount it with the options in docs/guides/shared-directory.md';
 
 export interface MountCheckOptions {
   readonly self: string;
@@ -19,6 +32,7 @@ export interface MountCheckOptions {
   /** Makes another node change the files. Rejects with `unavailable` until that node has opened its store. */
   readonly change: (node: string, id: string) => Promise<void>;
   readonly clock: Clock;
+  readonly log: Log;
   /** Called if the check fails, so that this node must not serve. */
   readonly end: (error: ArchipelagoError) => void;
 }
@@ -29,21 +43,32 @@ export class MountCheck {
   private otherHostChecks = 0;
   /** The attempts by node, so that nodes whose checks fail take turns with the others. */
   private readonly attempts = new Map<string, number>();
+  private readonly rounds = new SerialQueue();
+  private timer: Timer | null = null;
+  private ownErrors = 0;
   private data: DataChannel | null = null;
 
   constructor(options: MountCheckOptions) {
     this.options = options;
   }
 
-  /** Resolves after one attempt with each of two nodes. The remaining checks continue in the background. */
+  /**
+   * Resolves after one attempt with each of two nodes, and rejects if the data process must not serve. The remaining
+   * checks continue in the background.
+   */
   async begin(data: DataChannel): Promise<void> {
-    const isFirst = this.data === null;
     this.data = data;
-    if (isFirst) await this.round();
+    if (this.checked.size > 0) return;
+    this.ownErrors = 0;
+    const failure = await this.rounds.run(() => this.round());
+    if (failure !== null && this.checked.size === 0) throw failure;
   }
 
-  private async round(): Promise<void> {
+  /** Resolves to an error that casts doubt on the mount, or to null. */
+  private async round(): Promise<ArchipelagoError | null> {
     const { reachable, clock } = this.options;
+    let failure: ArchipelagoError | null = null;
+    this.timer?.cancel();
     const candidates = reachable()
       .filter((node) => !this.checked.has(node))
       .map((node) => ({ node, isLocal: this.sharesHost(node), attempts: this.attempts.get(node) ?? 0 }))
@@ -51,10 +76,12 @@ export class MountCheck {
       .sort((a, b) => a.attempts - b.attempts || Number(a.isLocal) - Number(b.isLocal));
     for (const { node, isLocal, attempts } of candidates.slice(0, CHECKS - this.otherHostChecks)) {
       this.attempts.set(node, attempts + 1);
-      await this.checkWith(node);
+      failure = (await this.checkWith(node, isLocal)) ?? failure;
       if (!isLocal && this.checked.has(node)) this.otherHostChecks++;
     }
-    if (this.otherHostChecks < CHECKS) clock.setTimer(RETRY_MS, () => void this.round());
+    if (this.otherHostChecks < CHECKS)
+      this.timer = clock.setTimer(RETRY_MS, () => void this.rounds.run(() => this.round()));
+    return failure;
   }
 
   /** Compares the host parts of the first addresses, such as `10.0.0.1` in `/ip4/10.0.0.1/tcp/9100`. */
@@ -64,33 +91,41 @@ export class MountCheck {
     return hostOf(node) === hostOf(self);
   }
 
-  private async checkWith(node: string): Promise<void> {
+  private async checkWith(node: string, isLocal: boolean): Promise<ArchipelagoError | null> {
     const { change, end } = this.options;
     const { data } = this;
-    if (data === null) return;
+    if (data === null) return null;
     const id = randomBytes(8).toString('hex');
-    let old: readonly string[];
     try {
-      await data.request('lookAtShared', { id });
-      const response = await change(node, id).then(
+      const ids = await data.request('lookAtShared', { id });
+      const changeError = await forEachBounded(ids, ids.length, (each) => change(node, each)).then(
         () => null,
-        (error: unknown) => ArchipelagoError.from(error, `checking the shared directory with ${node}`),
+        (error: unknown) => this.logFailure(node, error),
       );
-      old = await data.request('judgeShared', { id });
-      if (response !== null) return;
-    } catch {
-      // The data process has exited, or the store is unreachable. Other users of the store report that, and the check
-      // is retried.
-      return;
+      const { stale, unsafe } = await data.request('judgeShared', { id });
+      this.ownErrors = 0;
+      const problems = isLocal ? [] : [...unsafe];
+      if (changeError === null && stale.length > 0)
+        problems.unshift(`shows old ${stale.join(', ')} after node ${node} has changed them`);
+      if (problems.length > 0) {
+        const message = `the mount of the store's directory ${problems.join(', and ')}`;
+        end(new ArchipelagoError('conflict', message, { hint: HINT }));
+      } else if (changeError === null) this.checked.add(node);
+      // The other node's I/O error can mean that it does not see this node's files.
+      return changeError?.code === 'io-error' ? changeError : null;
+    } catch (error) {
+      const failure = this.logFailure(node, error);
+      if (failure.code === 'io-error' && ++this.ownErrors >= MAX_OWN_ERRORS && this.checked.size === 0) end(failure);
+      return failure;
     }
-    this.checked.add(node);
-    if (old.length === 0) return;
-    const message =
-      `the mount of the store's directory shows old ${old.join(', ')} ` + `after node ${node} has changed them`;
-    end(
-      new ArchipelagoError('conflict', message, {
-        hint: 'mount it with the options in docs/guides/shared-directory.md',
-      }),
-    );
+  }
+
+  private logFailure(node: string, error: unknown): ArchipelagoError {
+    const { code, message, hint } = ArchipelagoError.from(error, 'probing');
+    const text = `the mount of the store's directory could not be checked with node ${node}: ${message}`;
+    // Attempts follow each other quickly, so they are logged at doubling intervals.
+    if (code !== 'unavailable' && Number.isInteger(Math.log2(this.attempts.get(node) ?? 1)))
+      this.options.log.warn({ code }, text);
+    return new ArchipelagoError(code, text, { hint: hint ?? HINT });
   }
 }

@@ -1,12 +1,19 @@
 import { expect, it } from 'vitest';
-import type { Clock } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type Clock, type ErrorCode, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { MountCheck } from '../../../../src/node/control/membership/mount-check.ts';
 import { realClock, until } from '../../../net/hosts.ts';
 
 /** A node's first letter stands for its host. */
-function mountCheck(reachable: string[], failing: string[] = []) {
+function mountCheck(reachable: string[], failing: string[] = [], code: ErrorCode = 'unavailable') {
   const tried: string[] = [];
+  const ended: string[] = [];
+  const mount = { stale: [] as string[], unsafe: [] as string[], error: null as ErrorCode | null };
+  const request = async (method: string) => {
+    if (method === 'lookAtShared') return ['id'];
+    if (mount.error !== null) throw new ArchipelagoError(mount.error, 'the probe failed');
+    return mount;
+  };
   const rounds: (() => void)[] = [];
   const clock: Clock = {
     ...realClock,
@@ -21,12 +28,18 @@ function mountCheck(reachable: string[], failing: string[] = []) {
     member: (name) => ({ name, peerId: name, controlAddresses: [`/dns4/${name[0]}/tcp/7001`] }),
     change: async (node) => {
       tried.push(node);
-      if (failing.includes(node)) throw new Error('the store is not open');
+      if (failing.includes(node)) throw new ArchipelagoError(code, 'the change failed');
     },
     clock,
-    end: () => expect.unreachable(),
+    log: silentLog,
+    end: ({ message }) => void ended.push(message),
   });
-  return { tried, rounds, begin: () => check.begin({ request: async () => [] } as unknown as DataChannel) };
+  const nextRound = async () => {
+    const count = rounds.length;
+    rounds.at(-1)!();
+    await until('the round has ended', () => rounds.length > count);
+  };
+  return { tried, rounds, ended, mount, nextRound, begin: () => check.begin({ request } as unknown as DataChannel) };
 }
 
 it('tries two nodes of other hosts, and then no more', async () => {
@@ -45,4 +58,43 @@ it('continues after checks on its own host or failed ones, when other nodes conn
   rounds[1]!();
   await until('the third round', () => tried.length === 5);
   expect(tried).toEqual(['a1', 'a2', 'b1', 'c1', 'd1']);
+});
+
+it('keeps each data process from serving until a check passes, if the probe fails', async () => {
+  const { mount, ended, begin } = mountCheck(['b1']);
+  mount.error = 'io-error';
+  for (let start = 0; start < 8; start++) await expect(begin()).rejects.toThrow('could not be checked with node b1');
+  mount.error = null;
+  await begin();
+  expect(ended).toEqual([]);
+});
+
+it('does not start after an I/O error of the other node, unless a third one passes', async () => {
+  await expect(mountCheck(['b1'], ['b1'], 'io-error').begin()).rejects.toThrow('the change failed');
+  await mountCheck(['b1', 'c1'], ['b1'], 'io-error').begin();
+});
+
+it.each([
+  ['ends a node that started alone', [], 1],
+  ['spares a node that has passed a check', ['c1'], 0],
+])('%s when its probe keeps failing', async (_, first: string[], ends) => {
+  const reachable = [...first];
+  const { mount, ended, begin, nextRound } = mountCheck(reachable);
+  await begin();
+  mount.error = 'io-error';
+  reachable.push('b1');
+  for (let round = 0; round < 5; round++) await nextRound();
+  expect(ended).toHaveLength(ends);
+});
+
+it('refuses unsafe options once another host connects, even if that cannot change the files', async () => {
+  const reachable = ['a1'];
+  const { mount, ended, begin, nextRound } = mountCheck(reachable, ['b1']);
+  mount.unsafe = ['lacks `noac`'];
+  await begin();
+  expect(ended).toEqual([]);
+  reachable.push('b1');
+  mount.stale = ['data'];
+  await nextRound();
+  expect(ended).toEqual(["the mount of the store's directory lacks `noac`"]);
 });
