@@ -3,14 +3,17 @@
  * access to the store as the node.
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { checkFileStore, countsWarnings, findKeyring, RadosInspector } from '../../blocker/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
 import { systemClock } from '../clock.ts';
+import { nfsMountOf } from '../nfs-mount.ts';
 import { radosLocation } from '../open-store.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
 import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
+import { checkDelegations, checkNfsOptions } from './nfs-checks.ts';
 import type { ProbeMessage, ProbeRequest } from './store-checks.ts';
 
 type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
@@ -22,8 +25,12 @@ process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 process.once('message', async ({ config, owner }: ProbeRequest) => {
   const { store, clusterId } = config;
   try {
+    // A process that has changed its user cannot open this file.
+    const isShared = store.kind === 'file' && store.sharedDirectory;
+    const mountStatistics = isShared ? await open('/proc/self/mountstats') : null;
     if (process.getuid?.() === 0 && owner.uid !== 0) become(owner);
-    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid);
+    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid, mountStatistics);
+    await mountStatistics?.close();
     if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, 'checking the store');
@@ -70,6 +77,7 @@ async function probeDirectory(
   { directory, sharedDirectory }: FileStore,
   clusterId: string,
   uid: number,
+  mountStatistics: FileHandle | null,
 ): Promise<void> {
   send({ waitingFor: `the store in ${directory}` });
   const consequence = 'The node cannot use its store.';
@@ -87,6 +95,9 @@ async function probeDirectory(
     const cause = thrown as ArchipelagoError;
     return report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.')));
   }
+  const nfs = await nfsMountOf(directory);
+  if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));
+  if (nfs !== null && mountStatistics !== null) report(...(await checkDelegations(nfs, directory, mountStatistics)));
   if (sharedDirectory || !existsSync(directory) || countsWarnings(directory)) return;
   report(
     record(
