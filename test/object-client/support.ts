@@ -35,7 +35,7 @@ export async function startGateway(parts: Partial<WorldParts> = {}) {
   users.set('other:bob', 'owner');
   users.set('demo:carl', 'member');
   const credentials = await users.add('demo:anna', 'owner');
-  const { swift } = newWorld(systemClock, { ...parts, authentication: users.authentication });
+  const { swift, objects: index } = newWorld(systemClock, { ...parts, authentication: users.authentication });
   const requests: string[] = [];
   let intercept: Interceptor = (_, handle) => handle();
   const handler = {
@@ -67,6 +67,7 @@ export async function startGateway(parts: Partial<WorldParts> = {}) {
   const request = (method: string, resource: string, body?: string | Uint8Array, headers: RequestHeaders = {}) =>
     send(swift, { method, path: `demo/${resource}`, headers, ...(body !== undefined && { body }) }, credentials);
   return {
+    index,
     handler,
     requests,
     warnings,

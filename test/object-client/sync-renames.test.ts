@@ -84,6 +84,33 @@ describe('a rename', () => {
     expect(read('copy')).toEqual(read('in'));
   });
 
+  it.each([
+    ['Deny', 'box/?.key', false],
+    ['Allow', 'box/?.key.*', false],
+    ['Deny', 'box/*', true],
+    ['Allow', 'box/*.key', true],
+  ])('in a cycle never takes content out of a policy (%s %s)', async (Effect, path, succeeds) => {
+    const { sync, index, names } = await changedTree(
+      { 'a.key': 'one', 'b.key': 'two' },
+      { 'a.key': 'two', 'b.key': 'one' },
+    );
+    const Statement = {
+      Effect,
+      Principal: { AWS: 'arn:aws:iam::other:user/bob' },
+      Action: 's3:GetObject',
+      Resource: `arn:aws:s3:::${path}`,
+    };
+    await index.changeConfiguration({
+      account: 'demo',
+      container: 'box',
+      kind: 'policy',
+      text: JSON.stringify({ Statement }),
+    });
+    if (succeeds) expect(await sync('in', BOX)).toMatchObject({ files: 2 });
+    else await expect(sync('in', BOX)).rejects.toThrow('The bucket policy does not protect the target');
+    expect(await names()).toEqual(['a.key', 'b.key']);
+  });
+
   it('keeps the old name without --delete', async () => {
     const { sync, read } = await changedTree({ 'a/x': 'one' }, { b: 'one' });
     expect(await sync('in', BOX)).toMatchObject({ files: 1, transferredBytes: 0, deleted: 0 });

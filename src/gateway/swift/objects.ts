@@ -108,7 +108,7 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
   const asManifest = query.get('multipart-manifest') === 'get';
   const { source, ...committed } = await core.copyObject(
     context,
-    { from, to, asManifest, isMove, version },
+    { from, to, asManifest, isMove, version, keepsPolicy: firstHeader(headers, 'x-keep-policy') === 'true' },
     ({ bytes }, wallMs) => {
       // `If-None-Match: *` applies to the target, and all other conditions to the source.
       const { noneMatch, ...others } = conditionsOf(headers);

@@ -29,6 +29,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'manifest-by-url': [400, 'A temporary URL cannot write X-Object-Manifest, a static manifest or its segments.'],
   'too-many-segments': [400, 'One request deletes at most 10000 segments. Delete the nested manifests first.'],
   'manifest-account': [400, 'A large object cannot be moved to another account. Copy it, then delete it.'],
+  'other-policy': [409, 'The bucket policy does not protect the target as it protects the source.'],
   'own-segment': [409, 'A large object cannot be moved onto one of its segments. Copy it, then delete it.'],
   unauthenticated: [401, 'Authenticate at /auth/v1.0 and send the token in X-Auth-Token.'],
   'bad-signature': [401, 'The temporary URL has expired or its signature does not match.'],

@@ -53,15 +53,17 @@ export async function preserveOrigin(
   if (typeof versionId === 'string' && isRetained) return { ...origin, object, versionId };
   // Next to the object, the folder's share would apply to the copy. The object's own share covers the names below it.
   const name = temporaryName(hasOwnShare(object) ? `${origin.name}/` : origin.name);
-  await place(container, { ...origin, object }, name, methods).catch((error: ArchipelagoError) => {
-    ignoreRefusal(error);
-    const message = `${origin.path} was not replaced, because its content has no other name yet: ${error.message}`;
-    const hint = 'files that exchange their names need a temporary copy; make room for it, or sync each file by itself';
-    throw new (error instanceof QuotaError ? QuotaError : ArchipelagoError)(error.code, message, {
-      cause: error,
-      hint,
-    });
-  });
+  await place(container, { ...origin, object }, name, methods, { 'x-keep-policy': 'true' }).catch(
+    (error: ArchipelagoError) => {
+      ignoreRefusal(error);
+      const message = `${origin.path} was not replaced, because its content has no other name yet: ${error.message}`;
+      const hint = 'files that exchange their names need a temporary copy; without one, sync each file by itself';
+      throw new (error instanceof QuotaError ? QuotaError : ArchipelagoError)(error.code, message, {
+        cause: error,
+        hint,
+      });
+    },
+  );
   return { ...origin, object, name, path: container.describe(name), isTemporary: true };
 }
 

@@ -10,6 +10,7 @@ import { type ByteRange, isManifest, MANIFEST_HEADER, parseDynamicManifest } fro
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
+import { mayAddReaders } from '../policy/policy.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
 import { isVirtual, openOther, requireUpgrade } from './context.ts';
 import { allowsEffect, enforceEffect } from './effects.ts';
@@ -18,6 +19,7 @@ import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
 import {
   checkTarget,
+  commitWritten,
   getObject,
   MAX_OBJECT_BYTES,
   type ObjectContext,
@@ -49,6 +51,8 @@ interface CopyEnds {
   readonly version?: VersionId | undefined;
   readonly asManifest?: boolean;
   readonly isMove?: boolean;
+  /** Refuses the copy if a bucket policy could show the target to a client from which it hides the source. */
+  readonly keepsPolicy?: boolean;
   /** Gives the copy a new checksum. It is called for each attempt. Such a copy is whole, and is no move. */
   readonly createChecksum?: (() => Checksummer) | undefined;
 }
@@ -62,7 +66,7 @@ type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion' | 'fromUpload'
  */
 export async function copyObject(
   context: ObjectContext,
-  { from, to, version, asManifest, isMove, createChecksum }: CopyEnds,
+  { from, to, version, asManifest, isMove, keepsPolicy, createChecksum }: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -75,6 +79,7 @@ export async function copyObject(
     const pinned = !isCurrent && selected.found.object !== null && { fromVersion: numberOf(selected.found.object) };
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
+    if (keepsPolicy) checkSamePolicy(opened, to);
     const isInPlace = isCurrent && isSameKey(from, to);
     const isOld = selected.found.object?.upload !== opened.found.object?.upload;
     const described = withAllowedTags(selected, isOld, target, describe(source, target.wallMs));
@@ -115,6 +120,12 @@ function withAllowedTags(source: ObjectContext, isOld: boolean, target: ObjectCo
 /** The expiry time of the source would delete the target for a client that may only write it. */
 function withAllowedExpiry(target: ObjectContext, options: CopyOptions): CopyOptions {
   return allowsEffect(target, 'delete') ? options : { ...options, dropsExpiry: true };
+}
+
+function checkSamePolicy({ resource: from, found: { policy } }: ObjectContext, to: ObjectKey): void {
+  const isElsewhere = from.account !== to.account || from.container !== to.container;
+  if (isElsewhere || (policy !== undefined && mayAddReaders(policy, to.container, from.name, to.name)))
+    throw new ObjectError('other-policy');
 }
 
 async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
@@ -197,14 +208,20 @@ async function copy(
     const pieces = data.reader.pieces(foreign, holderOf(objectKey(from)));
     const parts = foreign.partCount && { partCount: foreign.partCount };
     copied = await data.assemble(to.account, pieces, (content) =>
-      index.commit({ ...commit, ...content, ...parts, ...(foreign.checksum && { checksum: foreign.checksum }), etag }),
+      commitWritten(target, {
+        ...commit,
+        ...content,
+        ...parts,
+        ...(foreign.checksum && { checksum: foreign.checksum }),
+        etag,
+      }),
     );
   } else {
     const body = source.read(start, end);
     copied = await data.write(
       body,
       end - start,
-      (written) => index.commit({ ...commit, ...written }),
+      (written) => commitWritten(target, { ...commit, ...written }),
       targetOf(target),
     );
   }
@@ -258,7 +275,7 @@ async function copyLarge(
     const commit = { ...to, ...fields, ...writerOf(target) };
     return unlessRefused(
       await shareSegments<Committed>(core, targetOf(target), source, (content) =>
-        core.index.commit({ ...commit, ...content }),
+        commitWritten(target, { ...commit, ...content }),
       ),
     );
   } catch (error) {

@@ -10,7 +10,7 @@ import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import type { CommitIds } from '../data/object-data.ts';
 import { confirmAuthorized, type ObjectCore, openOther, requireUpgrade } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
-import { checkTarget, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
+import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { admitHashmap, hasPendingUploads } from './pending-uploads.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -90,7 +90,7 @@ async function assemble(
   const commit = async (content: NewContent & CommitIds) => {
     await confirmAuthorized(context);
     const charges = { takenPostedBytes: blocks.takenPostedBytes, pending: blocks.pending };
-    return core.index.commit({ ...resource, ...content, ...fields, ...charges, ...writerOf(context) });
+    return commitWritten(context, { ...resource, ...content, ...fields, ...charges, ...writerOf(context) });
   };
   try {
     return await (blocks.mayCopy

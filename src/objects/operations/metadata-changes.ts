@@ -13,7 +13,7 @@ import { isKept } from '../core/versions.ts';
 import { openOther, requireUpgrade } from './context.ts';
 import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './effects.ts';
 import { enforceRenewal } from './large/reach.ts';
-import { type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
+import { commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { existingRecord } from './own-content.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -101,7 +101,12 @@ async function addVersion(
     ? data.write<Committed>(
         data.read(record, 0, size),
         size,
-        (written) => index.commit({ ...commit, ...written, ...(slo && { slo }) }),
+        async (written) => {
+          const version = { ...commit, ...written, ...(slo && { slo }) };
+          if (!keepsContent) return commitWritten(context, version);
+          await enforceRenewal(context, record);
+          return index.commit(version);
+        },
         targetOf(context),
       )
     : data.copy<Committed>((ids) => index.copySnapshot({ ...commit, ...ids, snapshotId: snapshot.id })));

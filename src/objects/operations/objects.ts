@@ -1,6 +1,6 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
 
-import type { Commit, Committed, Refused, Removed, UploadCommit } from '../calls.ts';
+import type { Commit, Committed, Refused, Removed, Request, UploadCommit } from '../calls.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
@@ -83,12 +83,22 @@ export async function putObject(
 /** Authorizes the upload again if the policy has changed, or was not looked up. The data is not written again. */
 export async function commitUnderPolicy(opened: ObjectContext, upload: UploadCommit): Promise<Refused | Committed> {
   for (let [context, attempt] = [opened, 1]; ; attempt++) {
-    const result = await context.core.index.commit({ ...upload, ...writerOf(context) });
+    const result = await commitWritten(context, { ...upload, ...writerOf(context) });
     if (!('refused' in result) || result.refused !== 'policy-changed' || attempt === MAX_COMMITS) return result;
     rememberPolicy(context.core.index, context.resource, true);
     context = await openOther(opened, 'write', opened.resource);
     enforceWrite(context, upload);
   }
+}
+
+/**
+ * The time of a dynamic manifest's commit vouches for all static manifests below its prefix, also for those that were
+ * stored while its data was written.
+ */
+export async function commitWritten(context: ObjectContext, commit: Request<'commit'>): Promise<Refused | Committed> {
+  const segments = parseDynamicManifest(commit.headers[MANIFEST_HEADER] ?? '');
+  if (segments !== null) await enforcePrefixReach(context, segments.container, segments.prefix);
+  return context.core.index.commit(commit);
 }
 
 /** Returns the delete marker, if one was added. */

@@ -56,7 +56,19 @@ export const isPublicPolicy = ({ statements }: Policy): boolean =>
 /** Returns the principals that an Allow lets read an object under some conditions. */
 export function readersOf({ statements }: Policy, container: string, name: string): string[] {
   return statements
-    .filter(({ permissions }) => permissions.has('s3:GetObject') || permissions.has('s3:GetObjectVersion'))
+    .filter(concernsReading)
     .filter(({ effect, resources }) => effect === 'Allow' && resources.some((each) => each(`${container}/${name}`)))
     .flatMap(({ principals }) => [...principals]);
+}
+
+/** Whether an Allow of reading covers only the name `to`, or a Deny only the name `from`. */
+export function mayAddReaders({ statements }: Policy, container: string, from: string, to: string): boolean {
+  return statements.filter(concernsReading).some(({ effect, resources }) => {
+    const covers = (name: string) => resources.some((each) => each(`${container}/${name}`));
+    return effect === 'Allow' ? covers(to) && !covers(from) : covers(from) && !covers(to);
+  });
+}
+
+function concernsReading({ permissions }: Statement): boolean {
+  return permissions.has('s3:GetObject') || permissions.has('s3:GetObjectVersion');
 }

@@ -106,6 +106,15 @@ describe('a dynamic manifest', () => {
     await expectUnreadable();
   });
 
+  it('is refused if a static manifest with private segments arrives during its upload', async () => {
+    const { data } = fixture.world.core;
+    vi.spyOn(data, 'write').mockImplementationOnce(async (...upload) => {
+      expect(await storeStatic('anna', 'later', 'bucket/d/part')).toBe(201);
+      return data.write(...upload);
+    });
+    expect(await store('bob', 'drop/later')).toBe(403);
+  });
+
   it('delivers to no reader what a Deny hides from all clients', async () => {
     await share('d', 'read=other');
     await fixture.setPolicy([deny('*', 'GetObject', 'bucket/*rt')]);
