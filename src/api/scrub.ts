@@ -80,6 +80,14 @@ export const scrubOperations = {
     response: (z) => z.object({ run: z.number().nullable().describe('null if none was running') }),
     olderNodeHint,
   },
+  acceptBlock: {
+    route: 'POST /v1/scrub/accepted-blocks',
+    summary: 'Declare the present content of a block object right, after its restore from a backup of the store',
+    role: 'admin',
+    body: (z) => z.strictObject({ generation: z.int().min(1), index: z.int().min(0).max(0xffffffff) }),
+    response: (z) => z.object({ generation: z.number(), index: z.number(), sha256: z.string() }),
+    olderNodeHint,
+  },
   hashSnapshot: {
     route: 'POST /v1/volumes/:name/hash',
     summary: 'Compute the Merkle hash of a snapshot, and store its block hashes for later scrubs',

@@ -1,8 +1,10 @@
 /** `volume hash` and `scrub` on one node, with damage in its store. */
 import { createHash, randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requestObject, serveObjects } from '../../chaos/process/file-service.ts';
 import { run } from '../../chaos/process/programs.ts';
+import { filesBelow } from '../../chaos/process/store-files.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
@@ -49,5 +51,23 @@ requireTools(['qemu-io', 'curl'])('a scrub', () => {
     expect(await cluster.json('volume', 'clone', 'monday', 'late')).toMatchObject({ warnings });
     expect(await request('PUT', 'disk', written)).toMatchObject({ status: 201 });
     expect(await scrub(cluster)).toMatchObject({ ok: true, objects: 2, snapshots: 1 });
+
+    // A snapshot is hashed during damage, of which an object has a copy. Then the operator restores the block.
+    const blocks = () => filesBelow(join(cluster.directory, 'store/blocks'));
+    const [older, right] = [blocks(), Buffer.alloc(MIB, 0x22)];
+    await cluster.createVolume('other', '4M');
+    await qemuIo(cluster.uri('other', 'n1'), 'write -P 0x22 0 1M');
+    const block = blocks().find((path) => !older.includes(path))!;
+    const accept = (name: string) => cluster.cli(['scrub', 'accept', name]);
+    expect((await accept(block)).error?.message).toBe("volume 'other' may still write to this block");
+    await cluster.json('volume', 'snapshot', 'other', 'tuesday');
+    await damage(right, flipBit);
+    await cluster.json('volume', 'hash', 'tuesday');
+    await damage(flipBit(right), flipBit);
+    expect(await request('PUT', 'export', flipBit(right))).toMatchObject({ status: 201 });
+    expect((await accept(block.replace(/0$/, '7'))).error).toMatchObject({ hint: 'restore it first' });
+    expect((await accept(block)).value).toMatchObject({ sha256: sha256(right).toString('hex') });
+    expect(await scrub(cluster)).toMatchObject({ ok: true, snapshots: 2 });
+    await qemuIo(cluster.uri('tuesday', 'n1'), 'read -P 0x22 0 1M');
   });
 });

@@ -54,6 +54,18 @@ export function addScrubCommands(program: Command, session: CliSession): void {
       return { json: view, text: view.run === null ? 'No scrub is running.' : `Canceled scrub ${view.run}.` };
     },
   });
+  addLeaf(scrub, session, {
+    usage: 'accept <block>',
+    summary: 'Declare a block right that you have restored from a backup of the store',
+    details:
+      'Name the block by its file or RADOS object. Nodes evict it from their caches, and the next scrub corrects the ' +
+      'hashes that snapshots got during the damage. The checksums of uploaded objects still apply. It needs feature level 5.',
+    examples: ['scrub accept /srv/store/blocks/000000000000002a/00000003'],
+    async run({ api, args }) {
+      const view = await api('acceptBlock', { body: parseBlock(args[0]!) });
+      return { json: view, text: `Accepted the block, with the hash ${view.sha256}.` };
+    },
+  });
 }
 
 export function addHashCommand(volume: Command, session: CliSession): void {
@@ -76,6 +88,15 @@ export function addHashCommand(volume: Command, session: CliSession): void {
       return { json: view, text: view.hash };
     },
   });
+}
+
+function parseBlock(name: string): { generation: number; index: number } {
+  const [, generation, index] = /(?:^|blocks\/|^block\.)([0-9a-f]{16})[./]([0-9a-f]{8})$/.exec(name) ?? [];
+  if (generation === undefined || index === undefined)
+    throw new ArchipelagoError('invalid-argument', `'${name}' is not the name of a block`, {
+      hint: 'such a name ends with 16 and 8 hexadecimal digits, as in 000000000000002a/00000003',
+    });
+  return { generation: Number.parseInt(generation, 16), index: Number.parseInt(index, 16) };
 }
 
 async function waitForRun({ api, clock, asJson }: CommandContext<object>, run: number): Promise<Completed> {

@@ -1,6 +1,6 @@
 /**
- * The scrub process runs one scrub or one space scan, or hashes one snapshot. It reads the store directly and at a low
- * priority, away from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
+ * The scrub process runs one scrub or one space scan, or hashes one snapshot or block. It reads the store directly and
+ * at a low priority, away from volume I/O and object requests. It owns nothing, so its parent ends it by killing it.
  */
 import { join } from 'node:path';
 import type { VolumeId } from '../../base/index.ts';
@@ -70,6 +70,9 @@ const handlers: Handlers<ScrubProcessMethods> = {
       report(count++ * BLOCK_BYTES);
     }
     return { hash: merkle.digest(), isStored: usesIndex && pages.unstoredPages === 0 };
+  },
+  async hashBlock({ config, block }) {
+    return new Healer({ ...(await open(config)), index: NO_INDEX }).hashOf(block);
   },
   async scanSpace(parameters) {
     const { blockStore: store } = await open(parameters.config);

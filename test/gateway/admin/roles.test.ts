@@ -116,6 +116,7 @@ const EXPECTED = {
     'POST /v1/objects/check',
     'POST /v1/objects/repair',
     'POST /v1/restore-sessions',
+    'POST /v1/scrub/accepted-blocks',
     'POST /v1/tokens',
     'GET /v1/tokens',
     'DELETE /v1/tokens/:name',

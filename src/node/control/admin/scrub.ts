@@ -4,6 +4,7 @@ import type { Output, ScrubView } from '../../../api/admin.ts';
 import type { AdminHandlers } from '../../../api/handlers.ts';
 import { type JobControl, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
+import type { ObjectName } from '../../../blocker/index.ts';
 import { refuseDoubtful, SCRUB_LEVEL, type ScrubProgress, type VolumeRecord } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { SnapshotHash } from '../../scrub/methods.ts';
@@ -40,9 +41,33 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
       const { run, running } = registry.scrub();
       return { run: running && (await cluster.propose({ type: 'cancelScrub', run, canceledAt: cluster.now() })) };
     },
+    acceptBlock: ({ body }) => acceptBlock(cluster, config, body as ObjectName),
     hashSnapshot: ({ name }) => startJob('hash', name, (job) => hashes.hash(name, job)),
     hashProgress: async ({ name }) => hashes.progress(await cluster.find(name)),
   } satisfies Partial<AdminHandlers>;
+}
+
+/** The entry of a healed block overrules the hashes of snapshots, and makes all nodes evict the block. */
+async function acceptBlock(cluster: ClusterAccess, config: NodeConfig, block: ObjectName) {
+  const { registry, clock } = cluster;
+  await cluster.barrier();
+  const writer = registry.sortedRecords().find(({ openGenerations }) => openGenerations.includes(block.generation));
+  if (writer !== undefined)
+    throw new ArchipelagoError('conflict', `volume '${writer.name}' may still write to this block`, {
+      hint: 'only the blocks of snapshots and objects have hashes, and need to be accepted',
+    });
+  const { signal } = new AbortController();
+  const sha256 = await runScrubProcess('hashBlock', { config, block }, { handlers: {}, clock, signal });
+  if (sha256 === null)
+    throw new ArchipelagoError('invalid-argument', 'the store has no readable block of this name', {
+      hint: 'restore it first',
+    });
+  if (registry.scrub().running !== null)
+    throw new ArchipelagoError('conflict', 'a scrub is running, and may have changed the block', {
+      hint: 'run `archipelago scrub cancel`, and restore the block again',
+    });
+  await cluster.propose({ type: 'recordHealing', blocks: [{ ...block, sha256, failedDigest: null }] });
+  return { ...block, sha256 };
 }
 
 function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
