@@ -27,7 +27,7 @@ const LONG_ONLY_ON_CEPH = files('e2e/rados-{ceph-18,damage,faults,full,lost-osd,
 export const SYSTEM_ON_CEPH = without(files('e2e/rados-*'), LONG_ONLY_ON_CEPH);
 
 const LONG_ONLY = [
-  ...files('chaos/cloud-full'),
+  ...files('chaos/cloud-full', 'nfs/*'),
   ...files('e2e/soak-*', 'e2e/{containers,older-versions,qemu-migration,sync-delta}', 'chaos/fresh-seeds/*'),
   // They build the Debian package, or boot hosts with systemd.
   ...files('e2e/{debian-package*,host-setup*,journal,kubernetes-pods,operating,systemd*}'),

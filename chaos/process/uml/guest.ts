@@ -79,7 +79,9 @@ function startKernel(shared: string, memoryGib: number, disk = join(shared, 'dis
   // The namespace ends all of the kernel's processes together. The kernel must not be its first process, which would
   // ignore signals, and it signals its whole process group when it halts.
   const confined = ['--pdeathsig=KILL', 'unshare', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-  const kernel = ['setsid', 'sh', '-c', '"$@"; true', 'sh', `${PACKAGES}/usr/bin/linux.uml`];
+  // Each system call of the guest switches between two processes, which takes half the time on one CPU.
+  const cpu = readFileSync('/proc/self/stat', 'latin1').split(') ')[1]!.split(' ')[36]!;
+  const kernel = ['taskset', '--cpu-list', cpu, 'setsid', 'sh', '-c', '"$@"; true', 'sh', `${PACKAGES}/usr/bin/linux.uml`];
   const parameters = [
     ...[`mem=${memoryGib}G`, 'quiet', `uml_dir=${shared}`, `ubd0=${disk}`],
     ...['root=/dev/root', 'rootfstype=hostfs', 'rootflags=/', 'ro'],
