@@ -21,7 +21,7 @@ const without = (all: readonly string[], ...excluded: readonly (readonly string[
 
 const MAIN_JOB = files('e2e/main-job');
 
-const LONG_ONLY_ON_CEPH = files('e2e/rados-{ceph-18,damage,faults,full,lost-osd,rbd,stalled-osd}');
+const LONG_ONLY_ON_CEPH = files('e2e/rados-{ceph-18,damage,faults,full,lost-osd,notes,rbd,stalled-osd}');
 
 /** They run with ARCHIPELAGO_TEST_STORE=rados, each file on a Ceph cluster of its own. */
 export const SYSTEM_ON_CEPH = without(files('e2e/rados-*'), LONG_ONLY_ON_CEPH);
@@ -53,6 +53,12 @@ const LONG_ONLY = [
     'e2e/{bad-start,ganeti,images-formats}',
     'e2e/{s3-applications,sync-clients}',
     'e2e/{dashboard-access,dashboard-overview,host-devices,install,kubernetes,usage}',
+    'e2e/{dashboard-volumes,file-disks,jobs,nbd-backup-tools,new-addresses,object-monitoring}',
+    'e2e/{large-objects,open-files,pithos,reloading,s3-web}',
+    'gateway/cli/transfer',
+    'mapper/core/id-set',
+    'node/local/{commands,slow-up}',
+    'support/reporter',
     'blocker/file-gluster',
     'gateway/rights/{all-clients,planted}',
     'chaos/recorded-seeds/{command,fleet}',
@@ -83,16 +89,14 @@ const NOT_FAST = [
     'backup/interleavings',
     'blocker/file-simulated',
     'chaos/{cloud,damage,file-client,fleet,ownership-randomized,replay}',
-    'gateway/cli/{account,commands,surroundings,transfer,usage}',
+    'gateway/cli/{account,commands,surroundings,usage}',
     'gateway/rights/matrix',
     'gateway/swift/upload-faults',
     'integrations/csi/{controller,node}',
-    'mapper/core/id-set',
     'net/{faults,lifecycle}',
-    'node/local/{commands,new-cluster,slow-up,up}',
+    'node/local/{new-cluster,up}',
     'object-client/sync-shuffles',
     'objects/multipart/index',
-    'support/reporter',
     'volume/{full-store,model}',
   ),
 ];
