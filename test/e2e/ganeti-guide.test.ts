@@ -102,7 +102,7 @@ requireTools(GANETI_TOOLS)('the Ganeti guide', () => {
         await cloud.run('archipelago volume clone object:/demo/images/debian.qcow2 wiki-root --size 20G');
         const { labels } = await cloud.volume('wiki-root');
         await follow('Adopting a volume');
-        expect((await cloud.volume('wiki-root')).labels['ganeti.info']).toContain('wiki.test');
+        expect((await cloud.volume('wiki-root')).labels['ganeti.info']).toContain('wiki');
         await cloud.run('gnt-instance remove -f wiki');
         expect((await cloud.volume('wiki-root')).labels).toEqual(labels);
         expect(await hasImage('wiki-root')).toBe(true);
@@ -111,7 +111,7 @@ requireTools(GANETI_TOOLS)('the Ganeti guide', () => {
       it('converts an instance from the template file', async () => {
         router = new Guest(cloud, 'router');
         await cloud.run(`gnt-instance add -t file --disk 0:size=32m,name=router-root --no-install -o noop -n node1 router
-          cp /mnt/shared/image.raw /srv/ganeti/file-storage/router.test/*`);
+          cp /mnt/shared/image.raw /srv/ganeti/file-storage/router/*`);
         await follow('Converting an instance');
         await router.expectRunningOn(1);
       });

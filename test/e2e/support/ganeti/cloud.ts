@@ -18,19 +18,25 @@ export const GUIDE = readSections('docs/guides/ganeti.md');
 export const NODES = [1, 2, 3];
 
 const NAMESPACE = `${NAMESPACE_PREFIX}ganeti`;
-/** Ganeti resolves the names of its nodes, the cluster and the instances. */
-const NAMES = ['node1', 'node2', 'node3', 'cluster', 'web', 'db', 'mail', 'wiki', 'router', 'router2'];
+const INSTANCES = ['web', 'db', 'mail', 'wiki', 'router', 'router2'];
+/** Only Ganeti 3.0 resolves the names of instances. Without a domain, they are the same in both versions. */
+const NAMES = [...NODES.map((node) => `node${node}.test node${node}`), 'cluster.test', ...INSTANCES];
+const ADDRESSES = ['127.0.0.1 localhost', ...NAMES.map((name, index) => `10.0.0.${index + 1} ${name}`)];
 
 const PREPARE_HOST = `
-  printf '%s\\n' '127.0.0.1 localhost' ${NAMES.map((name, index) => `'10.0.0.${index + 1} ${name}.test ${name}'`).join(' ')} >/etc/hosts
+  echo '${ADDRESSES.join('\n')}' >/etc/hosts
   grep -E '^(.global.|fsid|mon.host)' /ceph/ceph.conf >/etc/ceph/ceph.conf
   grep -A 1 -F '[client.archipelago]' /ceph/keyring |
     install -m 640 -g archipelago /dev/stdin /etc/ceph/ceph.client.archipelago.keyring
   mkdir -p /srv/ganeti/file-storage
   echo /srv/ganeti/file-storage >/etc/ganeti/file-storage-paths`;
 
-/** Ganeti looks for the bridge in /sys, which systemd-nspawn mounts from outside the host's network namespace. */
-const ADD_BRIDGE = `
+/**
+ * The secondary address has no name, as exports on Debian 13 require. Ganeti looks for the bridge in /sys, which
+ * systemd-nspawn mounts from outside the host's network namespace.
+ */
+const configureNetwork = (node: number) => `
+  ip address add 10.0.1.${node}/24 dev eth0
   ip link add guests up type bridge
   mount --mkdir -t sysfs -o ro sysfs /run/sysfs
   for path in class/net devices/virtual/net; do mount --bind /run/sysfs/$path /sys/$path; done`;
@@ -38,9 +44,9 @@ const ADD_BRIDGE = `
 const INIT_GANETI = `
   gnt-cluster init --enabled-hypervisors=kvm --enabled-disk-templates=file --master-netdev=eth0 --no-etc-hosts \\
     --specs-disk-size=min=16 --specs-mem-size=min=32 -B memory=32M -N mode=bridged,link=guests \\
-    -H kvm:kvm_path=/mnt/shared/qemu,kernel_path=,initrd_path= cluster.test
-  gnt-node add --no-ssh-key-check node2.test
-  gnt-node add --no-ssh-key-check node3.test`;
+    -H kvm:kvm_path=/mnt/shared/qemu,kernel_path=,initrd_path=,vhost_net=false --secondary-ip=10.0.1.1 cluster.test
+  gnt-node add --no-ssh-key-check --secondary-ip=10.0.1.2 node2.test
+  gnt-node add --no-ssh-key-check --secondary-ip=10.0.1.3 node3.test`;
 
 interface Volume {
   readonly size: number;
@@ -72,7 +78,7 @@ export class GanetiCloud {
       await cloud.host(node).run(`
         echo node${node}.test >/etc/hostname; hostname -F /etc/hostname
         ${PREPARE_HOST}
-        ${ADD_BRIDGE}`);
+        ${configureNetwork(node)}`);
     }
     await cloud.run(`archipelago cluster init --listen 10.0.0.1 --objects 127.0.0.1:8080 \\
       --store rados --ceph-user client.archipelago --ceph-namespace ${NAMESPACE}`);
@@ -110,11 +116,14 @@ export class GanetiCloud {
   /** Creates an account, and resolves to the command prefix with which its owner runs the CLI. */
   async createAccount(name: string): Promise<string> {
     const { authUrl, key } = JSON.parse(await this.run(`archipelago account create ${name} --json`));
+    // The gateways start with the first account.
+    for (const host of this.hosts)
+      await host.run('curl -fsS --retry 120 --retry-delay 1 --retry-connrefused 127.0.0.1:8080/healthcheck');
     return `ST_AUTH=${authUrl} ST_USER=${name}:admin ST_KEY=${key} archipelago`;
   }
 
   async primaryNode(instance: string): Promise<number> {
-    return NAMES.indexOf((await this.run(`gnt-instance list --no-headers -o pnode ${instance}`)).split('.')[0]!) + 1;
+    return Number(/\d/.exec(await this.run(`gnt-instance list --no-headers -o pnode ${instance}`))![0]);
   }
 
   volume(name: string): Promise<Volume> {
@@ -131,7 +140,7 @@ export class GanetiCloud {
   /** Boots a host after a power cut. */
   async powerOn(node: number): Promise<void> {
     await this.host(node).boot();
-    await this.host(node).run(ADD_BRIDGE);
+    await this.host(node).run(configureNetwork(node));
     await this.waitForVoters();
   }
 

@@ -24,7 +24,7 @@ export class Guest {
   constructor(cloud: GanetiCloud, name: string) {
     this.cloud = cloud;
     this.name = name;
-    this.serial = join(cloud.shared, `${name}.test.serial`);
+    this.serial = join(cloud.shared, `${name}.serial`);
     writeFileSync(this.serial, '');
   }
 
@@ -63,7 +63,7 @@ export class Guest {
 
   /** Sends a command to QEMU's human monitor. */
   monitor(node: number, command: string): Promise<string> {
-    const socket = `/run/ganeti/kvm-hypervisor/ctrl/${this.name}.test.monitor`;
+    const socket = `/run/ganeti/kvm-hypervisor/ctrl/${this.name}.monitor`;
     return this.cloud.host(node).run(`echo '${command}' | socat -t 60 - UNIX-CONNECT:${socket}`);
   }
 }
