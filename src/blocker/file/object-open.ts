@@ -38,11 +38,12 @@ export async function openOnServer({ owner, path }: ObjectFile): Promise<{ fd: n
   const { files } = owner.parts;
   const fd = await openFile(files, path, owner.openFlags);
   try {
-    const sizeBytes = await sizeOf(files, fd).finally(async () => {
-      const refusal = await owner.superseded();
-      if (refusal !== null) throw refusal;
-    });
-    return { fd, sizeBytes };
+    const [size] = await Promise.allSettled([sizeOf(files, fd)]);
+    // A later owner's fence also explains a failure to read the size.
+    const refusal = await owner.superseded();
+    if (refusal !== null) throw refusal;
+    if (size.status === 'rejected') throw size.reason;
+    return { fd, sizeBytes: size.value };
   } catch (error) {
     closeAll(files, [fd]);
     throw error;

@@ -117,7 +117,11 @@ export async function changeProbeFiles(store: string, id: string): Promise<void>
   const directory = directoryOf(store, id);
   try {
     const fd = await openFile(files, `${directory}/${WRITTEN}`, constants.O_RDWR | constants.O_SYNC);
-    await writeAll(files, fd, Buffer.concat([NEW, NEW]), 0).finally(() => closeFile(files, fd));
+    try {
+      await writeAll(files, fd, Buffer.concat([NEW, NEW]), 0);
+    } finally {
+      await closeFile(files, fd);
+    }
     await files.promises.writeFile(`${directory}/${REPLACED}.new`, NEW, PRIVATE);
     await files.promises.rename(`${directory}/${REPLACED}.new`, `${directory}/${REPLACED}`);
     await files.promises.writeFile(`${directory}/${CREATED}`, '', PRIVATE);
