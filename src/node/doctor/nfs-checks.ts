@@ -9,8 +9,8 @@ import type { Mount } from '../../integrations/host-device/mounts.ts';
 import { NFS_OPTIONS, unsafeOptions } from '../nfs-mount.ts';
 import { error, sentence, unchecked, warning } from './findings.ts';
 
-/** A client may return a delegation in the background. */
-const RETURN_WAIT_MS = 200;
+/** A server closes a file in the background, and delegates none that it has open for writing. Returns can lag too. */
+const PAUSE_MS = 100;
 /** Some servers delegate only a file that is opened repeatedly. */
 const PROBE_READS = 3;
 
@@ -45,11 +45,14 @@ export async function checkDelegations(mount: Mount, directory: string, statisti
     const before = await returnedDelegations(mount, statistics);
     try {
       await writeFile(probe, '', { mode: 0o600 });
-      for (let count = 0; count < PROBE_READS; count++) await readFile(probe);
+      for (let count = 0; count < PROBE_READS; count++) {
+        await sleep(PAUSE_MS);
+        await readFile(probe);
+      }
     } finally {
       await rm(probe, { force: true });
     }
-    await sleep(RETURN_WAIT_MS);
+    await sleep(PAUSE_MS);
     if ((await returnedDelegations(mount, statistics)) === before) return [];
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, `probing ${directory}`);
