@@ -4,6 +4,8 @@ import { AS_USER, addHost, ENVIRONMENT, MOUNT, onHost, PROJECT, startServer } fr
 
 export const DATA = '/run/test/data';
 export const BLOCKING_CALLS = '/run/test/blocking-calls';
+/** The object gateway, on host 2. */
+export const GATEWAY = '127.0.0.1:8080';
 const WRITERS = '/run/test/writers.sock';
 const CURL = 'curl --silent --show-error --fail-with-body';
 
@@ -31,10 +33,11 @@ export class NfsCluster {
     await this.start(1);
     await this.ready(1);
     for (const host of [2, 3]) {
+      const gateway = host === 2 ? `--objects ${GATEWAY}` : '';
       await this.run(
         host,
         `ARCHIPELAGO_SOCKET=${socketOf(1)} archipelago cluster invite |
-          archipelago cluster join - --name n${host} --data ${DATA}${host} --listen 10.0.0.${host}`,
+          archipelago cluster join - --name n${host} --data ${DATA}${host} --listen 10.0.0.${host} ${gateway}`,
       );
       await this.start(host);
       await this.ready(host);

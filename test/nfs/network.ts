@@ -1,6 +1,6 @@
 /**
- * A kernel NFS server and its client hosts, in one User-mode Linux guest. Each host has its own network namespace, name,
- * boot id and mount, so the server sees separate clients with separate caches. The settings come from the guide.
+ * A kernel NFS server and its client hosts, in one User-mode Linux guest. Each host has its own network namespace,
+ * name, boot id and mount, so the server sees separate clients with separate caches. The settings come from the guide.
  */
 import { readFileSync } from 'node:fs';
 import type { UmlGuest } from '../../chaos/process/uml/guest.ts';

@@ -4,7 +4,7 @@ import { Ending } from '../../chaos/process/ending.ts';
 import { bootUml, type UmlGuest } from '../../chaos/process/uml/guest.ts';
 import type { Finding } from '../../src/gateway/cli/doctor.ts';
 import { requireTools } from '../support/tools.ts';
-import { BLOCKING_CALLS, DATA, logOf, NfsCluster, socketOf, uriOf } from './cluster.ts';
+import { BLOCKING_CALLS, DATA, GATEWAY, logOf, NfsCluster, socketOf, uriOf } from './cluster.ts';
 import { EXPORT, MOUNT, NFS_TOOLS, onHost, stopServer, UID } from './network.ts';
 
 const MIB = 2 ** 20;
@@ -15,9 +15,10 @@ const HIGH = { start: 6 * MIB, end: 12 * MIB };
 const ending = new Ending();
 let guest: UmlGuest;
 let cluster: NfsCluster;
+let volumes = 0;
 
 async function createVolume(host: number, size = HIGH.end): Promise<string> {
-  const name = `disk${(await cluster.api<{ volumes: unknown[] }>(host, 'GET', 'volumes')).volumes.length}`;
+  const name = `disk${++volumes}`;
   await cluster.api(host, 'POST', 'volumes', { name, size });
   return name;
 }
@@ -50,12 +51,13 @@ requireTools([...NFS_TOOLS, 'qemu-io', 'curl'])('nodes on NFS', () => {
     await cluster.writer('progress', 'a');
     await cluster.writer('stop', 'a', { uri: uriOf(3, volume) });
     await cluster.run(
-      1,
+      2,
       `eval "$(archipelago account create ${volume} | grep '^export ')"
+      curl --silent --retry 150 --retry-delay 2 --retry-connrefused http://${GATEWAY}/info
       head -c 1M /dev/urandom >/tmp/image
       archipelago sync /tmp/image object:/${volume}/images
       archipelago volume clone object:/${volume}/images/image ${volume}-clone
-      qemu-img compare /tmp/image '${uriOf(2, `${volume}-clone`)}'`,
+      qemu-img compare /tmp/image '${uriOf(3, `${volume}-clone`)}'`,
     );
     await cluster.api(1, 'GET', 'usage/store');
   });

@@ -81,7 +81,17 @@ function startKernel(shared: string, memoryGib: number, disk = join(shared, 'dis
   const confined = ['--pdeathsig=KILL', 'unshare', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
   // Each system call of the guest switches between two processes, which takes half the time on one CPU.
   const cpu = readFileSync('/proc/self/stat', 'latin1').split(') ')[1]!.split(' ')[36]!;
-  const kernel = ['taskset', '--cpu-list', cpu, 'setsid', 'sh', '-c', '"$@"; true', 'sh', `${PACKAGES}/usr/bin/linux.uml`];
+  const kernel = [
+    'taskset',
+    '--cpu-list',
+    cpu,
+    'setsid',
+    'sh',
+    '-c',
+    '"$@"; true',
+    'sh',
+    `${PACKAGES}/usr/bin/linux.uml`,
+  ];
   const parameters = [
     ...[`mem=${memoryGib}G`, 'quiet', `uml_dir=${shared}`, `ubd0=${disk}`],
     ...['root=/dev/root', 'rootfstype=hostfs', 'rootflags=/', 'ro'],

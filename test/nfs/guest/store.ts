@@ -93,7 +93,7 @@ it('leaves an owner no delegation that a takeover would wait for', async () => {
   writeFileSync('/proc/sys/fs/leases-enable', '1');
   onTestFinished(() => writeFileSync('/proc/sys/fs/leases-enable', '0'));
   await busyOwner(first);
-  writeFileSync(`${mountOf(1)}/${name}/control`, '');
+  writeFileSync(`${EXPORT}/${name}/control`, '');
   readFileSync(`${mountOf(1)}/${name}/control`);
   const delegated = shell(`grep -h 'type: deleg' /proc/fs/nfsd/clients/*/states`).match(/(?<=filename: ")[^"]*/g);
   expect(delegated).toEqual([`${name}/control`]);
