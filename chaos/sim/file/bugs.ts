@@ -217,7 +217,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'written-to-own-cache',
     isShared: true,
     mistake: "a write is acknowledged while it is only in the client host's page cache",
-    seed: 4,
+    seed: 7,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const [openSync, open] = [calls.openSync.bind(calls), calls.open];
