@@ -6,15 +6,19 @@ import { nfsMountOf, unsafeOptions } from '../nfs-mount.ts';
 
 export class SharedMount {
   private readonly directory: string | null;
-  private readonly probes = new Map<string, CoherenceProbe>();
+  /** Null stands for a check whose files did not fit into the store. */
+  private readonly probes = new Map<string, CoherenceProbe | null>();
 
   constructor({ store }: NodeConfig) {
     this.directory = store.kind === 'file' ? store.directory : null;
   }
 
-  /** Returns the ids to pass to another node's `change`. */
+  /** Returns the ids to pass to another node's `change`. After `no-space`, `judge` still reports the options. */
   async start(id: string): Promise<readonly string[]> {
-    const probe = await startCoherenceProbe(this.shared(), id);
+    const probe = await startCoherenceProbe(this.shared(), id).catch((error: unknown) => {
+      if (error instanceof ArchipelagoError && error.code === 'no-space') this.probes.set(id, null);
+      throw error;
+    });
     this.probes.set(id, probe);
     return probe.ids;
   }
@@ -25,7 +29,7 @@ export class SharedMount {
     this.probes.delete(id);
     if (probe === undefined)
       throw new ArchipelagoError('not-found', 'no check of the shared directory is in progress with this id');
-    const stale = await probe.verify();
+    const stale = (await probe?.verify()) ?? [];
     const mount = await nfsMountOf(this.shared()).catch((error: unknown) => {
       throw ArchipelagoError.from(error, `reading the mount options of ${this.shared()}`);
     });

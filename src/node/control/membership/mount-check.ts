@@ -4,7 +4,8 @@
  * connect. A node on the same host may share the mount, so checks continue until two were with other hosts.
  *
  * An error is no pass. Until one check has passed, an I/O error keeps a starting node from serving. A node that started
- * alone exits if its own part keeps failing.
+ * alone exits if its own part keeps failing. A full store only postpones the probe, because no volume can be removed
+ * unless nodes serve.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -92,16 +93,12 @@ export class MountCheck {
   }
 
   private async checkWith(node: string, isLocal: boolean): Promise<ArchipelagoError | null> {
-    const { change, end } = this.options;
+    const { end } = this.options;
     const { data } = this;
     if (data === null) return null;
     const id = randomBytes(8).toString('hex');
     try {
-      const ids = await data.request('lookAtShared', { id });
-      const changeError = await forEachBounded(ids, ids.length, (each) => change(node, each)).then(
-        () => null,
-        (error: unknown) => this.logFailure(node, error),
-      );
+      const changeError = await this.changeFiles(data, node, id);
       const { stale, unsafe } = await data.request('judgeShared', { id });
       this.ownErrors = 0;
       const problems = isLocal ? [] : [...unsafe];
@@ -118,6 +115,21 @@ export class MountCheck {
       if (failure.code === 'io-error' && ++this.ownErrors >= MAX_OWN_ERRORS && this.checked.size === 0) end(failure);
       return failure;
     }
+  }
+
+  /** Resolves to the reason why the other node has not changed the files, or to null. Rejects with own errors. */
+  private async changeFiles(data: DataChannel, node: string, id: string): Promise<ArchipelagoError | null> {
+    let ids: readonly string[];
+    try {
+      ids = await data.request('lookAtShared', { id });
+    } catch (error) {
+      if (error instanceof ArchipelagoError && error.code === 'no-space') return this.logFailure(node, error);
+      throw error;
+    }
+    return forEachBounded(ids, ids.length, (each) => this.options.change(node, each)).then(
+      () => null,
+      (error: unknown) => this.logFailure(node, error),
+    );
   }
 
   private logFailure(node: string, error: unknown): ArchipelagoError {

@@ -10,7 +10,8 @@ function mountCheck(reachable: string[], failing: string[] = [], code: ErrorCode
   const ended: string[] = [];
   const mount = { stale: [] as string[], unsafe: [] as string[], error: null as ErrorCode | null };
   const request = async (method: string) => {
-    if (method === 'lookAtShared') return ['id'];
+    if (method === 'lookAtShared' && mount.error !== 'no-space') return ['id'];
+    if (method === 'judgeShared' && mount.error === 'no-space') return mount;
     if (mount.error !== null) throw new ArchipelagoError(mount.error, 'the probe failed');
     return mount;
   };
@@ -67,6 +68,24 @@ it('keeps each data process from serving until a check passes, if the probe fail
   mount.error = null;
   await begin();
   expect(ended).toEqual([]);
+});
+
+it('starts on a full store, and checks the mount once there is space', async () => {
+  const { mount, ended, begin, nextRound } = mountCheck(['b1']);
+  mount.error = 'no-space';
+  await begin();
+  mount.error = null;
+  mount.stale = ['data'];
+  await nextRound();
+  expect(ended).toEqual([expect.stringContaining('shows old data')]);
+});
+
+it('refuses unsafe options on a full store', async () => {
+  const { mount, ended, begin } = mountCheck(['b1']);
+  mount.error = 'no-space';
+  mount.unsafe = ['lacks `noac`'];
+  await begin();
+  expect(ended).toEqual(["the mount of the store's directory lacks `noac`"]);
 });
 
 it('does not start after an I/O error of the other node, unless a third one passes', async () => {
