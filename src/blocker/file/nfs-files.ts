@@ -2,7 +2,8 @@
  * File system calls for NFS. Files that can change are opened with O_DIRECT, which needs no alignment there:
  *
  * - Each write receives its own result. Through the page cache, the kernel reports an error once per descriptor, so of
- *   several concurrent writes that exceed a quota, some can appear to succeed.
+ *   several concurrent writes that exceed a quota, some can appear to succeed. A write can also consume the error of
+ *   earlier ones, so that the next sync succeeds without them. That affects a single host too.
  * - From NFS 4.1, the client declines delegations. Another host could not replace or remove a file that is delegated
  *   to a lost host until the server's lease has expired.
  *

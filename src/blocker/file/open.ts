@@ -13,11 +13,9 @@ import { readIncarnation, writeIncarnation } from './superblock.ts';
 export async function openFileStore(options: FileStoreOptions): Promise<NodeStore> {
   const { directory, clusterId, clock, log = silentLog, sharedDirectory = false } = options;
   const reserve = options.reserve === undefined ? null : new Reserve(directory, clock, log);
-  const isNfs =
-    sharedDirectory &&
-    (await isOnNfs(directory).catch((error: unknown) => {
-      throw ArchipelagoError.from(error, `opening the store in ${directory}`);
-    }));
+  const isNfs = await isOnNfs(directory).catch((error: unknown) => {
+    throw ArchipelagoError.from(error, `opening the store in ${directory}`);
+  });
   const system = isNfs ? nfsFiles : systemFiles;
   const files = options.files ?? filesFor('log', system, reserve, sharedDirectory);
   // Garbage collection can do without the registry backup, which may be large.

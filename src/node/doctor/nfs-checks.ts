@@ -31,6 +31,15 @@ export function checkNfsOptions(mount: Pick<Mount, 'path' | 'superOptions'>, isS
         remount(path),
       ),
     );
+  if (!isShared)
+    findings.push(
+      warning(
+        'store',
+        `The NFS mount ${path} holds a store without \`store.sharedDirectory\`.`,
+        'The nodes wait for the server on their event loops, so one slow request delays all volumes.',
+        'Set the key as described in docs/guides/shared-directory.md.',
+      ),
+    );
   return findings;
 }
 

@@ -88,6 +88,20 @@ it('acknowledges none of the concurrent writes that exceed a quota', async () =>
   expect(results).toEqual(['written', ...Array(199).fill('no-space')]);
 });
 
+it('acknowledges no write beyond a quota on the caching mount of a single host', async () => {
+  const store = await openFiles(`${mountOf(5)}/unshared-${process.pid}`);
+  onTestFinished(() => store.close());
+  const { volume, object } = await busyOwner(store);
+  shell(`setquota -u ${UID} 0 1 0 0 /srv/nfs`);
+  onTestFinished(() => void shell(`setquota -u ${UID} 0 0 0 0 /srv/nfs`));
+  await expectCode(
+    done((waiter) => object.write(4096, PAGE, waiter)),
+    'no-space',
+  );
+  await volume.sync();
+  expectBytes(await readOf(object, 0, 4096), PAGE);
+});
+
 it('leaves an owner no delegation that a takeover would wait for', async () => {
   const { first, name } = await openForTest();
   writeFileSync('/proc/sys/fs/leases-enable', '1');

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { checkNfsOptions } from '../../../src/node/doctor/nfs-checks.ts';
 
 const UNCACHED = 'acregmin=0,acregmax=0,acdirmin=0,acdirmax=0';
+const UNSHARED = 'warning holds a store without `store.sharedDirectory`';
 
 it.each([
   [`vers=4.2,${UNCACHED},hard,noac,lookupcache=none`, true, []],
@@ -10,8 +11,8 @@ it.each([
   [`vers=4.1,${UNCACHED},hard,lookupcache=pos`, true, ['error lacks `lookupcache=none`']],
   [`vers=4.1,${UNCACHED},hard,softreval,lookupcache=none`, true, ['error has `softreval`']],
   ['vers=4.2,acregmin=0,acregmax=0,hard,lookupcache=none', true, ['error lacks `noac`']],
-  ['vers=4.2,hard', false, []],
-  ['vers=4.2,softerr,softreval', false, ['error has `softerr` instead of `hard`']],
+  ['vers=4.2,hard', false, [UNSHARED]],
+  ['vers=4.2,softerr,softreval', false, ['error has `softerr` instead of `hard`', UNSHARED]],
 ])('judges the options %s, shared: %s', (options, isShared, expected) => {
   const findings = checkNfsOptions({ path: '/mnt', superOptions: options.split(',') }, isShared);
   const texts = findings.map(({ severity, finding }) => finding.replace('The NFS mount /mnt', severity).slice(0, -1));
