@@ -1,9 +1,10 @@
 /** How the `file` store copes with a file server. `test/nfs` has the tests with a real one. */
-import { readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { hex16 } from '../../src/base/index.ts';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
+import { fenceCopyPath, objectPath } from '../../src/blocker/file/layout.ts';
 import { onServer } from '../../src/blocker/file/shared-files.ts';
 import {
   changeProbeFiles,
@@ -113,6 +114,45 @@ it('finds the header of a host that was lost between the two steps of an NFS ren
   writeFileSync(`${log}/header.new`, PAGE);
   renameSync(`${log}/header`, `${log}/.nfs0001`);
   expectBytes((await store.takeOver(VOLUME, epochOf(2), false)).header!, PAGE);
+});
+
+it('reads a write that was in flight while a stale handle was replaced', async () => {
+  const [read, write] = [vi.fn(systemFiles.read), vi.fn(systemFiles.write)];
+  const volume = await owner(await open({ files: onServer({ ...systemFiles, read, write }) }));
+  const object = volume.object(GENERATION, 0);
+  await done((waiter) => object.create(0, PAGE, waiter));
+  const resume = Promise.withResolvers<void>();
+  write.mockImplementationOnce((...args) => void resume.promise.then(() => systemFiles.write(...args)));
+  const written = done((waiter) => object.write(4096, PAGE, waiter));
+  read.mockImplementationOnce((...args) => args[5](systemError('ESTALE'), 0));
+  await expectCode(readOf(object, 0, 4096), 'io-error');
+  await readOf(object, 0, 4096).finally(resume.resolve);
+  await written;
+  expectBytes(await readOf(object, 4096, 4096), PAGE);
+});
+
+describe('a takeover from a host that was lost during a fence', () => {
+  async function readAfter(copy: Uint8Array, change: (object: string) => void): Promise<Uint8Array> {
+    const store = await open();
+    await store.writeBlock(GENERATION, 26, PAGE);
+    await (await owner(store)).sync();
+    writeFileSync(fenceCopyPath(`${directory}/volumes/${hex16(1)}/${hex16(1)}`, GENERATION, 26), copy);
+    change(objectPath(directory, GENERATION, 26));
+    return readOf((await owner(await open(), 1, 2, false)).object(GENERATION, 26), 0, 4096);
+  }
+
+  it('completes a rename that NFS has left half done', async () => {
+    expectBytes(await readAfter(PAGE, (object) => renameSync(object, `${dirname(object)}/.nfs0001`)), PAGE);
+  });
+
+  it('replaces no object with a partial copy', async () => {
+    const addOther = (object: string) => writeFileSync(`${dirname(object)}/.nfs0001`, '');
+    expectBytes(await readAfter(PAGE.subarray(0, 512), addOther), PAGE);
+  });
+
+  it('hides no lost object with a partial copy', async () => {
+    await expectCode(readAfter(PAGE.subarray(0, 512), rmSync), 'not-found');
+  });
 });
 
 describe('the coherence probe', () => {

@@ -66,6 +66,11 @@ export function fenceCopyPath(logDirectory: string, generation: number, index: n
   return `${logDirectory}/${FENCE_COPIES}/${hex16(generation)}.${hex8(index)}`;
 }
 
+/** Returns the path of the object that a file in `claims` is a copy of, or null. */
+export function fencedPathOf(directory: string, name: string): string | null {
+  return /^[0-9a-f]{16}\.[0-9a-f]{8,16}$/.test(name) ? `${directory}/${BLOCKS}/${name.replace('.', '/')}` : null;
+}
+
 export function pagePath(directory: string, generation: number, sequence: number): string {
   return `${directory}/${PAGES}/${hex16(generation)}/${hex16(sequence)}`;
 }

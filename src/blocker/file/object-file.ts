@@ -471,9 +471,11 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private open(): void {
     this.gated = true;
     if (this.parts.isShared) {
+      // Writes through a descriptor that has gone stale may still extend the file.
+      const pendingSize = this.transfers > 0 ? this.size : 0;
       openOnServer(this).then(
         ({ fd, sizeBytes }) => {
-          this.use(fd, sizeBytes);
+          this.use(fd, Math.max(sizeBytes, pendingSize));
           this.openGate();
         },
         (error: unknown) => this.openFailed(error),

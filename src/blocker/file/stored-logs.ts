@@ -16,6 +16,7 @@ import {
   volumePath,
 } from './layout.ts';
 import { decodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
+import { hasSillyRename } from './nfs-rename.ts';
 import { parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
 
@@ -195,15 +196,11 @@ export function readLog(files: FileSystem, directory: string): LogContent {
   );
 }
 
-/**
- * On NFS, a rename over a file that the same host is reading takes two steps: the client first renames the old file to
- * `.nfs…`. Between them, or for good if that host is lost, the header is the file that was about to replace it.
- */
+/** Also finds a header that is between the two steps of an NFS rename. */
 function readHeader(files: FileSystem, directory: string): Buffer | null {
   const header = readOrNull(files, `${directory}/${HEADER}`);
   if (header !== null) return header;
-  const isBeingReplaced = files.readdirSync(directory).some((name) => name.startsWith('.nfs'));
-  const replacement = isBeingReplaced ? readOrNull(files, `${directory}/${NEW_HEADER}`) : null;
+  const replacement = hasSillyRename(files, directory) ? readOrNull(files, `${directory}/${NEW_HEADER}`) : null;
   return readOrNull(files, `${directory}/${HEADER}`) ?? replacement;
 }
 

@@ -32,6 +32,7 @@ import {
   epochOf,
   FAILURES,
   FENCE_COPIES,
+  fencedPathOf,
   HEADER,
   MOUNT,
   OWNER,
@@ -42,6 +43,7 @@ import {
   volumePath,
 } from './layout.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
+import { completeRename } from './nfs-rename.ts';
 import { type OwnerProcess, parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
 import { sealLogsSync } from './seal.ts';
@@ -124,7 +126,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     // up.
     for (const name of namesNow) {
       if ((epochOf(name) ?? epoch) < epoch)
-        cancelFences(files, `${directory}/${name}/${FENCE_COPIES}`, clean && between === null);
+        cancelFences(parts, `${directory}/${name}/${FENCE_COPIES}`, clean && between === null);
     }
     const leftovers = names.filter((name) => isLeftover(name, epoch)).map((name) => `${directory}/${name}`);
     const newMount = source?.isCached === false ? mount : null;
@@ -213,12 +215,17 @@ function predecessorOf(parts: LogParts, source: TrustedLog): TakenLog['predecess
  * `drained` owner fences nothing more and has already stopped its predecessors, so its empty directory is left to be
  * removed with its log: rmdir takes milliseconds while a disk is syncing.
  */
-function cancelFences(files: FileSystem, directory: string, drained: boolean): void {
+function cancelFences(parts: LogParts, directory: string, drained: boolean): void {
+  const { files } = parts;
   for (let attempt = 0; attempt < EMPTYING_ATTEMPTS; attempt++) {
     try {
       const names = files.readdirSync(directory);
       if (drained && names.length === 0) return;
-      for (const name of names) unlinkIfPresent(files, `${directory}/${name}`);
+      for (const name of names) {
+        const object = parts.isShared ? fencedPathOf(parts.directory, name) : null;
+        if (object !== null) completeRename(files, `${directory}/${name}`, object);
+        unlinkIfPresent(files, `${directory}/${name}`);
+      }
       files.rmdirSync(directory);
       return;
     } catch (error) {
