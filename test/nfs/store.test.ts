@@ -1,4 +1,4 @@
-/** Runs `guest/store.ts`, the tests of the `file` store on kernel NFS, inside a guest. */
+/** Runs the tests of the `file` store in `guest/` on kernel NFS, inside a guest. */
 import { it } from 'vitest';
 import { bootUml } from '../../chaos/process/uml/guest.ts';
 import { atTestEnd } from '../e2e/support/processes.ts';

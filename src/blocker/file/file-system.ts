@@ -4,6 +4,7 @@
  * thread pool.
  */
 import fs from 'node:fs';
+import { type MkdirOptions, mkdir, mkdirSync } from './mkdir.ts';
 import { mountOf } from './mount.ts';
 import { runSyncfs } from './syncfs-command.ts';
 
@@ -14,11 +15,6 @@ interface WriteOptions {
   readonly mode: number;
   /** The open flags. By default the file is created and truncated. */
   readonly flag?: number;
-}
-
-interface MkdirOptions {
-  readonly recursive?: boolean;
-  readonly mode: number;
 }
 
 interface RemoveOptions {
@@ -97,7 +93,7 @@ export const systemFiles: FileSystem = {
   writeSync: fs.writeSync,
   ftruncateSync: fs.ftruncateSync,
   fdatasyncSync: fs.fdatasyncSync,
-  mkdirSync: fs.mkdirSync,
+  mkdirSync,
   readdirSync: fs.readdirSync,
   readFileSync: fs.readFileSync,
   // Node also accepts numeric flags here, although its types omit them.
@@ -115,7 +111,7 @@ export const systemFiles: FileSystem = {
   unlink: fs.unlink,
   fdatasync: fs.fdatasync,
   fsync: fs.fsync,
-  promises: fs.promises,
+  promises: { ...fs.promises, mkdir },
   mountOf,
   syncfs: runSyncfs,
 };
