@@ -1,5 +1,5 @@
 /** The settings of a remote node, and the URI that a remote caller gets. `e2e/remote-cli` tests TLS. */
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { AdminClient } from '../../src/api/client.ts';
@@ -68,6 +68,18 @@ it("never gives a remote caller the socket of another cluster's node", async () 
   await expect(choose('other', { tcpUri: 'nbd://[::1]:1/disk' })).rejects.toMatchObject({ code: 'conflict' });
   expect(await choose('other', { tcpUri: 'nbd://node.invalid:1/disk' })).toBe('nbd://node.invalid:1/disk');
   expect(await choose((await local.admin.request('identity')).clusterId)).toBe(uri);
+
+  // The common socket path is a link, and only the directory of its target identifies the node.
+  const { clusterId } = await local.admin.request('identity');
+  const elsewhere = join(local.directory, 'elsewhere');
+  mkdirSync(elsewhere);
+  symlinkSync(socket, join(elsewhere, 'alias.sock'));
+  const alias = `nbd+unix:///disk?socket=${elsewhere}/alias.sock`;
+  expect(await choose(clusterId, { uri: alias })).toBe(alias);
+  writeFileSync(join(elsewhere, 'nbd.sock'), '');
+  rmSync(socket);
+  symlinkSync(join(elsewhere, 'nbd.sock'), socket);
+  await expect(choose(clusterId)).rejects.toMatchObject({ code: 'conflict' });
 });
 
 it('replaces a wildcard in the NBD address by the address of the node', () => {

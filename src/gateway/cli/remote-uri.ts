@@ -1,5 +1,5 @@
 /** Chooses the NBD URI that `volume uri` prints for a client on another host. */
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Output } from '../../api/admin.ts';
 import { AdminClient } from '../../api/client.ts';
@@ -18,7 +18,7 @@ export async function remoteUri(client: AdminClient, view: Output<'volumeUri'>, 
   if (tcpUri !== undefined && !isLoopback(hostOf(tcpUri))) return tcpUri;
   const { socket } = parseNbdUri(uri) as { socket: string };
   const isHere = existsSync(socket);
-  if (isHere && (await isSameCluster(client, join(dirname(socket), 'admin.sock'), clock))) return tcpUri ?? uri;
+  if (isHere && (await isSameCluster(client, socket, clock))) return tcpUri ?? uri;
   if (isHere)
     throw new ArchipelagoError(
       'conflict',
@@ -41,7 +41,9 @@ export function requireTcpUri({ tcpUri }: Output<'volumeUri'>): string {
 
 const hostOf = (uri: string) => new URL(uri).hostname.replace(/^\[|\]$/g, '');
 
-async function isSameCluster(client: AdminClient, adminSocket: string, clock: Clock): Promise<boolean> {
+async function isSameCluster(client: AdminClient, nbdSocket: string, clock: Clock): Promise<boolean> {
+  // The common socket path is a link to the socket of one of this host's nodes.
+  const adminSocket = join(dirname(realpathSync(nbdSocket)), 'admin.sock');
   // A node that does not respond proves nothing.
   const local = await new AdminClient(adminSocket, clock, PROBE).request('identity').catch(() => null);
   return local?.clusterId === (await client.request('identity')).clusterId;
