@@ -52,12 +52,11 @@ export class NbdAlias {
   }
 
   /**
-   * `unused`: the node is no service, or its socket is outside its directory. Such a path may be common already, also
-   * to hosts whose version has no alias. `foreign`: the alias leads to another socket.
+   * `unused`: the node is no service, or its socket's path is not specific to it. Such a path may be common already,
+   * also to hosts whose version has no alias. `foreign`: the alias leads to another socket.
    */
   state(): 'unused' | 'own' | 'missing' | 'foreign' {
-    const { nbd, dataDirectory } = this.config;
-    if (this.configFiles.length === 0 || !nbd.socket.startsWith(`${dataDirectory}/`)) return 'unused';
+    if (this.configFiles.length === 0 || !this.hasSpecificPath()) return 'unused';
     try {
       if (lstatSync(this.path, { throwIfNoEntry: false }) === undefined) return 'missing';
       return this.leadsTo(this.config) ? 'own' : 'foreign';
@@ -65,6 +64,13 @@ export class NbdAlias {
       // An alias that this node cannot examine may lead anywhere.
       return 'foreign';
     }
+  }
+
+  private hasSpecificPath(): boolean {
+    const { name, nbd, dataDirectory } = this.config;
+    if (nbd.socket === this.path) return false;
+    const words = (text: string) => ` ${text.replace(/[^a-z\d]/gi, ' ')} `;
+    return nbd.socket.startsWith(`${dataDirectory}/`) || words(nbd.socket).includes(words(name));
   }
 
   private isOwner(): boolean {

@@ -78,6 +78,13 @@ it('follows a socket to a configured path, which new guests then use', () => {
   expect(readlinkSync(path())).toBe(join(root, 'common.sock'));
 });
 
+it("is used for a configured path that contains the node's name", () => {
+  for (const socket of ['n1/nbd.sock', 'nbd-n1.sock']) {
+    configure('n1', join(root, socket));
+    expect(start('n1')).toBe('own');
+  }
+});
+
 it('does not replace what another program has created', () => {
   configure('n1');
   writeFileSync(path(), '');
