@@ -64,8 +64,9 @@ function describeMismatch(
   }
   if (image !== undefined && existing.image !== image) {
     if (existing.image !== undefined) return `it was created from object:${existing.image}`;
-    // A clone that was created below this level has a map, but no record of its object.
-    if (existing.root === null && registry.level >= LINEAGE_LEVEL) return 'it was created empty';
+    // A clone that was created below this level has a map, but neither a GC scope nor a record of its object.
+    const mayBeOlderClone = registry.level < LINEAGE_LEVEL || (existing.root !== null && !existing.gcScope);
+    if (!mayBeOlderClone) return 'it was not created from an object';
   }
   if (sizeBytes !== undefined && existing.sizeBytes !== sizeBytes)
     return `it has ${existing.sizeBytes} bytes, not ${sizeBytes}`;
