@@ -12,18 +12,23 @@ import { ALIAS_MARKER, NBD_ALIAS, NbdAlias } from '../nbd-alias.ts';
 import { error, record, sentence, warning } from './findings.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
-const MAX_NAMED_VOLUMES = 10;
+const MAX_NAMES = 10;
 const INTERPRETER = '/usr/bin/python3';
 const NO_DISKS = 'Ganeti cannot create, start or migrate an instance with such a disk on this host.';
 
+interface DiskDefaults {
+  readonly diskparams?: { readonly ext?: { readonly access?: string } };
+}
+
 /** The parts of Ganeti's config.data that the checks read. */
 interface GanetiConfig {
-  readonly cluster: {
+  readonly cluster: DiskDefaults & {
     readonly prealloc_wipe_disks?: boolean;
     readonly enabled_disk_templates?: string[];
     readonly ipolicy?: { readonly 'disk-templates'?: string[] };
   };
-  readonly disks: Record<string, { readonly logical_id?: readonly unknown[] }>;
+  readonly nodegroups?: Record<string, DiskDefaults & { readonly name: string }>;
+  readonly disks: Record<string, { readonly logical_id?: unknown[]; readonly params?: { readonly access?: string } }>;
 }
 
 /** Finds nothing on a host that has neither the provider nor a Ganeti cluster. */
@@ -66,7 +71,7 @@ async function* examineHost(clock: Clock, paths: typeof GANETI_PATHS): AsyncGene
     yield error('ganeti', `Ganeti's log directory ${paths.logs} is missing.`, NO_DISKS, `Run ${install}.`);
 
   const config = pathExists(paths.config) ? (JSON.parse(readFileSync(paths.config, 'utf8')) as GanetiConfig) : null;
-  if (config !== null) yield* checkSettings(config);
+  if (config !== null) yield* [...checkSettings(config), ...checkAccess(config, dirname(paths.config))];
   if (!socket) return;
   const { request } = new AdminClient(socket, clock, { timeoutMs: RESPONSE_TIMEOUT_MS });
   const view = await request('clusterStatus').catch((cause) => ArchipelagoError.from(cause, 'the request failed'));
@@ -104,6 +109,32 @@ function* checkSettings({ cluster }: GanetiConfig): Generator<Finding> {
   }
 }
 
+/** Instances keep running through an upgrade to Ganeti 3.1, and fail only at their next start. */
+function* checkAccess({ cluster, nodegroups = {}, disks }: GanetiConfig, directory: string): Generator<Finding> {
+  const versionFile = join(directory, 'ssconf_release_version');
+  if (!pathExists(versionFile) || !readFileSync(versionFile, 'utf8').startsWith('3.1.')) return;
+  const places = [
+    { place: 'the cluster', params: cluster.diskparams?.ext },
+    ...Object.values(nodegroups).map(({ name, diskparams }) => ({ place: `group ${name}`, params: diskparams?.ext })),
+    ...Object.values(disks)
+      .filter((disk) => disk.logical_id?.[0] === 'archipelago')
+      .map((disk) => ({ place: `disk ${disk.logical_id?.[1]}`, params: disk.params })),
+  ].flatMap(({ place, params }) => (params?.access === 'userspace' ? place : []));
+  if (places.length === 0) return;
+  yield warning(
+    'ganeti',
+    `Ganeti 3.1 accepts no NBD URI, but access=userspace is set for ${shortList(places)}.`,
+    'Instances with such a disk cannot start or fail over.',
+    'Set `-D ext:access=kernelspace` with `gnt-cluster modify` or `gnt-group modify`. Replace a disk that has its ' +
+      'own setting with a clone of its snapshot.',
+  );
+}
+
+function shortList(names: readonly string[]): string {
+  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
+  return names.slice(0, MAX_NAMES).join(', ') + more;
+}
+
 export function checkAlias(alias: Pick<NbdAlias, 'state'>, configFile: string): Finding[] {
   const state = alias.state();
   if (state === 'own' || state === 'unused') return [];
@@ -128,12 +159,11 @@ async function checkOrphans(request: AdminRequest, { disks }: GanetiConfig): Pro
     return disk !== undefined && !known.has(disk);
   });
   if (orphans.length === 0) return [];
-  const names = orphans.slice(0, MAX_NAMED_VOLUMES).map(({ name }) => name);
-  const more = orphans.length > names.length ? ` and ${orphans.length - names.length} more` : '';
+  const names = shortList(orphans.map(({ name }) => name));
   return [
     record(
       'ganeti',
-      `This Ganeti cluster has no disk for these volumes of the provider: ${names.join(', ')}${more}.`,
+      `This Ganeti cluster has no disk for these volumes of the provider: ${names}.`,
       'Ganeti can drop a disk whose volume it could not remove. The disk may also be in creation, or belong to ' +
         'another Ganeti cluster.',
       'Check each with `archipelago volume info`, and remove the unused ones with `archipelago volume rm`.',
