@@ -62,7 +62,7 @@ const LONG_ONLY = [
     'blocker/file-gluster',
     'gateway/rights/{all-clients,planted}',
     'chaos/recorded-seeds/{command,fleet}',
-    'integrations/ganeti/unreachable-node',
+    'integrations/ganeti/{cleanup,unreachable-node}',
     'integrations/origins',
     'raft/catch-up',
     'volume/random-operations',

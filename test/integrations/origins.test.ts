@@ -89,7 +89,7 @@ requireTools(['python3'])('integrations', () => {
     [{ labels: 'a=1;a=2' }, /twice/],
     [{ labels: '-a=1' }, /1 to 63/],
     [{ labels: `a=${'é'.repeat(128)}` }, /255 bytes/],
-    [{ labels: Array.from({ length: 64 }, (_, each) => `k${each}=`).join() }, /6\d labels/],
+    [{ labels: Array.from({ length: 57 }, (_, each) => `k${each}=`).join() }, /57 labels/],
     [{ origin: 'object:/demo/images' }, /neither a snapshot nor/],
     [{ origin: 'object:/demo/images/absent' }, /absent/],
     [{ origin: 'base' }, /only snapshots/],
@@ -129,6 +129,16 @@ requireTools(['python3'])('integrations', () => {
       await expect(request()).rejects.toMatchObject({ code: status.ALREADY_EXISTS });
   });
 
+  it('do not take a volume with other data for the clone of an earlier call', async () => {
+    await api('createVolume', { body: { name: 'written', size: 4 * MIB } });
+    const client = await NbdClient.connect(cluster().uri('written', 'n1'));
+    await client.write(0, Buffer.alloc(512, 'secret')).finally(() => client.close());
+    await api('snapshotVolume', { name: 'written', body: { name: 'written@1' } });
+    // The revert gives the record a map, as a clone has.
+    await cluster().json('volume', 'revert', 'written', 'written@1');
+    await expect(claim('written', { origin: PUBLIC })).rejects.toMatchObject({ code: status.ALREADY_EXISTS });
+  });
+
   it("prefer a claim's content source to the origin of its class", async () => {
     const volumeContentSource = { snapshot: null, volume: { volumeId: (await claim('empty', {})).volumeId } };
     await claim('copy', { origin: PUBLIC, labels: 'a=b' }, undefined, { volumeContentSource });
@@ -144,6 +154,18 @@ requireTools(['python3'])('integrations', () => {
     expect((await info('adopted')).labels).toMatchObject({ a: '1', c: '3', 'ganeti.volume': 'disk' });
     await ganeti('remove', 'disk', {});
     expect((await info('adopted')).labels).toEqual(labels);
+  });
+
+  it('drop the account and labels of an adoption that Ganeti never finished', async () => {
+    const labels = { [ACCOUNT]: 'demo', a: '1' };
+    await api('createVolume', { body: { name: 'twice', size: 4 * MIB, labels } });
+    const adopt = (disk: string, more: object) =>
+      ganeti('create', disk, { reuse_data: 'true', ...more }, { VOL_CNAME: 'twice' });
+    await adopt('failed', { account: 'other', labels: 'a=2;b=2' });
+    await adopt('second', { labels: 'a=3' });
+    expect((await info('twice')).labels).toMatchObject({ [ACCOUNT]: 'demo', a: '3', 'ganeti.volume': 'second' });
+    await ganeti('remove', 'second', {});
+    expect((await info('twice')).labels).toEqual(labels);
   });
 
   it('clone an object with vlmc', async () => {
@@ -193,6 +215,18 @@ requireTools(['python3'])('integrations', () => {
       finding('warning', 'ganeti', 'prealloc_wipe_disks'),
       finding('note', 'ganeti', 'provider: a-lost'),
     ]);
+    const userspace = { access: 'userspace' };
+    for (const [version, ext, params, expected] of [
+      ['3.0.2', userspace, userspace, []],
+      ['3.1.0', {}, {}, []],
+      ['3.1.0', userspace, {}, [finding('warning', 'ganeti', 'userspace is set for the cluster')]],
+      ['3.1.0', {}, userspace, [finding('warning', 'ganeti', 'userspace is set for disk a-kept')]],
+    ] as const) {
+      writeFileSync(at('ssconf_release_version'), version);
+      const config = { cluster: { diskparams: { ext } }, disks: { uuid: { ...disks.uuid, params } } };
+      writeFileSync(paths.config, JSON.stringify(config));
+      expect((await check()).filter(({ severity }) => severity !== 'note')).toEqual(expected);
+    }
     expect(checkAlias({ state: () => 'missing' }, '')).toEqual([finding('warning', 'ganeti', 'nbd.sock is missing')]);
 
     const file = join(directory, 'settings');

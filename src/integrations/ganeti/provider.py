@@ -21,6 +21,8 @@ ADOPTED_LABEL = "ganeti.adopted"
 REPLACED_PREFIX = "ganeti.replaced."
 RESERVED_PREFIXES = ("archipelago/", "ganeti.", "kubernetes/")
 MAX_LABEL_BYTES = 255
+# A volume has at most 64 labels. If `setinfo` exceeded that, Ganeti would fail and leave the volume behind.
+MAX_LABELS = 56
 # While a volume has it, nodes that do not have the volume open disconnect the devices of their hosts.
 REMOVING_LABEL = "archipelago/removing"
 MAX_ANSWER = 16 << 20
@@ -189,9 +191,13 @@ def disk():
 # ---- its device ----
 
 
+def device_directory():
+    return given.get("ARCHIPELAGO_MAPPED") or "/run/archipelago/mapped"
+
+
 def device_of(volume_id):
     """What `archipelago volume map` has noted of it, or None. Its keeper is a process that may be gone, and another may have its number."""
-    directory = given.get("ARCHIPELAGO_MAPPED") or "/run/archipelago/mapped"
+    directory = device_directory()
     try:
         record = read_values(os.path.join(directory, volume_id))
         with open("/proc/%s/stat" % record["keeper"], encoding="latin-1") as file:
@@ -290,6 +296,46 @@ def raise_deferred():
         raise Failure(**read_values(path))
 
 
+# ---- the cleanup of a migration ----
+#
+# If `gnt-instance migrate --cleanup` finds the guest on the target, Ganeti closes the disk on the source, and then
+# opens it exclusively there by mistake, which would fence the guest. `close` therefore records the node that keeps the
+# disk, for this host's next `open`. The start of an instance opens each disk twice, so it always fences.
+
+
+def handover_path(volume_id):
+    return os.path.join(device_directory(), volume_id + ".handover")
+
+
+def sole_sharer(hold):
+    """The node and the number of its open, or None."""
+    if hold["mode"] != "shared" or len(hold["nodes"]) != 1:
+        return None
+    [node] = hold["nodes"]
+    return "%s %s" % (node, hold["openings"].get(node))
+
+
+def record_handover(volume_id, hold):
+    sharer = sole_sharer(hold)
+    if sharer is not None:
+        os.makedirs(device_directory(), 0o700, exist_ok=True)
+        with open(handover_path(volume_id), "w", encoding="utf-8") as file:
+            file.write(sharer)
+
+
+def take_handover(volume_id):
+    """Deletes the record. Returns its node, if that has kept the disk open and has a client."""
+    try:
+        with open(handover_path(volume_id), encoding="utf-8") as file:
+            sharer = file.read()
+    except FileNotFoundError:
+        return None
+    remove_file(handover_path(volume_id))
+    there, node = ask_value("GET", volume("id:" + volume_id)), sharer.partition(" ")[0]
+    has_client = any(client["node"] == node for client in there["attached"])
+    return node if has_client and sole_sharer(there["hold"]) == sharer else None
+
+
 # ---- what Ganeti asks for ----
 
 
@@ -349,6 +395,8 @@ def wanted_labels():
             labels[key] = value
             continue
         raise Failure("invalid-argument", "the label %r of disk %s %s" % (key, disk(), problem[0]), problem[1])
+    if len(labels) > MAX_LABELS:
+        raise Failure("invalid-argument", "disk %s has %d labels" % (disk(), len(labels)), "set at most %d" % MAX_LABELS)
     return labels
 
 
@@ -497,18 +545,22 @@ def reuse(name, size):
         raise Failure("in-use", "volume '%s' is the disk %s of another instance (%s)" % (name, labels[LABEL], labels[INFO_LABEL]), hint)
     set_limits(there["id"])
     account = {ACCOUNT_LABEL: given["EXTP_ACCOUNT"]} if given.get("EXTP_ACCOUNT") else {}
-    changes, wanted = {LABEL: own, **account}, wanted_labels()
+    changes, wanted, undone = {LABEL: own, **account}, wanted_labels(), {}
     if labels.get(LABEL) != own:
         import json
 
         if not knows_wiping():
             keep_before_adoption(there)
+        # Ganeti does not remove a disk whose first `attach` or `open` fails.
+        if LABEL in labels and ADOPTED_LABEL in labels:
+            undone = labels_before_adoption(labels)
+            labels = {**labels, **undone}
         changes[ADOPTED_LABEL] = json.dumps({key: labels.get(key) for key in changes}, separators=(",", ":"))
         replaced = json.dumps({key: labels.get(key) for key in wanted}, separators=(",", ":")) if wanted else ""
         changes.update(dict.fromkeys(replaced_keys(labels)))
         for number, start in enumerate(range(0, len(replaced), MAX_LABEL_BYTES)):
             changes["%s%02d" % (REPLACED_PREFIX, number)] = replaced[start : start + MAX_LABEL_BYTES]
-    ask("POST", volume("id:" + there["id"]) + "/labels", {**wanted, **changes})
+    ask("POST", volume("id:" + there["id"]) + "/labels", {**undone, **wanted, **changes})
 
 
 def replaced_keys(labels):
@@ -533,7 +585,7 @@ def attach_volume():
     # An interrupted `remove` has left it.
     if field(text, REMOVING_LABEL) is not None:
         ask("POST", volume("id:" + own) + "/labels", {REMOVING_LABEL: None})
-    server = decoded(uri.partition("?socket=")[2])
+    server = socket_of(uri)
     record = device_of(own)
     # What is there for reading only may be right, as for a snapshot, or not: that is told when it is mapped again.
     known = record is not None and record["server"] == server and record["readOnly"] == "no"
@@ -541,7 +593,7 @@ def attach_volume():
     seconds = text[text.index('"reconnectSeconds":') + 19 :].partition(",")[0]
     node = '{"driver":"nbd","server":{"type":"unix","path":%s},"export":"id:%s","reconnect-delay":%s}'
     # Ganeti reuses the URI on the target of a migration.
-    server = decoded((field(without_labels(text), "commonUri") or uri).partition("?socket=")[2])
+    server = socket_of(field(without_labels(text), "commonUri") or uri)
     address = 'json:{"driver":"raw","file":%s}' % (node % (_json.encode_basestring_ascii(server), own, seconds))
     # It becomes the value of `file=`, where a comma is written twice.
     print("%s\nkvm:%s" % (device, address.replace(",", ",,")))
@@ -564,6 +616,7 @@ def detach():
         return
     own = field(text, "id")
     unmap(own)
+    remove_file(handover_path(own))
     ask("POST", volume("id:" + own) + "/close?ifOpen=true")
 
 
@@ -584,13 +637,18 @@ def remove():
     delete(path, permanent=there["kind"] == "snapshot")
 
 
-def give_back(path, labels):
+def labels_before_adoption(labels):
+    """The label changes that undo an adoption."""
     import json
 
     earlier = json.loads(labels.get(ADOPTED_LABEL, "{}"))
     pieces = replaced_keys(labels)
     earlier.update(json.loads("".join(labels[key] for key in pieces) or "{}"), **dict.fromkeys(pieces))
-    kept = ask_value("POST", path + "/labels", {LABEL: None, INFO_LABEL: None, ADOPTED_LABEL: None, **earlier})
+    return {LABEL: None, INFO_LABEL: None, ADOPTED_LABEL: None, **earlier}
+
+
+def give_back(path, labels):
+    kept = ask_value("POST", path + "/labels", labels_before_adoption(labels))
     print("archipelago: remove: volume '%s' was adopted with reuse_data=true, and is kept" % kept["name"], file=sys.stderr)
 
 
@@ -685,12 +743,16 @@ def open_volume():
     exclusive = given.get("VOL_OPEN_EXCLUSIVE") != "False"
     raise_deferred()
     path = found()
+    own = decoded(path).rpartition(":")[2]
+    target = take_handover(own)
+    if exclusive and target is not None:
+        return finish_migration(own, target)
     if not exclusive and given.get("EXTP_ACCESS") == "userspace":
         refuse_foreign_alias(path)
     try:
         hold = ask("POST", path + "/open", {"shared": not exclusive, "sticky": True, "force": exclusive})
         # `gnt-instance modify` changes the parameters without calling the provider.
-        set_limits(decoded(path).rpartition(":")[2])
+        set_limits(own)
         update_labels(path)
         if exclusive:
             move_ownership(path, field(hold, "holder"))
@@ -698,6 +760,14 @@ def open_volume():
         # `gnt-backup export` opens a snapshot, which everybody may read.
         if failure.code != "read-only":
             raise
+
+
+def finish_migration(volume_id, target):
+    print("archipelago: open: disk %s has migrated, and is opened on node %s" % (disk(), target), file=sys.stderr)
+    path = volume("id:" + volume_id)
+    ask("POST", path + "/open", {"shared": False, "sticky": True, "node": target})
+    unmap_if_idle(volume_id)
+    move_ownership(path, target)
 
 
 def move_ownership(path, node):
@@ -710,9 +780,23 @@ def move_ownership(path, node):
 
 def refuse_foreign_alias(path):
     """A migrating guest would connect to a node that does not have the disk open, or to another cluster."""
-    if '"commonUri":null' in without_labels(ask("GET", path + "/uri")):
+    if not alias_leads_here(path):
         message = "disk %s cannot migrate: this host's common NBD socket does not lead to the provider's node" % disk()
         raise Failure("conflict", message, "run `archipelago doctor` on this host")
+
+
+def alias_leads_here(path):
+    here = ask_value("GET", path + "/uri")
+    if "commonUri" in here:
+        return here["commonUri"] is not None
+    # This node does not use the alias, but the source of the migration may. It has opened the disk already.
+    nodes = ask_value("GET", path)["hold"]["nodes"]
+    uris = [ask_value("GET", path + "/uri?node=" + encoded(node)).get("commonUri") for node in nodes]
+    return len({os.path.realpath(socket_of(uri)) for uri in [here["uri"], *uris] if uri}) == 1
+
+
+def socket_of(uri):
+    return decoded(uri.partition("?socket=")[2])
 
 
 def update_labels(path):
@@ -731,11 +815,15 @@ def close():
         return
     own = field(text, "id")
     # After `gnt-instance migrate --cleanup` no `detach` follows, and an idle device would block `remove`. Ganeti runs `attach` before any further use.
+    unmap_if_idle(own)
+    record_handover(own, ask_value("POST", volume("id:" + own) + "/close?ifOpen=true"))
+
+
+def unmap_if_idle(volume_id):
     try:
-        unmap(own)
+        unmap(volume_id)
     except Failure as failure:
-        print("archipelago: close: the device stays attached: %s" % failure, file=sys.stderr)
-    ask("POST", volume("id:" + own) + "/close?ifOpen=true")
+        print("archipelago: the device stays attached: %s" % failure, file=sys.stderr)
 
 
 def verify():

@@ -1,6 +1,6 @@
 /** The Ganeti provider with an unresponsive or missing node. `test/e2e/ganeti.test.ts` covers normal operation. */
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -86,6 +86,33 @@ requireTools(['python3'])('the provider', () => {
       expect((await callWith('attach', { commonUri: uri('/common') })).stdout).toContain('"path":"/common"');
       expect((await callWith('attach', {})).stdout).toContain('"path":"/own"');
       expect((await callWith('open', { commonUri: null })).stderr).toContain('disk d cannot migrate');
+    } finally {
+      await stop();
+    }
+  });
+
+  it("refuses a migration to a node without the common path, unless the source's path leads to it", async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      const directory = installProvider(home, socketPath);
+      const { id } = await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
+      const hold = await admin.request('openVolume', { name: 'd', body: { shared: true } });
+      const info = await admin.request('volumeInfo', { name: 'd' });
+      vi.spyOn(admin.handlers, 'volumeInfo').mockResolvedValue({ ...info, hold });
+      const uri = (name: string) => `nbd+unix:///d?socket=${join(home, name)}`;
+      vi.spyOn(admin.handlers, 'volumeUri').mockImplementation(async ({ query }) => ({
+        uri: uri('own'),
+        ...(query.node && { commonUri: uri('common') }),
+        reconnectSeconds: 1,
+        id,
+        labels: {},
+      }));
+      const open = () => call(directory, 'open', { EXTP_ACCESS: 'userspace', VOL_OPEN_EXCLUSIVE: 'False' });
+      symlinkSync('another-cluster', join(home, 'common'));
+      expect((await open()).stderr).toContain('disk d cannot migrate');
+      rmSync(join(home, 'common'));
+      symlinkSync('own', join(home, 'common'));
+      expect(await open()).toMatchObject({ status: 0 });
     } finally {
       await stop();
     }
