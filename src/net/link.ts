@@ -109,6 +109,10 @@ export class PeerLink implements Link, SessionOwner {
     return can;
   }
 
+  watchCredit(): void {
+    this.blocked = true;
+  }
+
   send(type: number, metadata: Uint8Array, payload: Uint8Array = EMPTY): boolean {
     const sent = this.usable?.sendMessage(type, metadata, payload) ?? false;
     if (sent) return true;

@@ -280,6 +280,8 @@ export interface Link {
   onUp(listener: (incarnation: number) => void): () => void;
   /** Called after the outstanding requests of that incarnation have failed. */
   onDown(listener: (incarnation: number, error: ArchipelagoError) => void): () => void;
+  /** Makes `onWritable` signal when credit returns, for a caller that has reached a lower limit of its own. */
+  watchCredit(): void;
   onWritable(listener: () => void): () => void;
 }
 

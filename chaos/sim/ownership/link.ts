@@ -63,6 +63,9 @@ export class SimLink implements Link {
     return this.writable;
   }
 
+  /** Every response signals `onWritable`. */
+  watchCredit(): void {}
+
   send(): boolean {
     return false;
   }

@@ -28,7 +28,7 @@ import type { IndexCall } from '../protocol.ts';
 import type { IndexChild } from './index-child.ts';
 
 const REPLY_BYTES = [256 << 10, 16 << 20];
-/** Long listings have their own lane. All lanes together leave link credit for the I/O of VMs. */
+/** Long listings have their own lane. All lanes leave credit for VMs; on a link to version 0.4.0, any two do. */
 const SMALL_CALLS: Lane = { maxRequests: 128, maxBytes: 24 << 20 };
 const LARGE_CALLS: Lane = { maxRequests: 2, maxBytes: 33 << 20 };
 /** The calls that downloads need. Changes wait for the journal, and fill their own lane if that has stalled. */

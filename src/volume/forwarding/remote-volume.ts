@@ -225,8 +225,11 @@ export class RemoteVolume {
 
   private fits(io: VolumeIo): boolean {
     if (changes(io.kind) && io.sequence === 0 && !this.sequences.hasCapacity) return false;
-    // Beyond its share the session has I/O in flight, whose completion resumes it.
-    if (!isWithinShare(this.link, this.outstanding, this.outstandingBytes, payloadBytes(io))) return false;
+    if (!isWithinShare(this.link, this.outstanding, this.outstandingBytes, payloadBytes(io))) {
+      // This session's own I/O may have stalled, so the responses of other sessions must resume it too.
+      this.link.watchCredit();
+      return false;
+    }
     return this.link.canRequest(io.kind === IO_WRITE ? io.length : 0, io.kind === IO_READ ? io.length : 0);
   }
 
