@@ -85,7 +85,12 @@ export const scrubOperations = {
     summary: 'Declare the present content of a block object right, after its restore from a backup of the store',
     role: 'admin',
     body: (z) => z.strictObject({ generation: z.int().min(1), index: z.int().min(0).max(0xffffffff) }),
-    response: (z) => z.object({ generation: z.number(), index: z.number(), sha256: z.string() }),
+    response: (z) =>
+      z.object({
+        generation: z.number(),
+        index: z.number(),
+        sha256: z.string().nullable().describe('null if the block has more than 4 MiB'),
+      }),
     olderNodeHint,
   },
   hashSnapshot: {

@@ -1,6 +1,7 @@
 /** The changes in the journal of a stored log, read without taking ownership. */
-import type { PageRef, VolumeId } from '../base/index.ts';
+import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName, VolumeLog } from '../blocker/index.ts';
+import { applyGenerations, type LiveState, NO_GENERATIONS } from './core/live.ts';
 import { decodeLog } from './log-damage.ts';
 
 export interface StoredJournal {
@@ -11,6 +12,8 @@ export interface StoredJournal {
   readonly blocks: ReadonlyMap<number, readonly ObjectName[]>;
   /** The checkpoint's blocks from this index on were dropped by a shrink. */
   readonly droppedFrom: number;
+  /** The generations whose block objects the present or the next owner may write in place. */
+  readonly liveGenerations: readonly Generation[];
 }
 
 /** Includes every intact record, flushed or not. Throws `corrupt`. */
@@ -21,8 +24,10 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
   );
   const blocks = new Map<number, readonly ObjectName[]>();
   let droppedFrom = Number.POSITIVE_INFINITY;
+  let live: LiveState = checkpoint?.header ?? NO_GENERATIONS;
   for (const change of replay.changes) {
-    if (change.kind === 'absent') blocks.set(change.index, []);
+    if (change.kind === 'naming' || change.kind === 'takeover') live = applyGenerations(live, change);
+    else if (change.kind === 'absent') blocks.set(change.index, []);
     else if (change.kind === 'plain' || change.kind === 'partial') {
       const own = { generation: change.generation, index: change.index };
       const base = change.kind === 'partial' ? [{ generation: change.base, index: change.baseIndex }] : [];
@@ -37,5 +42,6 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
     isOfTable: replay.changes.some(({ kind }) => kind === 'keys'),
     blocks,
     droppedFrom,
+    liveGenerations: live.liveGenerations,
   };
 }

@@ -50,6 +50,7 @@ export type {
   VersionFields,
 } from './core/records.ts';
 export { idOf, numberOf, type VersionId } from './core/versions.ts';
+export { hashRestoredBlock, type RestoredBlock } from './damage/acceptance.ts';
 export { Healer } from './damage/healer.ts';
 export { type DamageCommand, DamageRecord } from './damage/record.ts';
 export { isCopiedDamage } from './damage/samples.ts';

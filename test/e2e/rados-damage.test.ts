@@ -1,4 +1,5 @@
 /** A few cases of the damage sweep on a real Ceph. test/e2e/soak-damage.test.ts runs them all. */
+import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { SweptRados } from '../../chaos/damage/rados-store.ts';
 import type { Generation } from '../../src/base/index.ts';
@@ -8,6 +9,10 @@ import { ContentReader } from '../../src/objects/data/content-reader.ts';
 import { expectOutcomes } from '../chaos/damage-outcomes.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
+import { qemuIo } from './support/clients.ts';
+import { startCluster } from './support/cluster.ts';
+import { run } from './support/processes.ts';
+import { scrub } from './support/scrub.ts';
 
 requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
   // Log 1 is that of a volume, log 8 that of the object index, and log b is sealed.
@@ -48,5 +53,42 @@ requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
     await expect(reader.verify(piece)).rejects.toMatchObject({ code: 'corrupt' });
     await cacheAndLose();
     expect(await checksumsIfIntact(reader, { ...piece, sha256: piece.sha256! })).toBeNull();
+  });
+});
+
+requireTools([...CEPH_TOOLS, 'qemu-io'])('`rados put` and `scrub accept`', () => {
+  it('restore blocks of any size that were hashed during their damage', async () => {
+    const { confFile, blocksPool } = await sharedCeph();
+    const cluster = await startCluster({ nodes: 1 });
+    const namespace = /namespace = "(.+)"/.exec(readFileSync(`${cluster.directory}/n1/node.toml`, 'utf8'))![1]!;
+    const rados = (...args: string[]) => run('rados', ['--conf', confFile, '-p', blocksPool, '-N', namespace, ...args]);
+    const backup = `${cluster.directory}/backup`;
+    const sizes = ['4M', '8M'];
+    for (const size of sizes) {
+      await cluster.json('volume', 'create', `disk-${size}`, '--size', size, '--block-size', size);
+      await qemuIo(cluster.uri(`disk-${size}`, 'n1'), `write -P 0x22 0 ${size}`);
+      const block = (await rados('ls'))
+        .match(/^block\..+/gm)!
+        .sort()
+        .at(-1)!;
+      if (size === '4M') {
+        // A clean stop releases the volume, whose next owner writes the same block object.
+        await cluster.terminate('n1');
+        await cluster.start('n1');
+        await cluster.ready('n1');
+        expect((await cluster.cli(['scrub', 'accept', block])).error).toMatchObject({ code: 'conflict' });
+      }
+      await cluster.json('volume', 'snapshot', `disk-${size}`, `snap-${size}`);
+      await rados('get', block, backup);
+      await rados('truncate', block, '4096');
+      await cluster.json('volume', 'hash', `snap-${size}`);
+      await qemuIo(cluster.uri(`snap-${size}`, 'n1'), 'read -P 0 4k 4k');
+      await rados('put', block, backup);
+      await cluster.json('scrub', 'accept', block);
+      await qemuIo(cluster.uri(`snap-${size}`, 'n1'), 'read -P 0x22 4k 4k');
+    }
+    // Only the hash of a whole block can be corrected.
+    expect((await scrub(cluster)).names).toEqual(['snap-8M', 'disk-8M']);
+    for (const size of sizes) await qemuIo(cluster.uri(`snap-${size}`, 'n1'), `read -P 0x22 0 ${size}`);
   });
 });

@@ -63,7 +63,7 @@ export function addScrubCommands(program: Command, session: CliSession): void {
     examples: ['scrub accept /srv/store/blocks/000000000000002a/00000003'],
     async run({ api, args }) {
       const view = await api('acceptBlock', { body: parseBlock(args[0]!) });
-      return { json: view, text: `Accepted the block, with the hash ${view.sha256}.` };
+      return { json: view, text: `Accepted the block${view.sha256 === null ? '' : `, with the hash ${view.sha256}`}.` };
     },
   });
 }

@@ -12,6 +12,7 @@ import {
   HashmapPages,
   type HashmapPagesOptions,
   Healer,
+  hashRestoredBlock,
   MerkleHash,
   objectCalls,
   Scrub,
@@ -71,8 +72,9 @@ const handlers: Handlers<ScrubProcessMethods> = {
     }
     return { hash: merkle.digest(), isStored: usesIndex && pages.unstoredPages === 0 };
   },
-  async hashBlock({ config, block }) {
-    return new Healer({ ...(await open(config)), index: NO_INDEX }).hashOf(block);
+  async hashBlock({ config, ...restored }) {
+    const { blockStore } = await open(config);
+    return hashRestoredBlock(blockStore, restored, () => channel.notify('hashed', { offset: 0 }));
   },
   async scanSpace(parameters) {
     const { blockStore: store } = await open(parameters.config);

@@ -1,8 +1,8 @@
 /** The RPC methods between a scrub process and the control process that has started it. */
 import type { VolumeId } from '../../base/index.ts';
-import type { ObjectName, StoreStatus } from '../../blocker/index.ts';
+import type { StoreStatus } from '../../blocker/index.ts';
 import type { GroupSpace, RegistryState, ScanProgress, SpaceReport, VolumeSpace } from '../../mapper/index.ts';
-import type { DamageCommand, SnapshotMap } from '../../objects/index.ts';
+import type { DamageCommand, RestoredBlock, SnapshotMap } from '../../objects/index.ts';
 import type { DamageEntry, ScrubProgress, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -30,8 +30,8 @@ export const SCRUB_PROCESS = {
     scrub: method<{ config: NodeConfig; from: ScrubProgress; hasIndex: boolean }, ScrubProgress['findings']>(ESSENTIAL),
     /** Without `usesIndex`, all hashes are computed and none is stored. */
     hash: method<{ config: NodeConfig; map: SnapshotMap; usesIndex: boolean }, SnapshotHash>(ESSENTIAL),
-    /** Returns null if the block is missing or unreadable. */
-    hashBlock: method<{ config: NodeConfig; block: ObjectName }, string | null>(ESSENTIAL),
+    /** See `hashRestoredBlock`. */
+    hashBlock: method<{ config: NodeConfig } & RestoredBlock, string | null>(ESSENTIAL),
     /** The volumes and groups precede the response, as calls of `measuredVolumes` and `measuredGroups`. */
     scanSpace: method<{ config: NodeConfig; labelKeys: readonly string[]; coversStore: boolean }, ScanSummary>(
       ESSENTIAL,

@@ -97,17 +97,12 @@ export class Healer {
    */
   async clear(block: ObjectName): Promise<void> {
     await this.inTurn(block, async () => {
-      const sha256 = await this.hashOf(block);
+      const bytes = await this.read(block);
+      const sha256 = bytes && blockHash(bytes);
       if (sha256 === null || sha256 === this.record.entryOf(block)?.sha256) return false;
       await this.record.markHealed([hashedReport(block, sha256)]);
       return true;
     });
-  }
-
-  /** Returns the hash of what `read` returns. */
-  async hashOf(block: ObjectName): Promise<string | null> {
-    const bytes = await this.read(block);
-    return bytes && blockHash(bytes);
   }
 
   /** Returns `BLOCK_BYTES` from the store itself, or null if the block is missing or unreadable. */

@@ -5,7 +5,7 @@ import type { AdminHandlers } from '../../../api/handlers.ts';
 import { type JobControl, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
 import type { ObjectName } from '../../../blocker/index.ts';
-import { refuseDoubtful, SCRUB_LEVEL, type ScrubProgress, type VolumeRecord } from '../../../registry/index.ts';
+import { logOf, refuseDoubtful, SCRUB_LEVEL, type ScrubProgress, type VolumeRecord } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { SnapshotHash } from '../../scrub/methods.ts';
 import { SharedWork, type WorkControl } from '../../shared-work.ts';
@@ -51,17 +51,14 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
 async function acceptBlock(cluster: ClusterAccess, config: NodeConfig, block: ObjectName) {
   const { registry, clock } = cluster;
   await cluster.barrier();
-  const writer = registry.sortedRecords().find(({ openGenerations }) => openGenerations.includes(block.generation));
-  if (writer !== undefined)
-    throw new ArchipelagoError('conflict', `volume '${writer.name}' may still write to this block`, {
-      hint: 'only the blocks of snapshots and objects have hashes, and need to be accepted',
-    });
+  const volumes = registry
+    .sortedRecords()
+    .filter(({ kind }) => kind === 'volume')
+    .map((record) => ({ name: record.name, log: logOf(record) }));
   const { signal } = new AbortController();
-  const sha256 = await runScrubProcess('hashBlock', { config, block }, { handlers: {}, clock, signal });
-  if (sha256 === null)
-    throw new ArchipelagoError('invalid-argument', 'the store has no readable block of this name', {
-      hint: 'restore it first',
-    });
+  // The notices only reset the watchdog.
+  const handlers = { hashed: () => undefined };
+  const sha256 = await runScrubProcess('hashBlock', { config, block, volumes }, { handlers, clock, signal });
   if (registry.scrub().running !== null)
     throw new ArchipelagoError('conflict', 'a scrub is running, and may have changed the block', {
       hint: 'run `archipelago scrub cancel`, and restore the block again',
