@@ -59,7 +59,8 @@ export function installProvider(directory: string, adminSocket: string): string 
     seconds: CALL_SECONDS,
     unpackSeconds: UNPACK_SECONDS,
     ganetiConfig: GANETI_PATHS.config,
-    deferredFailures: '/run/archipelago-ganeti',
+    deferredFailures: '/run/archipelago-ganeti/deferred',
+    devicelessDisks: '/run/archipelago-ganeti/deviceless',
   });
   try {
     mkdirSync(providerDirectory, { recursive: true });

@@ -227,7 +227,7 @@ def run(*words):
 # ---- deferred failures of `attach` ----
 #
 # If the first `attach` of a removal fails, Ganeti takes the disk for gone and reports success, and the volume stays.
-# That `attach` therefore reports a disk without a device. Ganeti then runs `attach` again, or `open`, before it
+# That `attach` therefore reports a placeholder device. Ganeti then runs `attach` again, or `open`, before it
 # removes, copies or uses the disk, and reports their failure. ganeti-noded forks one process for each request.
 
 
@@ -254,7 +254,7 @@ def may_defer():
 
     with open(settings["ganetiConfig"], encoding="utf-8") as file:
         config = json.load(file)
-    # A wipe also follows a single `attach`, and would write to a file named None.
+    # A wipe also follows a single `attach`, and would fail without naming the cause.
     if config["cluster"].get("prealloc_wipe_disks"):
         return False
     primaries = [each["primary_node"] for each in config["instances"].values() if given["VOL_UUID"] in each["disks"]]
@@ -294,6 +294,65 @@ def raise_deferred():
     path = deferral_path()
     if path is not None and os.path.exists(path):
         raise Failure(**read_values(path))
+
+
+# ---- copies of a disk without a device ----
+#
+# A conversion runs `dd if=DEVICE | dd of=DEVICE`, with the name None for a missing device, and then removes the old
+# disk. Ganeti ignores a failure of the first `dd`. Its request is the only one that attaches twice and does nothing
+# else, so a disk without a device has a record of its last request's actions.
+
+COPY = ["attach", "attach"]
+
+
+def placeholder_device():
+    """A block device that nobody can open. Ganeti takes its minor number 0 for a disk that needs another `attach`."""
+    import stat
+
+    path = os.path.join(settings["devicelessDisks"], "no-device")
+    try:
+        os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
+        os.mknod(path, stat.S_IFBLK, os.makedev(0, 0))
+    except FileExistsError:
+        # An earlier call has created it.
+        pass
+    except OSError as error:
+        raise Failure("io-error", "disk %s has no device, and %s cannot be created: %s" % (disk(), path, error.strerror)) from error
+    return path
+
+
+def actions_path():
+    return os.path.join(settings["devicelessDisks"], encoded(given.get("VOL_NAME", "")) + ".actions")
+
+
+def record_action(action):
+    """Returns the actions of this request, and whether an earlier one has tried a copy since the disk's last use."""
+    path, request = actions_path(), request_of(os.getppid())
+    if request is None:
+        return [action], False
+    last = read_values(path) if os.path.exists(path) else {"request": "", "actions": "", "copied": "no"}
+    actions, copied = last["actions"].split("+"), last["copied"] == "yes"
+    if last["request"] != request:
+        actions, copied = [], copied or actions == COPY
+    actions, copied = [*actions, action], copied and action not in ("open", "grow")
+    os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
+    with open(path + "." + request, "w", encoding="ascii") as file:
+        file.write("request %s\nactions %s\ncopied %s\n" % (request, "+".join(actions), "yes" if copied else "no"))
+    os.rename(path + "." + request, path)
+    return actions, copied
+
+
+def guard_deviceless(action):
+    """Must precede each action other than `attach`."""
+    if not os.path.exists(actions_path()):
+        return
+    _, copied = record_action(action)
+    if action != "remove":
+        return
+    remove_file(actions_path())
+    if copied:
+        message = "Ganeti has tried to copy disk %s without a device, so the copy is EMPTY; the volume is kept" % disk()
+        raise Failure("conflict", message, "if the volume was the source, adopt it again with reuse_data=true; otherwise remove it")
 
 
 # ---- the cleanup of a migration ----
@@ -573,8 +632,7 @@ def attach():
     except Failure as failure:
         if not defer(failure):
             raise
-        # No device, and a URI for no hypervisor.
-        print("\nunavailable:")
+        print(placeholder_device())
 
 
 def attach_volume():
@@ -607,7 +665,8 @@ def new_device(volume_id):
             raise
         # QEMU goes to the node by itself, and an empty line says that there is no device.
         print("archipelago: attach: no block device: %s" % failure, file=sys.stderr)
-        return ""
+        actions, _ = record_action("attach")
+        return placeholder_device() if actions == COPY else ""
 
 
 def detach():
@@ -852,6 +911,8 @@ ACTIONS = {
 def main():
     action = os.path.basename(sys.argv[0])
     try:
+        if action != "attach":
+            guard_deviceless(action)
         ACTIONS[action]()
     except Failure as failure:
         print("archipelago: %s: %s (%s)" % (action, failure, failure.code), file=sys.stderr)

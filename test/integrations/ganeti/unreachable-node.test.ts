@@ -1,31 +1,35 @@
-/** Runs the requests of Ganeti's node daemon, with Ganeti's own code, while the Archipelago node is down. */
+/** Runs the requests of Ganeti's node daemon, with Ganeti's own code, while `attach` can provide no device. */
 import { appendFileSync, globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { installProvider } from '../../../src/integrations/ganeti/install.ts';
 import { runToEnd } from '../../e2e/support/processes.ts';
 import { serve } from '../../gateway/admin/serve.ts';
 import { requireTools } from '../../support/tools.ts';
 
 const NODE_DAEMON = `
-import sys
-_, classes, home, request = sys.argv
+import subprocess, sys
+_, classes, home, request, access = sys.argv
 sys.path.insert(0, classes)
 from ganeti import objects, pathutils
 from ganeti.storage import bdev
 pathutils.ES_SEARCH_PATH, pathutils.LOG_ES_DIR = [home], home
-disk = objects.Disk(dev_type="ext", logical_id=("archipelago", "d"), size=1, uuid="u", params={})
+disk = objects.Disk(dev_type="ext", logical_id=("archipelago", "d"), size=1, uuid="u", params={"access": access})
 step = "lookup"
 try:
     device = bdev.FindDevice(disk, [])
     step = request
-    getattr(device, request)()
+    command = getattr(device, request)()
+    if request == "Import":
+        subprocess.run(command, input=bytes(4096), cwd=home, check=True)
+    if request == "Open":
+        device.GetUserspaceAccessUri("kvm")
 except Exception as error:
     print(step, "failed:", error)
 `;
 
-requireTools(['ganeti'])('a failure of `attach`', () => {
+requireTools(['ganeti', 'root'])('a failure of `attach`', () => {
   let home: string;
   const configure = (primary: string, wipes = false) =>
     writeFileSync(
@@ -36,16 +40,16 @@ requireTools(['ganeti'])('a failure of `attach`', () => {
         instances: { i: { primary_node: primary, disks: ['u'] } },
       }),
     );
-  const request = async (name: string) => {
+  const request = async (name: string, access = 'kernelspace') => {
     const classes = globSync('/usr/{local/,}share/ganeti/3.*').sort().at(-1)!;
-    return (await runToEnd('python3', [join(home, 'ganeti-noded'), classes, home, name])).stdout;
+    return (await runToEnd('python3', [join(home, 'ganeti-noded'), classes, home, name, access])).stdout;
   };
 
   beforeEach(() => {
     home = mkdtempSync(join(tmpdir(), 'ganeti-'));
     appendFileSync(
       join(installProvider(home, join(home, 'admin.sock')), 'settings'),
-      `ganetiConfig ${home}/config.data\ndeferredFailures ${home}/deferred\n`,
+      `ganetiConfig ${home}/config.data\ndeferredFailures ${home}/deferred\ndevicelessDisks ${home}/deviceless\n`,
     );
     writeFileSync(join(home, 'ganeti-noded'), NODE_DAEMON);
     configure('here');
@@ -66,6 +70,23 @@ requireTools(['ganeti'])('a failure of `attach`', () => {
     ]) {
       change();
       expect(await request('Remove')).toMatch(/^lookup failed: .*does not answer/s);
+    }
+  });
+
+  it('loses no data in a conversion with userspace access, and stops nothing else', async () => {
+    const { admin, stop } = await serve({ socketPath: join(home, 'admin.sock') });
+    try {
+      await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
+      appendFileSync(join(home, 'archipelago/settings'), 'node /bin/false\n');
+      const remove = vi.spyOn(admin.handlers, 'removeVolume');
+      expect(await request('Export', 'userspace')).toBe('');
+      expect(await request('Remove', 'userspace')).toMatch(/^Remove failed: .*the copy is EMPTY/s);
+      expect(await request('Import', 'userspace')).toMatch(/^Import failed: .*no-device/);
+      for (const name of ['Open', 'Shutdown', 'Open', 'Remove'])
+        expect(await request(name, 'userspace'), name).toBe('');
+      expect(remove).toHaveBeenCalledOnce();
+    } finally {
+      await stop();
     }
   });
 
