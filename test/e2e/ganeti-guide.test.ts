@@ -212,6 +212,19 @@ requireTools(GANETI_TOOLS)('the Ganeti guide', () => {
           await db.expectRunningOn(2);
         });
 
+      it('cleans up a migration that failed after the guest had arrived', async () => {
+        // The target writes this file last, which a directory prevents.
+        const runtime = '/run/ganeti/kvm-hypervisor/conf/db.runtime';
+        const saved = await cloud.host(2).run(`cat ${runtime}`);
+        await cloud.run(`mkdir ${runtime}`);
+        await expect(cloud.run('gnt-instance migrate -f -n node1 db')).rejects.toThrow('Could not finalize');
+        await cloud.run(`rmdir ${runtime}`);
+        writeFileSync(cloud.host(1).path(runtime), saved);
+        await cloud.run('gnt-instance migrate -f --cleanup -n node1 db');
+        await db.expectRunningOn(1);
+        expect(await devices(2)).toEqual([]);
+      });
+
       it('removes a running instance, and leaves no volume or device', async () => {
         await follow('Removing a disk');
         expect(await names('trash')).toEqual(expect.arrayContaining(['db-root', 'db-logs', 'mail-root', 'web-root']));

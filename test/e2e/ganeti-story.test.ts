@@ -72,7 +72,7 @@ requireTools(GANETI_TOOLS)('a shared image', () => {
 
     // The first VM's writes would count as growth of the pool.
     await cloud.run('gnt-instance shutdown web');
-    const db = await startClone('db', 3, 'origin=object:/bob/snapshots/monday');
+    const db = await startClone('db', 3, 'origin=monday');
     expect(db.boots()[0]![0]).toBe(countWrites(copy) + 1);
     expect(countWrites(await cloud.read('web-root', BLOCK_BYTES))).toBe(web.lastWrite());
     await sync(alice, IMAGE, 'original.raw');

@@ -285,6 +285,18 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', await snapshotOf(onCandidate)])).error?.code).toBe('not-found');
   });
 
+  it('stay with a guest that `gnt-instance migrate --cleanup` finds on the target', async () => {
+    const disk = newDisk('arrived', 16);
+    await host('n1').do('Create', disk);
+    for (const node of ['n1', 'n2']) await host(node).do('Open', disk, false, false);
+    const guest = await host('n2').do('Find', disk);
+    await host('n1').do('Close', disk);
+    await host('n1').do('Open', disk, false, true);
+    await throughDevice(guest, 'write -P 7 0 4k');
+    expect((await info('arrived')).hold).toMatchObject({ mode: 'exclusive', nodes: ['n2'] });
+    await host('n2').do('Remove', disk);
+  });
+
   it('follow an instance that migrates, fails to migrate, and loses its host', async () => {
     const disk = newDisk(null, 32);
     const [n1, n2, n3] = [host('n1'), host('n2'), host('n3')];
