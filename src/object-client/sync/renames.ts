@@ -40,7 +40,7 @@ export function temporaryName(path: string): string {
   return `${stem}.archipelago-old-${randomBytes(6).toString('hex')}`;
 }
 
-export const isTemporaryName = (name: string): boolean => /\.archipelago-old-[0-9a-f]{12}$/.test(name);
+const isTemporaryName = (name: string): boolean => /\.archipelago-old-[0-9a-f]{12}$/.test(name);
 
 /**
  * Returns the names that take part in an exchange, or in the rest of an interrupted one. Their content can be moved
