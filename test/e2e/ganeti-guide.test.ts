@@ -110,7 +110,8 @@ requireTools(GANETI_TOOLS)('the Ganeti guide', () => {
 
       it('converts an instance from the template file', async () => {
         router = new Guest(cloud, 'router');
-        await cloud.run(`gnt-instance add -t file --disk 0:size=32m,name=router-root --no-install -o noop -n node1 router
+        await cloud.run(`gnt-instance add -t file --disk 0:size=32m,name=router-root \\
+          --no-install -o noop -n node1 router
           cp /mnt/shared/image.raw /srv/ganeti/file-storage/router/*`);
         await follow('Converting an instance');
         await router.expectRunningOn(1);

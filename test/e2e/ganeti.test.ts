@@ -12,6 +12,7 @@ import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';
 import { atTestEnd, run } from './support/processes.ts';
+import { eventually, sleep } from './support/wait.ts';
 
 const MIB = 1024 ** 2;
 
@@ -136,7 +137,6 @@ suite("Ganeti's disks", () => {
 
     await host('n1').do('Snapshot', disk, 'web-root@monday', 32);
     await host('n1').do('Grow', disk, 32, false, true, false);
-    expect(Number(readFileSync(`/sys/block/${basename(made.device)}/size`, 'utf8')) * 512).toBe(64 * MIB);
     expect((await info('web-root')).size).toBe(64 * MIB);
     const clone = newDisk('copy', 48, { origin: 'web-root@monday' });
     await qemu(await host('n2').do('Create', clone), 'read -P 7 0 1M', 'read -P 0 40M 1M');
@@ -175,6 +175,24 @@ suite("Ganeti's disks", () => {
       expect((await host(node).try('Find', gone)).error).toMatch(/no volume/);
     }
     expect((await cluster().cli(['volume', 'info', 'renamed'])).error?.code).toBe('not-found');
+  });
+
+  it('have a grown device when `grow` returns, even if the device helper is slow', async () => {
+    const disk = newDisk('slow', 16);
+    const { device } = await host('n1').do('Create', disk);
+    const record = readFileSync(join(folder('n1'), 'mapped', (await info('slow')).id), 'utf8');
+    const helper = Number(/^keeper (\d+)$/m.exec(record)![1]);
+    process.kill(helper, 'SIGSTOP');
+    const sectors = host('n1')
+      .do('Grow', disk, 16, false, true, false)
+      .then(() => Number(readFileSync(`/sys/block/${basename(device)}/size`, 'utf8')));
+    try {
+      await eventually('the volume has grown', async () => (await info('slow')).size === 32 * MIB);
+      await sleep(1000);
+    } finally {
+      process.kill(helper, 'SIGCONT');
+    }
+    expect((await sectors) * 512).toBe(32 * MIB);
   });
 
   it('are exported with their current data when an interrupted export has left its snapshot', async () => {
