@@ -85,16 +85,15 @@ async function checkNodes(
   }
   const nodes = await Promise.all(found.map((node) => contactNode(node, clock)));
   const remedies = remediesFor(installation().kind, nodes[0]?.configFile ?? null, serviceNodes(around.host ?? null));
-  const stores = new Map(
-    nodes
-      .flatMap((node) => configOf(node) ?? [])
-      .map((config) => [JSON.stringify([config.clusterId, config.store]), config]),
-  );
+  const configs = nodes.flatMap((node) => configOf(node) ?? []);
+  const stores = Map.groupBy(configs, ({ clusterId, store }) => JSON.stringify([clusterId, store]));
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
-    ...nodes.flatMap((node) => configOf(node) ?? []).map((config) => checkNbdPort(config, clock.wallMs())),
+    ...configs.map((config) => checkNbdPort(config, clock.wallMs())),
     checkCluster(nodes, remedies, environment),
-    ...Array.from(stores.values(), (config) => attempt('store', 'The store', () => checkStore(config, clock))),
+    ...Array.from(stores.values(), (users) =>
+      attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length)),
+    ),
   ]);
   return groups.flat();
 }

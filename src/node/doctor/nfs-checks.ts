@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, readFile, rm, writeFile } from 'node:fs/promises';
 import { text as readText } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, pause } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import type { Mount } from '../../integrations/host-device/mounts.ts';
+import { systemClock } from '../clock.ts';
 import { NFS_OPTIONS, unsafeOptions } from '../nfs-mount.ts';
 import { error, sentence, unchecked, warning } from './findings.ts';
 
@@ -43,6 +43,20 @@ export function checkNfsOptions(mount: Pick<Mount, 'path' | 'superOptions'>, isS
   return findings;
 }
 
+/** `nodeCount` is the number of this host's nodes that use a shared directory on the mount. */
+export function checkNfsNeighbors({ path }: Pick<Mount, 'path'>, nodeCount: number): Finding[] {
+  if (nodeCount < 2) return [];
+  return [
+    warning(
+      'store',
+      `${nodeCount} nodes of this host share the NFS mount ${path}.`,
+      'NFS cannot atomically replace a file that its own host has open. If the cluster has other hosts, a network ' +
+        'partition during a takeover can lose a block.',
+      'Run one node on each host.',
+    ),
+  ];
+}
+
 /**
  * A client does not list its delegations, but it counts those that it returns. So this reads a temporary file, and
  * removes it. `statistics` is /proc/self/mountstats.
@@ -55,13 +69,13 @@ export async function checkDelegations(mount: Mount, directory: string, statisti
     try {
       await writeFile(probe, '', { mode: 0o600 });
       for (let count = 0; count < PROBE_READS; count++) {
-        await sleep(PAUSE_MS);
+        await pause(systemClock, PAUSE_MS);
         await readFile(probe);
       }
     } finally {
       await rm(probe, { force: true });
     }
-    await sleep(PAUSE_MS);
+    await pause(systemClock, PAUSE_MS);
     if ((await returnedDelegations(mount, statistics)) === before) return [];
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, `probing ${directory}`);

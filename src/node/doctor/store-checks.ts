@@ -17,6 +17,8 @@ export interface ProbeRequest {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'store' | 'clusterId'>;
   /** The user that the node runs as. */
   readonly owner: { readonly uid: number; readonly gid: number };
+  /** The number of this host's nodes that use the store. */
+  readonly nodeCount: number;
 }
 
 /** `waitingFor` names the next step, in case it never completes. */
@@ -25,7 +27,7 @@ export type ProbeMessage =
   | { readonly findings: readonly Finding[] }
   | { readonly done: true };
 
-export function checkStore(config: NodeConfig, clock: Clock): Promise<Finding[]> {
+export function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1): Promise<Finding[]> {
   if (config.store.kind === 'memory') return Promise.resolve([]);
   const { uid, gid } = statSync(config.identityFile, { throwIfNoEntry: false }) ?? statSync(config.dataDirectory);
   const [check, remedy] =
@@ -75,6 +77,6 @@ export function checkStore(config: NodeConfig, clock: Clock): Promise<Finding[]>
     child.on('close', (status, signal) =>
       failed(`The process for these checks ended with ${signal ?? `status ${status}`}.`),
     );
-    child.send({ config, owner: { uid, gid } } satisfies ProbeRequest);
+    child.send({ config, owner: { uid, gid }, nodeCount } satisfies ProbeRequest);
   });
 }

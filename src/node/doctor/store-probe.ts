@@ -13,7 +13,7 @@ import { nfsMountOf } from '../nfs-mount.ts';
 import { radosLocation } from '../open-store.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
 import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
-import { checkDelegations, checkNfsOptions } from './nfs-checks.ts';
+import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
 import type { ProbeMessage, ProbeRequest } from './store-checks.ts';
 
 type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
@@ -22,14 +22,14 @@ const send = (message: ProbeMessage) => void process.send?.(message);
 const report = (...findings: Finding[]) => send({ findings });
 
 process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-process.once('message', async ({ config, owner }: ProbeRequest) => {
+process.once('message', async ({ config, owner, nodeCount }: ProbeRequest) => {
   const { store, clusterId } = config;
   try {
     // A process that has changed its user cannot open this file.
     const isShared = store.kind === 'file' && store.sharedDirectory;
     const mountStatistics = isShared ? await open('/proc/self/mountstats') : null;
     if (process.getuid?.() === 0 && owner.uid !== 0) become(owner);
-    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid, mountStatistics);
+    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid, mountStatistics, nodeCount);
     await mountStatistics?.close();
     if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
   } catch (cause) {
@@ -78,6 +78,7 @@ async function probeDirectory(
   clusterId: string,
   uid: number,
   mountStatistics: FileHandle | null,
+  nodeCount: number,
 ): Promise<void> {
   send({ waitingFor: `the store in ${directory}` });
   const consequence = 'The node cannot use its store.';
@@ -97,6 +98,7 @@ async function probeDirectory(
   }
   const nfs = await nfsMountOf(directory);
   if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));
+  if (nfs !== null && sharedDirectory) report(...checkNfsNeighbors(nfs, nodeCount));
   if (nfs !== null && mountStatistics !== null) report(...(await checkDelegations(nfs, directory, mountStatistics)));
   if (sharedDirectory || !existsSync(directory) || countsWarnings(directory)) return;
   report(

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkNfsOptions } from '../../../src/node/doctor/nfs-checks.ts';
+import { checkNfsNeighbors, checkNfsOptions } from '../../../src/node/doctor/nfs-checks.ts';
 
 const UNCACHED = 'acregmin=0,acregmax=0,acdirmin=0,acdirmax=0';
 const UNSHARED = 'warning holds a store without `store.sharedDirectory`';
@@ -17,4 +17,9 @@ it.each([
   const findings = checkNfsOptions({ path: '/mnt', superOptions: options.split(',') }, isShared);
   const texts = findings.map(({ severity, finding }) => finding.replace('The NFS mount /mnt', severity).slice(0, -1));
   expect(texts).toEqual(expected);
+});
+
+it('warns of several nodes on one NFS client', () => {
+  expect(checkNfsNeighbors({ path: '/mnt' }, 1)).toEqual([]);
+  expect(checkNfsNeighbors({ path: '/mnt' }, 2)).toMatchObject([{ severity: 'warning' }]);
 });
