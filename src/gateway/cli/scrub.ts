@@ -59,7 +59,8 @@ export function addScrubCommands(program: Command, session: CliSession): void {
     summary: 'Declare a block right that you have restored from a backup of the store',
     details:
       'Name the block by its file or RADOS object. Nodes evict it from their caches, and the next scrub corrects the ' +
-      'hashes that snapshots got during the damage. The checksums of uploaded objects still apply. It needs feature level 5.',
+      'hashes that snapshots got during the damage. The checksums of uploaded objects still apply. ' +
+      'It needs feature level 5.',
     examples: ['scrub accept /srv/store/blocks/000000000000002a/00000003'],
     async run({ api, args }) {
       const view = await api('acceptBlock', { body: parseBlock(args[0]!) });

@@ -127,6 +127,7 @@ const SWIFT_CALLS: Call[] = [
   [`POST ${FOLDER}/public`, { 'x-object-manifest': 'drop/plain' }],
   ...['public', 'listed-name'].map((name): Call => [`POST ${FOLDER}/${name}?update`, { 'x-object-public': 'false' }]),
   [`COPY ${FOLDER}/key`, { destination: 'drop/new', 'x-fresh-metadata': 'true' }],
+  [`COPY ${FOLDER}/key`, { destination: 'bucket/d/new', 'x-keep-policy': 'true' }],
   [`MOVE ${FOLDER}/key`, { destination: 'drop/new' }],
   [`PUT ${SWIFT}/drop/new`, { 'x-move-from': KEY, 'x-source-account': 'demo' }],
   [`PUT ${FOLDER}/new`, { 'x-copy-from': 'drop/tagged', range: 'bytes=0-1' }],
