@@ -136,7 +136,8 @@ requireTools([...NFS_TOOLS, 'qemu-io', 'curl'])('nodes on NFS', () => {
   });
 
   it('doctor reports delegations for as long as the server grants them', async () => {
-    await guest.run('sysctl fs.leases-enable=1');
+    // The server grants no delegation during the grace period that follows its restart.
+    await guest.run('sysctl fs.leases-enable=1; echo Y >/proc/fs/lockd/nlm_end_grace');
     const findings = await storeFindings(1).finally(() => guest.run('sysctl fs.leases-enable=0'));
     expect(findings).toEqual([`warning: The NFS server of 10.0.0.254:${EXPORT} grants delegations.`]);
     expect(await storeFindings(1)).toEqual([]);

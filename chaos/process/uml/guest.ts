@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import type { AtEnd } from '../ending.ts';
+import { LEAVE_DEVICES } from '../hosts.ts';
 import type { Ended } from '../programs.ts';
 
 const PACKAGES = '/var/cache/archipelago-hosts/user-mode-linux';
@@ -88,7 +89,7 @@ function startKernel(shared: string, memoryGib: number, disk = join(shared, 'dis
     'setsid',
     'sh',
     '-c',
-    '"$@"; true',
+    `${LEAVE_DEVICES}; "$@"; true`,
     'sh',
     `${PACKAGES}/usr/bin/linux.uml`,
   ];
