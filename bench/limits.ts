@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Cluster, startCluster } from '../chaos/process/cluster.ts';
 import { sleep } from '../chaos/process/wait.ts';
-import { loadConfig } from '../src/node/config.ts';
+import { loadConfig } from '../src/daemon/config.ts';
 import type { BenchResult } from './main.ts';
 import { figure } from './support/figures.ts';
 import { runFio } from './support/fio.ts';

@@ -9,7 +9,7 @@ import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { prepareCluster } from '../chaos/process/cluster.ts';
-import { loadConfig } from '../src/node/config.ts';
+import { loadConfig } from '../src/daemon/config.ts';
 import { configureTls } from '../test/e2e/support/nbd-tls.ts';
 import type { BenchResult } from './main.ts';
 import { figure, middlePair, type Pair } from './support/figures.ts';

@@ -10,7 +10,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { retryUntil } from '../src/base/index.ts';
-import { systemClock } from '../src/node/clock.ts';
+import { systemClock } from '../src/daemon/clock.ts';
 import type { BenchResult } from './main.ts';
 import { exitedChildrenCpuSeconds } from './support/cpu.ts';
 import { figure, middlePair } from './support/figures.ts';

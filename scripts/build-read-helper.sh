@@ -14,7 +14,7 @@ give_up() {
 
 source=src/blocker/file/native/reads.c
 target=build/archipelago_reads.node
-# The helper contains the checksum of its source, which src/blocker/file/read-helper.ts checks before it loads it.
+# The helper contains the checksum of its source, which src/blocker/file/reads/read-helper.ts checks before it loads it.
 stamp=sources-$(sha256sum <"$source" | cut -c -64)
 
 # A helper from an archive may have been built for another architecture or C library.

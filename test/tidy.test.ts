@@ -17,7 +17,7 @@ type Permission = 'time' | 'timers' | 'turns' | 'randomness';
  * numbers directly, each with the reason.
  */
 const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; readonly because: string }>> = {
-  'src/node/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which is injected everywhere else' },
+  'src/daemon/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which is injected everywhere else' },
   'src/gateway/dashboard/web/clock.ts': { may: ['time', 'timers'], because: "the browser's clock" },
   'src/gateway/object-http/server.ts': {
     may: ['timers'],
@@ -250,7 +250,7 @@ describe('the rules', () => {
   it('apply where they should', () => {
     const applying = (path: string) => RULES.filter((rule) => rule.appliesTo(path)).length;
     expect(applying('src/raft/core/step.ts')).toBeGreaterThan(applying('src/raft/driver.ts'));
-    expect(applying('src/raft/driver.ts')).toBeGreaterThan(applying('src/node/clock.ts'));
+    expect(applying('src/raft/driver.ts')).toBeGreaterThan(applying('src/daemon/clock.ts'));
     expect(applying('chaos/sim/world.ts')).toBeGreaterThan(applying('chaos/sim/main.ts'));
   });
 

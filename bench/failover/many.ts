@@ -2,7 +2,7 @@
 
 import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { assert } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { DATA } from '../support/nbd.ts';

@@ -2,8 +2,8 @@
 import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { eventually } from '../../chaos/process/wait.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
-import { groupMembers } from '../../src/node/local/processes.ts';
+import { groupMembers } from '../../src/daemon/processes.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES } from '../support/nbd.ts';

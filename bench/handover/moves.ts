@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
-import type { NbdClient } from '../../src/gateway/nbd/client.ts';
+import type { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA, withNbd, writeAll } from '../support/nbd.ts';

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { Prng } from '../../src/base/index.ts';
-import type { NbdClient } from '../../src/gateway/nbd/client.ts';
+import type { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note, type Pair, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, SUB_BLOCK_BYTES, timed, withNbd, writeAll } from '../support/nbd.ts';

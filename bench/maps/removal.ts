@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type RawAdminClient, volumePath } from '../../chaos/process/raw-admin.ts';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
 import { Prng } from '../../src/base/index.ts';
-import type { NbdClient } from '../../src/gateway/nbd/client.ts';
+import type { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { collect } from '../support/collection.ts';
 import { figure, middlePair, note, type Pair, percentile } from '../support/figures.ts';

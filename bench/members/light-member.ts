@@ -4,14 +4,14 @@
  */
 import { randomInt } from 'node:crypto';
 import { EMPTY, type LivenessEpoch, Prng, silentLog } from '../../src/base/index.ts';
+import { ClusterLinks, type ClusterLinksOptions } from '../../src/cluster/cluster-links.ts';
+import { sendJoinRequest, type Token } from '../../src/cluster/joining.ts';
+import { NodeLeases } from '../../src/cluster/leases/leases.ts';
+import { StoreHosts } from '../../src/cluster/membership/store-hosts.ts';
+import { systemClock as clock } from '../../src/daemon/clock.ts';
+import type { NodeConfig } from '../../src/daemon/config.ts';
+import { VERSION } from '../../src/daemon/version.ts';
 import { ephemeralIdentity, type Identity, requestAsNonMember } from '../../src/net/index.ts';
-import { systemClock as clock } from '../../src/node/clock.ts';
-import type { NodeConfig } from '../../src/node/config.ts';
-import { ClusterLinks, type ClusterLinksOptions } from '../../src/node/control/cluster-links.ts';
-import { NodeLeases } from '../../src/node/control/leases/leases.ts';
-import { StoreHosts } from '../../src/node/control/membership/store-hosts.ts';
-import { sendJoinRequest, type Token } from '../../src/node/joining.ts';
-import { VERSION } from '../../src/node/version.ts';
 import { configurationOf } from '../../src/raft/core/configuration.ts';
 import type { LogIndex, Term } from '../../src/raft/core/types.ts';
 import { RaftNode } from '../../src/raft/index.ts';

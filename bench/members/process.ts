@@ -1,9 +1,9 @@
 /** A process that runs light members. It responds to each order of its parent with the number of lapsed leases. */
 import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { forEachBounded } from '../../src/base/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
-import { loadConfig } from '../../src/node/config.ts';
-import { decodeToken } from '../../src/node/joining.ts';
+import { decodeToken } from '../../src/cluster/joining.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { LightMember } from './light-member.ts';
 
 export type Order =

@@ -1,6 +1,6 @@
 /** The I/O pause of a writer at another node after the owner is killed. */
 import { eventually } from '../../chaos/process/wait.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA } from '../support/nbd.ts';

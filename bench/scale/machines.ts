@@ -1,7 +1,7 @@
 /** The disk load of VMs: each writes 4 KiB once per second, and moves to another node when its own dies. */
 
 import { forEachBounded } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { DATA } from '../support/nbd.ts';
 import { sleep } from '../support/processes.ts';
 

@@ -1,6 +1,6 @@
 /** An in-process NBD client for benchmarks, for Archipelago nodes and for qemu-nbd. */
 import { randomBytes } from 'node:crypto';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 
 export const BLOCK_BYTES = 4 << 20;
 export const SUB_BLOCK_BYTES = 64 << 10;

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
-import { systemClock } from '../../src/node/clock.ts';
-import { nodePaths } from '../../src/node/local/layout.ts';
-import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/node/local/processes.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
+import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/daemon/processes.ts';
 
 const LAUNCHER = join(import.meta.dirname, '../../bin/archipelago.js');
 const execute = promisify(execFile);

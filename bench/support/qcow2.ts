@@ -1,5 +1,5 @@
 /** A qcow2 file under qemu-nbd. */
-import type { NbdClient } from '../../src/gateway/nbd/client.ts';
+import type { NbdClient } from '../../src/nbd/client.ts';
 import { withNbd } from './nbd.ts';
 import { nbdUri, startServer, stopServer } from './processes.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../../src/base/index.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { checkLinearizable, isLinearizable, type Operation } from '../checkers/linearizability.ts';
 import { fillSector, SECTOR_BYTES, sectorId } from '../checkers/never-torn-nor-foreign.ts';
 import { eventually, sleepUntilAborted } from '../process/wait.ts';

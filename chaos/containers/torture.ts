@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../src/base/index.ts';
-import { nodePaths } from '../../src/node/local/layout.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
 import { Violation } from '../checkers/checker.ts';
 import { type Cluster, prepareCluster } from '../process/cluster.ts';
 import { countFor, type SoakOptions, type SoakResult } from '../process/soak.ts';

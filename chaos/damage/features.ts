@@ -2,8 +2,9 @@
  * How the swept store uses each feature of the product. A new feature adds its entry here, and to `reads.ts` if it has
  * a new way to read.
  */
+
+import { type StatusRecord, statusRecordStore } from '../../src/cluster/status-records/status-record.ts';
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
-import { type StatusRecord, statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
 import { REGION_BLOCKS } from '../../src/volume/serving/hot-set.ts';
 import * as bucket from './bucket.ts';
 import type { Client } from './client.ts';

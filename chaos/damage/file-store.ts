@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import type { Clock } from '../../src/base/index.ts';
-import { thisProcess } from '../../src/blocker/file/owner-process.ts';
 import { storeIn } from '../../src/blocker/file/store.ts';
+import { thisProcess } from '../../src/blocker/file/system/owner-process.ts';
 import { checkFileStore, type NodeStore, openFileStore } from '../../src/blocker/index.ts';
 import { filesBelow } from '../process/store-files.ts';
 import { CLUSTER_ID } from './cluster.ts';

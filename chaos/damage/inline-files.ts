@@ -3,7 +3,7 @@
  * fraction. No sync is missed, because this host never loses its page cache.
  */
 import fs from 'node:fs';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
 
 /** Calls back after the caller has returned. */
 function callBack<Result>(

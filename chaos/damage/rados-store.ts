@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { silentLog } from '../../src/base/index.ts';
 import { type NodeStore, openRadosStore } from '../../src/blocker/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { type CephCluster, NAMESPACE_PREFIX } from '../ceph/cluster.ts';
 import { CLUSTER_ID } from './cluster.ts';
 import type { ObjectKind, RawObject, StoreImage, SweptStore } from './store.ts';

@@ -1,10 +1,10 @@
 /** Reads everything, in each way that a client or a recovery can. */
 import { SECTOR_BYTES } from '../../src/base/index.ts';
 import type { NodeStore } from '../../src/blocker/index.ts';
-import { readCopies } from '../../src/node/data/registry-backups.ts';
-import { stateOfBackup } from '../../src/node/recovery/registry-backup/newest-state.ts';
-import { findBackups } from '../../src/node/recovery/registry-backup/reader.ts';
-import { statusRecordStore } from '../../src/node/recovery/status-records/status-record.ts';
+import { statusRecordStore } from '../../src/cluster/status-records/status-record.ts';
+import { stateOfBackup } from '../../src/recovery/registry-backup/newest-state.ts';
+import { findBackups } from '../../src/recovery/registry-backup/reader.ts';
+import { readCopies } from '../../src/recovery/registry-backups.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { read } from '../sim/ownership/io.ts';
 import { outcomeOf } from './bucket.ts';

@@ -13,11 +13,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/api/locate.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
-import { loadConfig } from '../../src/node/config.ts';
-import { hasFront } from '../../src/node/front/link.ts';
-import { startDaemon } from '../../src/node/local/daemons.ts';
-import { nodePaths } from '../../src/node/local/layout.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
+import { CONTROL_NODE_FLAGS } from '../../src/daemon/flags.ts';
+import { hasFront } from '../../src/daemon/front/link.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
 import {
   groupMembers,
   isRunning,
@@ -25,9 +25,9 @@ import {
   type ProcessIdentity,
   readPidFile,
   signalProcess,
-} from '../../src/node/local/processes.ts';
-import { CONTROL_NODE_FLAGS } from '../../src/node/runtime.ts';
-import { DATA_PID_FILE, INDEX_PID_FILE } from '../../src/node/start-checks.ts';
+} from '../../src/daemon/processes.ts';
+import { DATA_PID_FILE, INDEX_PID_FILE } from '../../src/daemon/start-checks.ts';
+import { startDaemon } from '../../src/setup/local/daemons.ts';
 import { parseSize } from '../../src/terminal/sizes.ts';
 import type { AtEnd } from './ending.ts';
 import { type Ended, LAUNCHER, run, runToEnd } from './programs.ts';

@@ -5,7 +5,7 @@
 import { appendFileSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../src/node/local/ports.ts';
+import { freePorts } from '../../src/setup/local/ports.ts';
 import type { Cluster } from './cluster.ts';
 import type { AtEnd } from './ending.ts';
 import { run, runToEnd } from './programs.ts';

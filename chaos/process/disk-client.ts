@@ -4,7 +4,7 @@
  * attempt that is applied late is harmless.
  */
 import { ArchipelagoError, type Prng, SECTOR_BYTES } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { Violation } from '../checkers/checker.ts';
 import type { Cluster } from './cluster.ts';
 import { CONTAINER } from './file-client.ts';

@@ -1,8 +1,8 @@
 /** Checks that all space is freed after everything has been removed. */
 import { silentLog } from '../../src/base/index.ts';
-import { loadConfig } from '../../src/node/config.ts';
-import { nodePaths } from '../../src/node/local/layout.ts';
-import { openStore } from '../../src/node/open-store.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
+import { openStore } from '../../src/daemon/open-store.ts';
 import type { Cluster } from './cluster.ts';
 import { ACCOUNT } from './file-service.ts';
 import { eventually } from './wait.ts';

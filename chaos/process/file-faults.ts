@@ -3,7 +3,7 @@
  * nodes.
  */
 import type { Prng } from '../../src/base/index.ts';
-import { signalProcess } from '../../src/node/local/processes.ts';
+import { signalProcess } from '../../src/daemon/processes.ts';
 import type { Cluster } from './cluster.ts';
 import { indexOwner } from './file-service.ts';
 import { sleepUntilAborted } from './wait.ts';

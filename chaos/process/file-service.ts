@@ -1,7 +1,7 @@
 /** Object storage at all nodes of a cluster, with a user created for the test. */
 import { readFileSync } from 'node:fs';
-import { loadConfig } from '../../src/node/config.ts';
-import { nodePaths } from '../../src/node/local/layout.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
 import type { Cluster } from './cluster.ts';
 import { type S3Keys, signedHeaders } from './s3-requests.ts';
 import { eventually } from './wait.ts';

@@ -9,7 +9,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../src/node/local/ports.ts';
+import { freePorts } from '../../src/setup/local/ports.ts';
 import type { AtEnd } from './ending.ts';
 import { run, runToEnd } from './programs.ts';
 import { eventually } from './wait.ts';

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodePaths } from '../../src/node/local/layout.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
 import type { Cluster } from './cluster.ts';
 import type { GlusterVolume } from './gluster.ts';
 

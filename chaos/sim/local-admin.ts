@@ -4,9 +4,9 @@ import type { AdminHandlers, RequestContext } from '../../src/api/handlers.ts';
 import type { Job } from '../../src/api/job.ts';
 import { SOCKET_CLIENT } from '../../src/api/roles.ts';
 import type { Clock, LivenessEpoch } from '../../src/base/index.ts';
+import { ClusterAccess } from '../../src/cluster/cluster-access.ts';
+import type { NodeMethods } from '../../src/cluster/protocol.ts';
 import { parseInput, ROUTES } from '../../src/gateway/admin/routes.ts';
-import { ClusterAccess } from '../../src/node/control/admin/cluster-access.ts';
-import type { NodeMethods } from '../../src/node/protocol.ts';
 import type { Registry } from '../../src/registry/index.ts';
 import type { Handlers } from '../../src/rpc/index.ts';
 

@@ -1,7 +1,7 @@
 /** Connects a backup or a restore to its job on the node, and to its NBD export. */
 import { type AdminStream, olderNode } from '../api/client.ts';
 import { TransferJob, type TransferProgress } from '../api/transfer-job.ts';
-import { NbdClient } from '../gateway/nbd/client.ts';
+import { NbdClient } from '../nbd/client.ts';
 import type { ClusterContext } from './context.ts';
 import { hasCode } from './errors.ts';
 

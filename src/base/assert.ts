@@ -1,6 +1,6 @@
 /**
  * Assertions that stay enabled in production. A broken invariant is a bug, never an expected failure: no code may catch
- * it and continue, and the process exits (`src/node` installs the handler).
+ * it and continue, and the process exits (`src/daemon` installs the handler).
  */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure';

@@ -1,8 +1,8 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
 export { localBackupParts } from './file/backup-parts.ts';
-export { countsWarnings } from './file/ext4-warnings.ts';
-export { openSmallReads } from './file/native-reads.ts';
+export { countsWarnings } from './file/log/ext4-warnings.ts';
 export { openFileStore } from './file/open.ts';
+export { openSmallReads } from './file/reads/native-reads.ts';
 export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';

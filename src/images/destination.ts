@@ -9,7 +9,7 @@ import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, type Clock, isSystemError } from '../base/index.ts';
-import { NbdClient } from '../gateway/nbd/client.ts';
+import { NbdClient } from '../nbd/client.ts';
 import { formatSize } from '../terminal/sizes.ts';
 import { type ConvertOptions, convert } from './convert.ts';
 import type { ImageSink } from './copy.ts';

@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable, Writable } from 'node:stream';
 import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
-import type { NbdClient } from '../gateway/nbd/client.ts';
+import type { NbdClient } from '../nbd/client.ts';
 import type { ImageSink, ImageSource } from './copy.ts';
 
 const ZEROS = Buffer.alloc(1024 * 1024);

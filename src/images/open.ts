@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import { NbdClient } from '../gateway/nbd/client.ts';
+import { NbdClient } from '../nbd/client.ts';
 import type { ImageSource } from './copy.ts';
 import { type Disk, openDisk, sparseFile } from './disk.ts';
 import { fileSource, nbdSource, streamSource } from './endpoints.ts';

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ArchipelagoError, type Clock, isOutOfSpace, isSystemError, retryUntil, systemErrorIn } from '../base/index.ts';
-import { NbdClient } from '../gateway/nbd/client.ts';
+import { NbdClient } from '../nbd/client.ts';
 
 const START_TIMEOUT_MS = 15_000;
 const POLL_MS = 20;

@@ -1,13 +1,13 @@
 /** The executable. It gives the CLI the commands that start and stop daemons, and imports each one lazily. */
 import { fileURLToPath } from 'node:url';
+import { systemClock } from '../daemon/clock.ts';
+import type { NodeConfig } from '../daemon/config.ts';
+import { CONTROL_NODE_FLAGS } from '../daemon/flags.ts';
+import { stopOnlyAtTerminalHangup } from '../daemon/hangup.ts';
+import { VERSION as version } from '../daemon/version.ts';
 import type { CliHandlers } from '../gateway/cli/cluster.ts';
 import { runCli } from '../gateway/cli/run.ts';
-import { systemClock } from './clock.ts';
-import type { NodeConfig } from './config.ts';
-import { stopOnlyAtTerminalHangup } from './hangup.ts';
-import type { Executable } from './local/commands.ts';
-import { CONTROL_NODE_FLAGS } from './runtime.ts';
-import { VERSION as version } from './version.ts';
+import type { Executable } from '../setup/local/commands.ts';
 
 const executable: Executable = {
   clock: systemClock,
@@ -29,7 +29,10 @@ let hasFailedToStart = false;
 
 /** Loads the configuration and switches to the node's user, for commands that write to its directory or store. */
 async function loadAsNodeUser(configFile: string): Promise<NodeConfig> {
-  const [{ loadConfig }, { becomeNodeUser }] = await Promise.all([import('./config.ts'), import('./host/users.ts')]);
+  const [{ loadConfig }, { becomeNodeUser }] = await Promise.all([
+    import('../daemon/config.ts'),
+    import('../daemon/users.ts'),
+  ]);
   const config = loadConfig(configFile);
   becomeNodeUser(config);
   return config;
@@ -49,10 +52,10 @@ const handlers: CliHandlers = {
   async start(configFile, options) {
     stopOnlyAtTerminalHangup();
     const [{ checkTokenFile }, { openLog }, { runControlProcess }, { checkMutualTls }] = await Promise.all([
-      import('./http-access.ts'),
-      import('./log.ts'),
+      import('../daemon/http-access.ts'),
+      import('../daemon/log.ts'),
       import('./control/main.ts'),
-      import('../gateway/sockets/certificates.ts'),
+      import('../sockets/certificates.ts'),
     ]);
     try {
       const config = await loadAsNodeUser(configFile);
@@ -65,38 +68,38 @@ const handlers: CliHandlers = {
     }
   },
   async up(options, output) {
-    const { upCommand } = await import('./local/commands.ts');
+    const { upCommand } = await import('../setup/local/commands.ts');
     await upCommand(options, output, executable);
   },
   async down(directory, output) {
-    const { downCommand } = await import('./local/commands.ts');
+    const { downCommand } = await import('../setup/local/commands.ts');
     await downCommand(directory, output, executable);
   },
   async join(options, output) {
-    const { joinCommand } = await import('./local/join.ts');
+    const { joinCommand } = await import('../setup/host/join.ts');
     await joinCommand(options, output, { clock: systemClock, version });
   },
   async init(options, output) {
-    const { initCommand } = await import('./host/init.ts');
+    const { initCommand } = await import('../setup/host/init.ts');
     await initCommand(options, output, { clock: systemClock, note: output.note });
   },
   async enable(options, output) {
-    const { enableCommand } = await import('./host/enable.ts');
+    const { enableCommand } = await import('../setup/host/enable.ts');
     await enableCommand(options, output, { clock: systemClock, note: output.note });
   },
   async doctor(options) {
-    const { diagnose } = await import('./doctor/doctor.ts');
+    const { diagnose } = await import('../setup/doctor/doctor.ts');
     return diagnose(options, { clock: systemClock, version });
   },
   async recover(configFile, acceptsLoss) {
-    const { recover } = await import('./recovery/recover.ts');
+    const { recover } = await import('../recovery/recover.ts');
     return recover(await loadAsNodeUser(configFile), acceptsLoss, { clock: systemClock, version });
   },
   async restore(configFile, file, user) {
     const [{ loadConfig }, { restore }, { prepareRestoredNode }] = await Promise.all([
-      import('./config.ts'),
-      import('./recovery/restore.ts'),
-      import('./host/enable.ts'),
+      import('../daemon/config.ts'),
+      import('../recovery/restore.ts'),
+      import('../setup/host/enable.ts'),
     ]);
     const config = loadConfig(configFile);
     return restore(config, file, {

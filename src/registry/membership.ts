@@ -1,6 +1,6 @@
 /**
  * Commands for cluster membership. The Raft configuration follows their result; see
- * `src/node/control/membership/membership.ts`.
+ * `src/cluster/membership/membership.ts`.
  */
 import { z } from 'zod';
 import { type LivenessEpoch, refuseProblem, zoneProblem } from '../base/index.ts';

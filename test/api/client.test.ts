@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { AdminClient } from '../../src/api/client.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 
 const NOT_FOUND = { error: { code: 'not-found', message: 'there is no such route', hint: null } };
 

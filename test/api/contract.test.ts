@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { expect, expectTypeOf, it } from 'vitest';
 import { OPERATIONS } from '../../src/api/admin.ts';
 import type { AdminHandlers } from '../../src/api/handlers.ts';
+import type { ClusterAccess } from '../../src/cluster/cluster-access.ts';
 import { ROUTES } from '../../src/gateway/admin/routes.ts';
-import type { ClusterAccess } from '../../src/node/control/admin/cluster-access.ts';
-import { type AdminOptions, adminHandlers } from '../../src/node/control/admin/handlers.ts';
+import { type AdminOptions, adminHandlers } from '../../src/node/control/handlers.ts';
 
 const SOURCE = join(import.meta.dirname, '../../src');
 

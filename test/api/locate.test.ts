@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { connect, currentContext, dataDirectories, type LocateOptions, locate } from '../../src/api/locate.ts';
 import { startHint } from '../../src/base/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { type Served, serve } from '../gateway/admin/serve.ts';
 
 let cwd: string;

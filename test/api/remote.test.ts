@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { AdminClient } from '../../src/api/client.ts';
 import { connect } from '../../src/api/locate.ts';
+import { advertisedNbdAddress } from '../../src/daemon/announced.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import type { NodeConfig } from '../../src/daemon/config.ts';
 import { remoteUri } from '../../src/gateway/cli/remote-uri.ts';
-import { advertisedNbdAddress } from '../../src/node/announced.ts';
-import { systemClock } from '../../src/node/clock.ts';
-import type { NodeConfig } from '../../src/node/config.ts';
 import { serve } from '../gateway/admin/serve.ts';
 
 const TOKEN = 'very-secret';

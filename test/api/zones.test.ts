@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { ClusterView } from '../../src/api/admin.ts';
 import { majorityZone } from '../../src/api/zones.ts';
 import { clusterReport } from '../../src/gateway/cli/views.ts';
-import { checkZones } from '../../src/node/doctor/cluster-checks.ts';
+import { checkZones } from '../../src/setup/doctor/cluster-checks.ts';
 
 /** One character per node: its zone, in upper case for a learner, or `-` for a voter without a zone. */
 function viewOf(zones: string): ClusterView {

@@ -8,7 +8,7 @@ import { inspect } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { listNames } from '../../src/backup/format.ts';
 import { type Target, withTarget } from '../../src/backup/target.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { temporaryDirectory } from './support.ts';
 
 async function serve(listener: RequestListener): Promise<string> {

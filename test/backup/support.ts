@@ -9,7 +9,7 @@ import { readManifest } from '../../src/backup/manifest.ts';
 import { readBackup } from '../../src/backup/restore.ts';
 import type { Target } from '../../src/backup/target.ts';
 import { type BackupSource, BackupWriter } from '../../src/backup/writer.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 const TIME = '2026-01-31T12:00:00.000Z';

@@ -10,8 +10,8 @@ import {
   systemErrorIn,
   systemErrorName,
 } from '../../src/base/index.ts';
-import { systemFiles } from '../../src/blocker/file/file-system.ts';
-import { usingReserve } from '../../src/blocker/file/reserve-files.ts';
+import { usingReserve } from '../../src/blocker/file/reserve/files.ts';
+import { systemFiles } from '../../src/blocker/file/system/file-system.ts';
 import { qemuError } from '../../src/images/qemu-nbd.ts';
 import { localError } from '../../src/object-client/sync/run.ts';
 import { openFailure } from '../../src/raft/storage/recovery.ts';

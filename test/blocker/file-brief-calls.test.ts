@@ -1,9 +1,9 @@
 import { constants } from 'node:fs';
 import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { withBriefCalls } from '../../src/blocker/file/brief-calls.ts';
-import { openFile } from '../../src/blocker/file/durability.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
+import { withBriefCalls } from '../../src/blocker/file/system/brief-calls.ts';
+import { openFile } from '../../src/blocker/file/system/durability.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
 
 const [SYNCHRONOUS, IN_THREAD_POOL] = [1, 2];
 

@@ -1,9 +1,9 @@
 /** The file driver's descriptor cache and its synchronous I/O. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
-import { Residency } from '../../src/blocker/file/residency.ts';
-import { StallDetector } from '../../src/blocker/file/stall-backoff.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
+import { Residency } from '../../src/blocker/file/system/residency.ts';
+import { StallDetector } from '../../src/blocker/file/system/stall-backoff.ts';
 import type {
   BlockObject,
   BlockStore,

@@ -3,7 +3,7 @@ import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { systemFiles } from '../../src/blocker/file/file-system.ts';
+import { systemFiles } from '../../src/blocker/file/system/file-system.ts';
 import type { FileVolumeStore } from '../../src/blocker/file/volume-store.ts';
 import type { BlockStore, VolumeStore } from '../../src/blocker/index.ts';
 import {

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { systemFiles } from '../../src/blocker/file/file-system.ts';
-import { isDead, type OwnerProcess, parseOwner, thisProcess } from '../../src/blocker/file/owner-process.ts';
+import { takeLogOver } from '../../src/blocker/file/log/takeover.ts';
 import type { LogParts } from '../../src/blocker/file/parts.ts';
-import { takeLogOver } from '../../src/blocker/file/takeover.ts';
+import { systemFiles } from '../../src/blocker/file/system/file-system.ts';
+import { isDead, type OwnerProcess, parseOwner, thisProcess } from '../../src/blocker/file/system/owner-process.ts';
 import type { BlockStore, FileStoreOptions } from '../../src/blocker/index.ts';
 import {
   done,

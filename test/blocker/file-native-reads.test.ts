@@ -2,10 +2,10 @@
 import { constants } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { silentLog } from '../../src/base/index.ts';
-import { NativeReads } from '../../src/blocker/file/native-reads.ts';
-import type { ReadHelper } from '../../src/blocker/file/read-helper.ts';
-import { RING_SLOTS } from '../../src/blocker/file/read-ring.ts';
-import type { SmallReads } from '../../src/blocker/file/small-reads.ts';
+import { NativeReads } from '../../src/blocker/file/reads/native-reads.ts';
+import type { ReadHelper } from '../../src/blocker/file/reads/read-helper.ts';
+import { RING_SLOTS } from '../../src/blocker/file/reads/read-ring.ts';
+import type { SmallReads } from '../../src/blocker/file/reads/small-reads.ts';
 
 const { EAGAIN, EINVAL, EIO, ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 const PAGE = new Uint8Array(4096);

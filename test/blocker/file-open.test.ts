@@ -2,8 +2,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { prepareDirectory } from '../../src/blocker/file/superblock.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
 import {
   done,
   epochOf,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { silentLog } from '../../src/base/index.ts';
-import { Reserve } from '../../src/blocker/file/reserve.ts';
+import { Reserve } from '../../src/blocker/file/reserve/reserve.ts';
 import { systemError } from '../support/system-errors.ts';
 
 vi.mock('node:fs/promises', async (load) => {

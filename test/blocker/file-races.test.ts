@@ -5,10 +5,10 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
-import { thisProcess } from '../../src/blocker/file/owner-process.ts';
+import { takeLogOver } from '../../src/blocker/file/log/takeover.ts';
 import type { LogParts } from '../../src/blocker/file/parts.ts';
-import { takeLogOver } from '../../src/blocker/file/takeover.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
+import { thisProcess } from '../../src/blocker/file/system/owner-process.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
 import {
   done,

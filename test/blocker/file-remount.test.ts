@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { mountOf } from '../../src/blocker/file/mount.ts';
+import { mountOf } from '../../src/blocker/file/system/mount.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
 import { done, epochOf, pattern, volumeId } from '../contract/store-support.ts';
 import { requireTools } from '../support/tools.ts';

@@ -5,7 +5,7 @@ import type { FileCalls } from '../../chaos/sim/file/calls.ts';
 import { SimFile } from '../../chaos/sim/volume/file.ts';
 import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { nextTurn, type Prng } from '../../src/base/index.ts';
-import { defaultDescriptorLimit, syncfsReportsErrors } from '../../src/blocker/file/descriptor-limits.ts';
+import { defaultDescriptorLimit, syncfsReportsErrors } from '../../src/blocker/file/objects/descriptor-limits.ts';
 import type { VolumeStore } from '../../src/blocker/index.ts';
 import { done, epochOf, expectBytes, expectCode, generationOf, pattern, volumeId } from '../contract/store-support.ts';
 

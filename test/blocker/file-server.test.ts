@@ -3,9 +3,9 @@ import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { hex16 } from '../../src/base/index.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { fenceCopyPath, objectPath } from '../../src/blocker/file/layout.ts';
-import { onServer } from '../../src/blocker/file/shared-files.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
+import { onServer } from '../../src/blocker/file/system/shared-files.ts';
 import {
   changeProbeFiles,
   type FileStoreOptions,

@@ -4,8 +4,8 @@ import { FileBackend } from '../../chaos/sim/file/backend.ts';
 import { nextTurn } from '../../chaos/sim/turns.ts';
 import type { SteppedStore } from '../../chaos/sim/volume/setting.ts';
 import { type Epoch, type Generation, Prng, type VolumeId } from '../../src/base/index.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
-import { onServer } from '../../src/blocker/file/shared-files.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
+import { onServer } from '../../src/blocker/file/system/shared-files.ts';
 import { type BlockStore, storeCall } from '../../src/blocker/index.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 

@@ -1,7 +1,7 @@
 /** The choice between synchronous and asynchronous reads without the native helper, on a disk with simulated time. */
 import { describe, expect, it } from 'vitest';
-import { systemFiles } from '../../src/blocker/file/file-system.ts';
-import { type ReadHistory, TimedReads } from '../../src/blocker/file/small-reads.ts';
+import { type ReadHistory, TimedReads } from '../../src/blocker/file/reads/small-reads.ts';
+import { systemFiles } from '../../src/blocker/file/system/file-system.ts';
 import { realClock } from './support.ts';
 
 const PAGE = new Uint8Array(4096);

@@ -1,6 +1,6 @@
 /** The share of libuv's thread pool that flushes may take. */
 import { afterEach, expect, it } from 'vitest';
-import { defaultSyncLimits } from '../../src/blocker/file/sync-slots.ts';
+import { defaultSyncLimits } from '../../src/blocker/file/sync/slots.ts';
 import type { VolumeStore } from '../../src/blocker/index.ts';
 import { done, expectCode, generationOf, owner, pattern } from '../contract/store-support.ts';
 import { waitFor } from '../support/wait.ts';

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { NoMarkerError, runSyncfs } from '../../src/blocker/file/syncfs-command.ts';
+import { NoMarkerError, runSyncfs } from '../../src/blocker/file/system/syncfs-command.ts';
 import { waitFor } from '../support/wait.ts';
 import { freshDirectory, removeDirectory } from './support.ts';
 
@@ -16,7 +16,7 @@ it('completes and records its success after its parent has been killed', async (
   writeFileSync(at('sync'), '#!/bin/sh\ntouch "$2/begun"\nwhile ! [ -e "$2/go" ]; do sleep 0.01; done\n', {
     mode: 0o755,
   });
-  const module = new URL('../../src/blocker/file/file-system.ts', import.meta.url).href;
+  const module = new URL('../../src/blocker/file/system/file-system.ts', import.meta.url).href;
   const script = `
     const { systemFiles } = await import('${module}');
     await systemFiles.syncfs('${directory}', '${at('marker')}');`;

@@ -7,7 +7,7 @@ import { open, readFile, rm, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { hex16, Turns } from '../../src/base/index.ts';
 import { segmentName, volumePath } from '../../src/blocker/file/layout.ts';
-import { encodeLostWrites, LOST } from '../../src/blocker/file/lost-writes.ts';
+import { encodeLostWrites, LOST } from '../../src/blocker/file/log/lost-writes.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
 import { done, epochOf, owner, pattern, volumeId } from '../contract/store-support.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';

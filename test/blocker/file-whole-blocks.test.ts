@@ -2,8 +2,8 @@
 import { constants, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { pageAlignedBytes } from '../../src/base/index.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { objectPath } from '../../src/blocker/file/layout.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
 import { expectBytes, expectCode, generationOf, pattern } from '../contract/store-support.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 

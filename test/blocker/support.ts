@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../src/base/index.ts';
-import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/system/file-system.ts';
 import { type FileStoreOptions, type NodeStore, openFileStore } from '../../src/blocker/index.ts';
 import type { StoreUnderTest } from '../contract/store-support.ts';
 

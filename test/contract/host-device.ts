@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import { type DeviceHost, DeviceWriter, release, signal, startHelper } from '../../chaos/process/devices.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import type { Cluster } from '../e2e/support/cluster.ts';
 import { eventually } from '../e2e/support/wait.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { expect, onTestFinished } from 'vitest';
-import { freePorts } from '../../src/node/local/ports.ts';
+import { freePorts } from '../../src/setup/local/ports.ts';
 import { cli } from '../gateway/cli/run.ts';
 import { createCertificate } from '../gateway/sockets/certificate.ts';
 import { createToken } from './support/admin-ports.ts';

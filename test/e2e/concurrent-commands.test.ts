@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import type { AdminRequest } from '../../src/api/client.ts';
 import { forEachBounded, Prng, pause } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 

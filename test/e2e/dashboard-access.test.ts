@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { Ending } from '../../chaos/process/ending.ts';
-import { loadConfig } from '../../src/node/config.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { requireTools } from '../support/tools.ts';
 import { waitFor } from '../support/wait.ts';
 import { expectAccessible, openDashboard, openPage } from './support/browser.ts';

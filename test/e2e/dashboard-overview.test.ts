@@ -3,7 +3,7 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
 import { beforeAll, expect } from 'vitest';
-import { loadConfig } from '../../src/node/config.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { requireTools } from '../support/tools.ts';
 import { expectAccessible, openDashboard, openPage, shareBrowser } from './support/browser.ts';
 import { shareCluster } from './support/cluster.ts';

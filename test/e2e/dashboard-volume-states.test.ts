@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
 import { forEachBounded } from '../../src/base/index.ts';
-import { loadConfig } from '../../src/node/config.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { requireTools } from '../support/tools.ts';
 import { expectAccessible, openDashboard, openPage, shareBrowser } from './support/browser.ts';
 import { shareCluster } from './support/cluster.ts';

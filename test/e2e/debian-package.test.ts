@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { leavesOf, usageOf } from '../../scripts/package/command-tree.ts';
 import { lockedDependencies } from '../../scripts/package/dependencies.ts';
-import { loadReadHelper } from '../../src/blocker/file/read-helper.ts';
+import { loadReadHelper } from '../../src/blocker/file/reads/read-helper.ts';
 import { makeProgram } from '../../src/gateway/cli/program.ts';
 import { requireTools } from '../support/tools.ts';
 import { ROOT } from '../tiers.ts';

@@ -3,7 +3,7 @@ import { appendFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 

@@ -15,7 +15,7 @@ import { expect, it } from 'vitest';
 import { ceph, createErasureCodedPool, startManager } from '../../chaos/ceph/cluster.ts';
 import { setFull } from '../../chaos/ceph/full.ts';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { pattern } from '../contract/store-support.ts';
 import { requireTools } from '../support/tools.ts';
 import { ROOT } from '../tiers.ts';

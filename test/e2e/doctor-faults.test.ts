@@ -13,7 +13,7 @@ import {
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { pattern } from '../contract/store-support.ts';
 import { earlierVersion } from '../support/released.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { LAUNCHER } from '../../chaos/process/programs.ts';
 import { forEachBounded } from '../../src/base/index.ts';
-import { freePorts } from '../../src/node/local/ports.ts';
+import { freePorts } from '../../src/setup/local/ports.ts';
 import { earlierVersion } from '../support/released.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';

@@ -1,7 +1,7 @@
 /** Three nodes under load, while the index process of the owner is killed or stopped again and again. */
 import { expect } from 'vitest';
 import { indexOwner, serveObjects } from '../../chaos/process/file-service.ts';
-import { identityOf, isRunning } from '../../src/node/local/processes.ts';
+import { identityOf, isRunning } from '../../src/daemon/processes.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { IndexLoad } from './support/index-load.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { LAUNCHER } from '../../chaos/process/programs.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { expectBytes } from '../contract/store-support.ts';
 import { earlierVersion } from '../support/released.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';

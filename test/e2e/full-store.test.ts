@@ -4,7 +4,7 @@ import { statfsSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { expectBytes } from '../contract/store-support.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';

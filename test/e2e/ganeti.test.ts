@@ -7,7 +7,7 @@ import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node
 import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';

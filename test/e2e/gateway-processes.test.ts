@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
-import { identityOf } from '../../src/node/local/processes.ts';
+import { identityOf } from '../../src/daemon/processes.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { run } from './support/object-clients.ts';

@@ -1,7 +1,7 @@
 /** Sticky open modes, which outlive their node, and how they are revoked. */
 import { expect } from 'vitest';
 import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';

@@ -1,6 +1,6 @@
 /** The links between two learners, which exist only while they are in use. */
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { run } from './support/processes.ts';

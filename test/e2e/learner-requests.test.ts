@@ -1,6 +1,6 @@
 /** Requests at one learner that concern another: they pass through a voter, and rely on the leader's reports. */
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LEAVE_DEVICES } from '../../chaos/process/hosts.ts';
 import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../../chaos/process/qemu/guest.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';

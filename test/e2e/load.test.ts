@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { LoadView } from '../../src/api/admin.ts';
-import { nodePaths } from '../../src/node/local/layout.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
 import { quoted } from '../../src/terminal/text.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { type FileService, requestObject, serveObjects } from '../../chaos/process/file-service.ts';
 import { Prng } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { shareCluster } from './support/cluster.ts';
 import { eventually } from './support/wait.ts';

@@ -4,9 +4,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { decodeToken, encodeToken } from '../../src/cluster/joining.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { ephemeralIdentity, requestAsNonMember } from '../../src/net/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
-import { decodeToken, encodeToken } from '../../src/node/joining.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { eventually, sleep } from './support/wait.ts';

@@ -2,9 +2,9 @@
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { attachText } from '../../src/gateway/nbd/attaching.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
-import { loadConfig } from '../../src/node/config.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { compare, nbdsh, qemuIo, temporaryDirectory } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';

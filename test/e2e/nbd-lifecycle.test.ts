@@ -2,8 +2,8 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { attachText } from '../../src/gateway/nbd/attaching.ts';
-import { loadConfig } from '../../src/node/config.ts';
 import { earlierVersion } from '../support/released.ts';
 import { requireTools } from '../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from './support/browser.ts';

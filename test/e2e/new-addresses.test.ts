@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { decodeToken } from '../../src/node/joining.ts';
+import { decodeToken } from '../../src/cluster/joining.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';

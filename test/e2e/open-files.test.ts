@@ -1,7 +1,7 @@
 /** More NBD clients, and more unsynced block objects, than the daemon's file descriptor limit allows. */
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';

@@ -1,6 +1,6 @@
 /** The operations that cloud management platforms rely on. */
 import { expect, it } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';

@@ -7,7 +7,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { type CephCluster, ceph, createPool, startManager } from '../../chaos/ceph/cluster.ts';
 import { setFull } from '../../chaos/ceph/full.ts';
 import { type ClusterStatus, prepareCluster } from '../../chaos/process/cluster.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import {
   done,
   epochOf,

@@ -2,7 +2,7 @@
 import { beforeAll, expect, it } from 'vitest';
 import { type CephCluster, createErasureCodedPool } from '../../chaos/ceph/cluster.ts';
 import { type PoolReport, RadosInspector } from '../../src/blocker/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { blockStoreContract } from '../contract/block-store.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { requireTools } from '../support/tools.ts';

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { expect } from 'vitest';
 import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../../chaos/process/qemu/guest.ts';
 import { TravellingGuest } from '../../chaos/process/qemu/travel.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';

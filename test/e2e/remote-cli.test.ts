@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
-import { loadConfig } from '../../src/node/config.ts';
-import { freePorts } from '../../src/node/local/ports.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
+import { freePorts } from '../../src/setup/local/ports.ts';
 import { cli } from '../gateway/cli/run.ts';
 import { testNode } from '../gateway/cli/test-node.ts';
 import { selfSignedCertificate } from '../gateway/sockets/certificate.ts';

@@ -3,7 +3,7 @@
  * requests, and disconnected clients must stay disconnected.
  */
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { sleep } from './support/wait.ts';

@@ -1,6 +1,6 @@
 /** A volume is reverted to its snapshot while its owner, which has a client attached, is paused. */
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';

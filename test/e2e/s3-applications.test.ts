@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
-import { nodePaths } from '../../src/node/local/layout.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
 import { selfSignedCertificate } from '../gateway/sockets/certificate.ts';
 import { requireTools, S3_APPLICATIONS } from '../support/tools.ts';
 import { shareCluster, startCluster } from './support/cluster.ts';

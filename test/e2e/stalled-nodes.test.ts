@@ -1,6 +1,6 @@
 /** Commands and clients at real daemons that stall, and resume after the cluster has moved on. */
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';

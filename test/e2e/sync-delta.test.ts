@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { BLOCK_BYTES } from '../../src/object-client/hashmap.ts';
 import { PARALLEL_BLOCKS } from '../../src/object-client/sync/run.ts';
 import { cli } from '../gateway/cli/run.ts';

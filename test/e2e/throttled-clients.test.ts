@@ -2,8 +2,8 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { attachText } from '../../src/gateway/nbd/attaching.ts';
-import { loadConfig } from '../../src/node/config.ts';
 import { requireTools } from '../support/tools.ts';
 import { nbdsh, qemuIo } from './support/clients.ts';
 import { shareCluster } from './support/cluster.ts';

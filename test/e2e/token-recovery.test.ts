@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { loadConfig } from '../../src/node/config.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
 import { fillUp } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
 import { createToken, openAdminPorts } from './support/admin-ports.ts';

@@ -1,6 +1,6 @@
 /** A volume is moved to the trash while its owner is dead, or isolated and still serving a guest. */
 import { expect } from 'vitest';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { expectBytes } from '../contract/store-support.ts';
 import { startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import type { ClusterView } from '../../src/api/admin.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { daemonTest } from './support/daemon-test.ts';
 import { eventually } from './support/wait.ts';

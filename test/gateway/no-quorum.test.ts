@@ -3,9 +3,9 @@ import { expect, it } from 'vitest';
 import type { ClusterView } from '../../src/api/admin.ts';
 import { healthLines } from '../../src/gateway/cli/health.ts';
 import { assessHealth } from '../../src/gateway/dashboard/web/health.ts';
-import { checkQuorum } from '../../src/node/doctor/cluster-checks.ts';
-import type { Remedies } from '../../src/node/doctor/remedies.ts';
 import { SEAL_LEVEL } from '../../src/registry/index.ts';
+import { checkQuorum } from '../../src/setup/doctor/cluster-checks.ts';
+import type { Remedies } from '../../src/setup/doctor/remedies.ts';
 
 function reports(level: number, upCount: number): string[] {
   const voter = { peerId: '', role: 'voter', lease: false, volumes: 0, version: '0.4.0' } as const;

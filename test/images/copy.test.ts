@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { PassThrough, Readable, Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { copyImage, type ImageSink, type ImageSource } from '../../src/images/copy.ts';
 import { fileSink, fileSource, nbdSink, nbdSource, streamSink, streamSource } from '../../src/images/endpoints.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { RamVolume } from '../gateway/nbd/ram-device.ts';
 import { noise, scratchDirectory, serve, turns, until } from '../gateway/nbd/support.ts';
 

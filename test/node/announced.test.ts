@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { advertisedAddresses } from '../../src/node/announced.ts';
-import { parseConfig } from '../../src/node/config.ts';
+import { advertisedAddresses } from '../../src/daemon/announced.ts';
+import { parseConfig } from '../../src/daemon/config.ts';
 
 const TAKEN = ['/ip4/127.0.0.1/tcp/7001', '/ip4/10.0.0.4/tcp/7001'];
 

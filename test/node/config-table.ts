@@ -1,6 +1,6 @@
 /** Generates docs/reference/configuration.md from the schema of node.toml. */
 import { z } from 'zod';
-import { nodeFileSchema } from '../../src/node/config.ts';
+import { nodeFileSchema } from '../../src/daemon/config.ts';
 
 interface Schema {
   type?: string;
@@ -29,7 +29,7 @@ resolved against \`dataDirectory\`, which is itself relative to the file's direc
 - A node that listens on all addresses, such as \`/ip4/0.0.0.0/tcp/7001\`, advertises the addresses of its own entry in
   \`bootstrap.members\` or \`join.members\`.
 
-This page is generated from the schema in \`src/node/config.ts\`.
+This page is generated from the schema in \`src/daemon/config.ts\`.
 
 | key | default | values | meaning |
 |---|---|---|---|

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { loadConfig, parseConfig } from '../../src/node/config.ts';
+import { loadConfig, parseConfig } from '../../src/daemon/config.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../src/objects/core/limits.ts';
 import { renderConfiguration } from './config-table.ts';
 

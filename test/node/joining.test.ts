@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/index.ts';
-import { decodePeerRequest, decodeToken, encodeToken, type Token } from '../../src/node/joining.ts';
+import { decodePeerRequest, decodeToken, encodeToken, type Token } from '../../src/cluster/joining.ts';
 
 const token: Token = {
   cluster: '0'.repeat(32),

@@ -8,7 +8,7 @@ import { LAUNCHER } from '../gateway/cli/run.ts';
 
 const NAME = 'ö\n\x1b\x7f\x9b\u202e\u2028\u{e0001}';
 const LOG_EACH_LEVEL = `
-  import { openLog } from '${new URL('../../src/node/log.ts', import.meta.url)}';
+  import { openLog } from '${new URL('../../src/daemon/log.ts', import.meta.url)}';
   const log = openLog({ name: 'n1', logLevel: 'debug' }, 'control').child({ peer: 'n2' });
   for (const level of ['debug', 'info', 'warn', 'error']) log[level]({ name: ${JSON.stringify(NAME)} }, level);`;
 

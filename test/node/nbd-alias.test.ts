@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { loadConfig } from '../../src/node/config.ts';
-import { NbdAlias } from '../../src/node/nbd-alias.ts';
+import { loadConfig } from '../../src/daemon/config.ts';
+import { NbdAlias } from '../../src/daemon/nbd-alias.ts';
 
 let root: string;
 const log = { warn: vi.fn() };

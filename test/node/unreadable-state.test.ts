@@ -3,14 +3,14 @@ import { mkdtempSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { mountOf } from '../../src/blocker/file/mount.ts';
+import { mountOf } from '../../src/blocker/file/system/mount.ts';
+import { startFile } from '../../src/cluster/status-records/start-file.ts';
+import { presentNodes, readDirectoryFile } from '../../src/daemon/layout.ts';
+import { identityOf, isRunning, isStopped, readPidFile } from '../../src/daemon/processes.ts';
+import { refuseWithoutLog } from '../../src/daemon/start-checks.ts';
 import { isBusy } from '../../src/integrations/host-device/users.ts';
-import { presentNodes, readDirectoryFile } from '../../src/node/local/layout.ts';
-import { refuseUsed } from '../../src/node/local/new-node.ts';
-import { identityOf, isRunning, isStopped, readPidFile } from '../../src/node/local/processes.ts';
-import { startFile } from '../../src/node/recovery/status-records/start-file.ts';
-import { refuseWithoutLog } from '../../src/node/start-checks.ts';
 import { openLevelFiles } from '../../src/raft/storage/level-files.ts';
+import { refuseUsed } from '../../src/setup/local/new-node.ts';
 import { systemError } from '../support/system-errors.ts';
 
 vi.mock('node:fs', async (load) => {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { crc32, Prng, silentLog } from '../../src/base/index.ts';
-import { systemClock } from '../../src/node/clock.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
 import { RaftNode, type StateChange, type StateMachine } from '../../src/raft/index.ts';
 import { decodeFrame } from '../../src/raft/wire.ts';
 

@@ -1,6 +1,6 @@
 /** The commands for the grants of NBD clients. */
 import { expect, test } from 'vitest';
-import { withoutTransientFields } from '../../src/node/recovery/registry-backup/update-known.ts';
+import { withoutTransientFields } from '../../src/recovery/registry-backup/update-known.ts';
 import { cluster, ownedByA, volumeId } from '../volume/ownership-support.ts';
 
 const grant = (client: string, fields = {}, id = volumeId()) =>

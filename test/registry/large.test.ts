@@ -1,12 +1,12 @@
 /** A registry with more records than one slice, one merge or one page holds. */
 import { beforeAll, expect, it } from 'vitest';
 import type { VolumeId } from '../../src/base/index.ts';
-import { snapshotPage, snapshotTotals } from '../../src/node/control/account-snapshots.ts';
-import { candidatesOf } from '../../src/node/control/admin/volume-filters.ts';
-import { SnapshotObjects, type SnapshotObjectsOptions } from '../../src/node/objects/snapshot-objects.ts';
 import type { Identity } from '../../src/objects/index.ts';
 import { encodeEntry, keyOf } from '../../src/registry/entries.ts';
 import { ACCOUNT_LABEL, Registry, type StoredEntry } from '../../src/registry/index.ts';
+import { snapshotPage, snapshotTotals } from '../../src/services/accounts/snapshots.ts';
+import { SnapshotObjects, type SnapshotObjectsOptions } from '../../src/services/disk-objects/snapshot-objects.ts';
+import { candidatesOf } from '../../src/services/volumes/filters.ts';
 import { RegistryHarness } from './harness.ts';
 
 const COUNT = 4500;

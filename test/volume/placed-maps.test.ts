@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Epoch, Generation, VolumeId } from '../../src/base/index.ts';
 import { openMemoryStore } from '../../src/blocker/index.ts';
 import { MapBuilder, storedJournal } from '../../src/mapper/index.ts';
-import { blocksOf } from '../../src/node/data/log-inspection.ts';
+import { blocksOf } from '../../src/recovery/log-inspection.ts';
 import { checkMap } from '../../src/volume/check.ts';
 import { Segment, volume } from '../mapper/core/segments.ts';
 import { placedPartial } from '../mapper/core/support.ts';

@@ -1,6 +1,9 @@
 /** Writes millions of object records into the index of a stopped cluster, as one checkpoint. No blocks are written. */
 import { type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
+import { bootId } from '../../../src/daemon/boot-id.ts';
+import type { NodeConfig } from '../../../src/daemon/config.ts';
+import { openStore } from '../../../src/daemon/open-store.ts';
 import { encodeHeader } from '../../../src/mapper/core/header.ts';
 import {
   type ByteString,
@@ -17,9 +20,6 @@ import { overlay } from '../../../src/mapper/table/core/overlay.ts';
 import { SortedMap } from '../../../src/mapper/table/core/sorted-map.ts';
 import { TableCheckpoint } from '../../../src/mapper/table/table-checkpoint.ts';
 import { SIZES } from '../../../src/mapper/table/table-content.ts';
-import { bootId } from '../../../src/node/boot-id.ts';
-import type { NodeConfig } from '../../../src/node/config.ts';
-import { openStore } from '../../../src/node/open-store.ts';
 import { accountEntry, accountOf, containerEntry, containerOf } from '../../../src/objects/codec.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, objectsOf } from '../../../src/objects/core/keys.ts';
 import { objectOf } from '../../../src/objects/object-codec.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { run } from '../../../chaos/process/programs.ts';
-import { freePorts } from '../../../src/node/local/ports.ts';
+import { freePorts } from '../../../src/setup/local/ports.ts';
 
 /** The credentials for every system, including Archipelago. */
 export const ACCOUNT = 'demo';

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { AtEnd } from '../../../chaos/process/ending.ts';
 import { retryUntil } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { freePorts } from '../../../src/node/local/ports.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { freePorts } from '../../../src/setup/local/ports.ts';
 import { run } from '../processes.ts';
 import { REGION, type S3Access } from './s3-client.ts';
 

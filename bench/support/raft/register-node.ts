@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { createServer, type Socket } from 'node:net';
 import { Prng, silentLog } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { ephemeralIdentity, type Link, NetHost, type Peer } from '../../../src/net/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { RaftNode, type StateChange, type StateMachine } from '../../../src/raft/index.ts';
 import { frames, REPLY_BYTES } from './protocol.ts';
 

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { VolumeView } from '../../../src/api/admin.ts';
 import { retryUntil } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { command } from './commands.ts';
 import { withGuest } from './guest.ts';
 import { LABEL, type Subject, type Volume, VolumeViolation } from './model.ts';

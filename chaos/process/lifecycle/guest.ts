@@ -1,6 +1,6 @@
 /** An NBD client that keeps the byte model up to date. It accepts no I/O error, unless its connection had to end. */
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { sleep } from '../wait.ts';
 import { attempt, backOff, command, RETRY_MS } from './commands.ts';
 import { type Range, stampedBytes, ZEROS } from './content.ts';

@@ -3,8 +3,8 @@
  * volumes and guests to the victim, and have commands in flight when the fault begins.
  */
 import { type Prng, retryUntil } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { signalProcess } from '../../../src/node/local/processes.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { signalProcess } from '../../../src/daemon/processes.ts';
 import type { Cluster } from '../cluster.ts';
 import { shuffled } from '../faults.ts';
 import { sleep } from '../wait.ts';

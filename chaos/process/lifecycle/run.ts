@@ -6,7 +6,7 @@ import { copyFileSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.ts';
-import { nodePaths } from '../../../src/node/local/layout.ts';
+import { nodePaths } from '../../../src/daemon/layout.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { countFor, type SoakOptions, type SoakResult } from '../soak.ts';
 import { sleep } from '../wait.ts';

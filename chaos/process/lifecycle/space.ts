@@ -1,6 +1,6 @@
 /** Checks that shrinks, trims and removals return their space. */
 import { retryUntil } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { emptyStore } from '../empty-store.ts';
 import { sleep } from '../wait.ts';
 import { verify } from './checks.ts';

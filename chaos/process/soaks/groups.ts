@@ -4,7 +4,7 @@
  * killed and the volumes migrate. Pairs of plain snapshots serve as the control: the same check must find torn ones.
  */
 import { ArchipelagoError, Prng, SECTOR_BYTES } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { countFor, type Soak } from '../soak.ts';
 import { eventually, sleep } from '../wait.ts';

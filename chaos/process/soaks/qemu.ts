@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../qemu/guest.ts';
 import type { Disk } from '../qemu/machine.ts';

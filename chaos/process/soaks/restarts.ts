@@ -6,7 +6,7 @@
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../../src/node/local/ports.ts';
+import { freePorts } from '../../../src/setup/local/ports.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { type LinuxDisk, LinuxGuest, prepareLinux } from '../qemu/linux.ts';
 import { countFor, type Soak } from '../soak.ts';

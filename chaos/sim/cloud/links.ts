@@ -1,5 +1,5 @@
 /** The control links of the simulated cluster. The production `planLinks` chooses those that stand. */
-import { type LinkChoice, planLinks, topologyOf } from '../../../src/node/control/link-plan.ts';
+import { type LinkChoice, planLinks, topologyOf } from '../../../src/cluster/link-plan.ts';
 import type { SimCluster } from '../ownership/randomized/sim-cluster.ts';
 
 /** An on-demand link closes after this time without a frame. */

@@ -1,7 +1,7 @@
 /** Runs the production `Membership` of a simulated node, over standing links that exist while both ends are up. */
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
-import { Membership, type MembershipOptions } from '../../../src/node/control/membership/membership.ts';
-import type { Standing } from '../../../src/node/joining.ts';
+import type { Standing } from '../../../src/cluster/joining.ts';
+import { Membership, type MembershipOptions } from '../../../src/cluster/membership/membership.ts';
 import type { ControlProcess } from '../ownership/randomized/control-process.ts';
 
 export interface Surroundings {

@@ -4,9 +4,9 @@
  * and receives are counted.
  */
 import { Prng } from '../../../src/base/index.ts';
-import type { Membership } from '../../../src/node/control/membership/membership.ts';
-import { CurrentNames } from '../../../src/node/data/current-names.ts';
+import type { Membership } from '../../../src/cluster/membership/membership.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { CurrentNames } from '../../../src/services/nbd-clients/current-names.ts';
 import type { Device } from '../../../src/volume/device.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../checkers/leases-end-first.ts';

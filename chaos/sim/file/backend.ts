@@ -1,9 +1,9 @@
 /** The file driver over simulated file system calls, for the processes of a run. */
 import { type Prng, silentLog, type VolumeId } from '../../../src/base/index.ts';
-import { type FileSystem, systemFiles } from '../../../src/blocker/file/file-system.ts';
-import type { OwnerProcess } from '../../../src/blocker/file/owner-process.ts';
-import { onServer } from '../../../src/blocker/file/shared-files.ts';
 import { type FileStoreOptions, storeIn } from '../../../src/blocker/file/store.ts';
+import { type FileSystem, systemFiles } from '../../../src/blocker/file/system/file-system.ts';
+import type { OwnerProcess } from '../../../src/blocker/file/system/owner-process.ts';
+import { onServer } from '../../../src/blocker/file/system/shared-files.ts';
 import { ManualClock } from '../manual-clock.ts';
 import type { SteppedStore, StorageBackend } from '../volume/setting.ts';
 import { FileCalls } from './calls.ts';

@@ -1,6 +1,6 @@
 /** Planted bugs of the file driver. Most omit or reorder a sync or a fencing step. */
 import { constants } from 'node:fs';
-import { cacheName } from '../../../src/blocker/file/stored-logs.ts';
+import { cacheName } from '../../../src/blocker/file/log/stored-logs.ts';
 import type { FileVolumeStore } from '../../../src/blocker/file/volume-store.ts';
 import type { StoreWaiter } from '../../../src/blocker/index.ts';
 import type { PlantedBug } from '../scenario.ts';

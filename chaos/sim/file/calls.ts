@@ -4,8 +4,8 @@
  */
 import { constants } from 'node:fs';
 import { assert, Prng } from '../../../src/base/index.ts';
-import type { FileSystem } from '../../../src/blocker/file/file-system.ts';
-import { NoMarkerError } from '../../../src/blocker/file/syncfs-command.ts';
+import type { FileSystem } from '../../../src/blocker/file/system/file-system.ts';
+import { NoMarkerError } from '../../../src/blocker/file/system/syncfs-command.ts';
 import { SECTOR, SimFile } from '../volume/file.ts';
 import { Directory, type FileDisk, type Node } from './disk.ts';
 

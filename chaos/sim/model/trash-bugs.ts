@@ -1,7 +1,7 @@
 /** Mistakes in the trash that the model scenario for volume protection must find. */
 import { Marking } from '../../../src/mapper/gc/marking.ts';
-import { ScopeMembers } from '../../../src/node/index/scope-members.ts';
-import { TrashAdoption } from '../../../src/node/recovery/trash-adoption.ts';
+import { TrashAdoption } from '../../../src/recovery/trash-adoption.ts';
+import { ScopeMembers } from '../../../src/services/gc/scope-members.ts';
 import { type ModelBug, replace } from './planting.ts';
 
 export const TRASH_BUGS: readonly ModelBug[] = [

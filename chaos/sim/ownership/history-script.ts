@@ -3,10 +3,10 @@
  * Time advances only while the script waits, so no background work runs unless the script allows it.
  */
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
+import type { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
+import { SealSchedule } from '../../../src/cluster/seal-worker.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
-import type { ClusterAccess } from '../../../src/node/control/admin/cluster-access.ts';
-import { revertVolume } from '../../../src/node/control/admin/reverting.ts';
-import { SealSchedule } from '../../../src/node/control/jobs/seal-schedule.ts';
+import { revertVolume } from '../../../src/services/volumes/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { sealLogs } from '../../../src/volume/seals.ts';
 import { Violation } from '../../checkers/checker.ts';

@@ -1,8 +1,8 @@
 /** Restores of a disk from an older copy, and the node status records by which a member detects them. */
 import { type Prng, silentLog } from '../../../src/base/index.ts';
-import type { RecordedStart } from '../../../src/node/recovery/status-records/start-file.ts';
-import type { StatusRecord } from '../../../src/node/recovery/status-records/status-record.ts';
-import { StatusRecorder } from '../../../src/node/recovery/status-records/status-recorder.ts';
+import type { RecordedStart } from '../../../src/cluster/status-records/start-file.ts';
+import type { StatusRecord } from '../../../src/cluster/status-records/status-record.ts';
+import { StatusRecorder } from '../../../src/cluster/status-records/status-recorder.ts';
 import type { RaftNode } from '../../../src/raft/index.ts';
 import type { Host } from '../host.ts';
 import type { Disk } from './disk.ts';

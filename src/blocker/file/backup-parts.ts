@@ -2,9 +2,9 @@
 import { ArchipelagoError, hex16, isSystemError } from '../../base/index.ts';
 import type { BackupParts, PartName } from '../backup-parts.ts';
 import { hex8 } from '../errors.ts';
-import { syncDirectory, writeDurably } from './durability.ts';
-import { type FileSystem, systemFiles } from './file-system.ts';
 import { REGISTRY } from './layout.ts';
+import { syncDirectory, writeDurably } from './system/durability.ts';
+import { type FileSystem, systemFiles } from './system/file-system.ts';
 
 const NAME = /^([0-9a-f]{16})\.([0-9a-f]{8})$/;
 

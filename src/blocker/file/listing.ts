@@ -2,8 +2,8 @@
 import { ArchipelagoError, type Generation, hex16, isSystemError, type VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ListingCursor, ObjectName, RemovalResult } from '../store.ts';
-import type { FileSystem } from './file-system.ts';
 import { BLOCKS, objectPath, PAGES, pagePath, unfinishedPath, VOLUMES } from './layout.ts';
+import type { FileSystem } from './system/file-system.ts';
 
 const UNIT_BYTES = 512;
 const DIRECTORIES = { object: BLOCKS, page: PAGES } as const;

@@ -1,15 +1,15 @@
 /** The entry point of the worker thread of `log-thread.ts`. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
-import { systemFiles } from './file-system.ts';
-import { executeLogTask } from './log-tasks.ts';
-import type { LogPlace, LogRequest, LogResponse } from './log-thread.ts';
-import { nfsFiles } from './nfs-files.ts';
-import { isDead } from './owner-process.ts';
+import { executeLogTask } from './log/tasks.ts';
+import type { LogPlace, LogRequest, LogResponse } from './log/thread.ts';
 import type { LogParts } from './parts.ts';
-import { usingReserve } from './reserve-files.ts';
-import { releasePiece } from './reserve-pieces.ts';
-import { onServer } from './shared-files.ts';
+import { usingReserve } from './reserve/files.ts';
+import { releasePiece } from './reserve/pieces.ts';
+import { systemFiles } from './system/file-system.ts';
+import { nfsFiles } from './system/nfs-files.ts';
+import { isDead } from './system/owner-process.ts';
+import { onServer } from './system/shared-files.ts';
 
 const place: LogPlace = workerData;
 const files = usingReserve(place.isNfs ? nfsFiles : systemFiles, () => releasePiece(place.directory, 0));

@@ -2,13 +2,13 @@
 import { ArchipelagoError, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../store.ts';
 import { backupPartsIn } from './backup-parts.ts';
-import { systemFiles } from './file-system.ts';
-import { isOnNfs, nfsFiles } from './nfs-files.ts';
-import { Reserve } from './reserve.ts';
-import { filesFor } from './reserve-files.ts';
+import { filesFor } from './reserve/files.ts';
+import { Reserve } from './reserve/reserve.ts';
 import { readStatusRecord, writeStatusRecord } from './status-records.ts';
 import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts';
 import { readIncarnation, writeIncarnation } from './superblock.ts';
+import { systemFiles } from './system/file-system.ts';
+import { isOnNfs, nfsFiles } from './system/nfs-files.ts';
 
 export async function openFileStore(options: FileStoreOptions): Promise<NodeStore> {
   const { directory, clusterId, clock, log = silentLog, sharedDirectory = false } = options;

@@ -2,9 +2,9 @@
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { ArchipelagoError, type Generation, isSystemError } from '../../base/index.ts';
-import { closeFile, openFile } from './durability.ts';
 import type { FileStoreParts } from './parts.ts';
-import { writeAll, writeWholeSync } from './transfer.ts';
+import { closeFile, openFile } from './system/durability.ts';
+import { writeAll, writeWholeSync } from './system/transfer.ts';
 
 /** The number of pages per sync that are written synchronously. */
 const PAGES_AT_ONCE = 8;

@@ -1,16 +1,16 @@
 /** The state and dependencies that all modules of one file store share. */
 import type { Clock, Log, Turns } from '../../base/index.ts';
-import type { DescriptorCache } from './descriptors.ts';
-import type { FileSystem } from './file-system.ts';
-import type { HeldObjects } from './held-objects.ts';
-import type { RunLogTask } from './log-tasks.ts';
-import type { OwnerProcess } from './owner-process.ts';
-import type { Reserve } from './reserve.ts';
-import type { SmallReads } from './small-reads.ts';
-import type { StallBackoff } from './stall-backoff.ts';
-import type { SyncSlots } from './sync-slots.ts';
-import type { FileSystemSyncs } from './syncfs.ts';
-import type { UnsyncedFiles } from './unsynced-files.ts';
+import type { RunLogTask } from './log/tasks.ts';
+import type { SmallReads } from './reads/small-reads.ts';
+import type { Reserve } from './reserve/reserve.ts';
+import type { HeldObjects } from './sync/held-objects.ts';
+import type { SyncSlots } from './sync/slots.ts';
+import type { FileSystemSyncs } from './sync/syncfs.ts';
+import type { UnsyncedFiles } from './sync/unsynced-files.ts';
+import type { DescriptorCache } from './system/descriptors.ts';
+import type { FileSystem } from './system/file-system.ts';
+import type { OwnerProcess } from './system/owner-process.ts';
+import type { StallBackoff } from './system/stall-backoff.ts';
 
 /** The subset that is needed to read logs and to take them over. */
 export interface LogParts {

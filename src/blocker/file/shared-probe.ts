@@ -8,11 +8,11 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/index.ts';
-import { closeFile, openFile } from './durability.ts';
-import { type FileSystem, systemFiles } from './file-system.ts';
-import { usingReserve } from './reserve-files.ts';
-import { releasePiece, releasePieceLater } from './reserve-pieces.ts';
-import { readWhole, sizeOf, writeAll } from './transfer.ts';
+import { usingReserve } from './reserve/files.ts';
+import { releasePiece, releasePieceLater } from './reserve/pieces.ts';
+import { closeFile, openFile } from './system/durability.ts';
+import { type FileSystem, systemFiles } from './system/file-system.ts';
+import { readWhole, sizeOf, writeAll } from './system/transfer.ts';
 
 const OLD = Buffer.alloc(4096, 1);
 const NEW = Buffer.alloc(4096, 2);

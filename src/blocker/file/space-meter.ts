@@ -7,8 +7,8 @@ import { ArchipelagoError, hex16, isSystemError, type VolumeId } from '../../bas
 import type { SpaceMeter } from '../space-meter.ts';
 import type { VolumeLog } from '../store.ts';
 import { BLOCKS, objectPath, PAGES, pagePath, volumePath } from './layout.ts';
+import { findNewestLog, READ_ATTEMPTS, readNewestLog } from './log/stored-logs.ts';
 import type { FileStoreParts, LogParts } from './parts.ts';
-import { findNewestLog, READ_ATTEMPTS, readNewestLog } from './stored-logs.ts';
 
 const UNIT_BYTES = 512;
 

@@ -7,10 +7,10 @@
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, crc32, isSystemError, readCounter, viewOf, writeCounter } from '../../base/index.ts';
 import { STATUS_RECORD_BYTES } from '../store.ts';
-import { closeFile, openFile, syncData, syncDirectory } from './durability.ts';
-import type { FileSystem } from './file-system.ts';
 import { STATUS_RECORDS } from './layout.ts';
-import { writeAll } from './transfer.ts';
+import { closeFile, openFile, syncData, syncDirectory } from './system/durability.ts';
+import type { FileSystem } from './system/file-system.ts';
+import { writeAll } from './system/transfer.ts';
 
 const SLOT_BYTES = 512;
 const HEAD_BYTES = 12;

@@ -2,10 +2,10 @@
 import { dirname, resolve } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
-import { syncDirectory, writeDurably } from './durability.ts';
-import { type FileSystem, systemFiles } from './file-system.ts';
 import { BLOCKS, PAGES, SUPERBLOCK, VOLUMES } from './layout.ts';
-import { SYNCS } from './syncfs.ts';
+import { SYNCS } from './sync/syncfs.ts';
+import { syncDirectory, writeDurably } from './system/durability.ts';
+import { type FileSystem, systemFiles } from './system/file-system.ts';
 
 const FORMAT = 'archipelago-store';
 const TEMPORARY_PREFIX = 'making-';

@@ -1,4 +1,4 @@
-/** `archipelago doctor`: the command and its report. The checks are in `src/node/doctor`. */
+/** `archipelago doctor`: the command and its report. The checks are in `src/setup/doctor`. */
 import { type Command, Option } from 'commander';
 import type { LocateOptions } from '../../api/locate.ts';
 import { visible } from '../../terminal/text.ts';

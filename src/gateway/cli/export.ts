@@ -10,7 +10,7 @@ import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from 
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
 import { type Destination, type DestinationOptions, openDestination } from '../../images/destination.ts';
 import { nbdSource } from '../../images/endpoints.ts';
-import { NbdClient } from '../nbd/client.ts';
+import { NbdClient } from '../../nbd/client.ts';
 import type { TransferContext } from './import.ts';
 import { interruptible, progressOf } from './progress.ts';
 

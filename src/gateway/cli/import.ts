@@ -11,8 +11,8 @@ import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from
 import type { Disk } from '../../images/disk.ts';
 import { nbdSink } from '../../images/endpoints.ts';
 import { type ImageRequest, openImage } from '../../images/open.ts';
+import { NbdClient } from '../../nbd/client.ts';
 import { formatSize } from '../../terminal/sizes.ts';
-import { NbdClient } from '../nbd/client.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
 
 /**

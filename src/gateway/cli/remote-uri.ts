@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import type { Output } from '../../api/admin.ts';
 import { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, isLoopback } from '../../base/index.ts';
+import { parseNbdUri } from '../../nbd/uri.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
-import { parseNbdUri } from '../nbd/uri.ts';
 
 const PROBE = { timeoutMs: 2000 };
 

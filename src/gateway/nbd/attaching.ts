@@ -1,6 +1,6 @@
 /** Client configuration snippets that attach a volume and reconnect after a node restart. */
 import { ArchipelagoError, crc32, escapeJsonControls, NOT_IN_XML } from '../../base/index.ts';
-import { parseNbdUri } from './uri.ts';
+import { parseNbdUri } from '../../nbd/uri.ts';
 
 export const ATTACH_FORMATS = ['uri', 'qemu', 'libvirt', 'ganeti'] as const;
 export type AttachFormat = (typeof ATTACH_FORMATS)[number];

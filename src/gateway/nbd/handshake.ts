@@ -4,6 +4,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { ArchipelagoError, concatBytes, type Log, type Turns } from '../../base/index.ts';
+import * as nbd from '../../nbd/protocol.ts';
 import type { Device, DeviceDescription } from '../../volume/index.ts';
 import type { ClientExports } from './client-exports.ts';
 import { clientMessage } from './client-message.ts';
@@ -26,7 +27,6 @@ import {
   parseContextRequest,
   parseInfoRequest,
 } from './options.ts';
-import * as nbd from './protocol.ts';
 
 /** A longer option closes the connection. */
 const MAX_SKIPPED_OPTION_BYTES = 1024 * 1024;

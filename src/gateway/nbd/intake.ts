@@ -4,8 +4,8 @@
  * of it is read directly into that.
  */
 import { assert, concatBytes } from '../../base/index.ts';
+import { REQUEST_BYTES } from '../../nbd/protocol.ts';
 import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
-import { REQUEST_BYTES } from './protocol.ts';
 
 /** A payload of this size or more is collected in its own buffer, unless it has already arrived in full. */
 export const LARGE_PAYLOAD_BYTES = 64 * 1024;

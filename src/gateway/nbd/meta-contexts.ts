@@ -1,8 +1,8 @@
 /** The metadata contexts `base:allocation` and `qemu:dirty-bitmap:SNAPSHOT`: their negotiation, and their extents. */
 import { ArchipelagoError, Turns, type VolumeId } from '../../base/index.ts';
+import * as nbd from '../../nbd/protocol.ts';
 import type { Device, Extent } from '../../volume/index.ts';
 import type { ClientExports } from './client-exports.ts';
-import * as nbd from './protocol.ts';
 
 /** The number of bitmaps that one connection may select. */
 const MAX_BITMAPS = 8;

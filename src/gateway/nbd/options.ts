@@ -1,7 +1,7 @@
 /** Encodes and parses the server's side of the handshake messages. */
 import { isUtf8 } from 'node:buffer';
 import { concatBytes } from '../../base/index.ts';
-import * as nbd from './protocol.ts';
+import * as nbd from '../../nbd/protocol.ts';
 
 /** A longer option is refused unread. No client needs one, because names are limited to 4096 bytes. */
 export const MAX_OPTION_BYTES = 32 * 1024;

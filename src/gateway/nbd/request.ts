@@ -1,9 +1,9 @@
 /** One NBD request in flight. */
 import { type ArchipelagoError, concatBytes } from '../../base/index.ts';
+import * as nbd from '../../nbd/protocol.ts';
 import { VolumeIo } from '../../volume/index.ts';
 import type { PooledBuffer } from './buffers.ts';
 import type { ClientProbe } from './client-probe.ts';
-import * as nbd from './protocol.ts';
 
 /** The receiver of a request's completion. */
 interface RequestOwner {

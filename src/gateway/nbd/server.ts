@@ -11,9 +11,9 @@ import {
   tcpAddress,
   type VolumeId,
 } from '../../base/index.ts';
+import type { MutualTlsFiles } from '../../sockets/certificates.ts';
+import { bindUnixSocket } from '../../sockets/unix-socket.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
-import type { MutualTlsFiles } from '../sockets/certificates.ts';
-import { bindUnixSocket } from '../sockets/unix-socket.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { BufferPool } from './buffers.ts';
 import { ClientExports, type ExportRegistry } from './client-exports.ts';

@@ -6,11 +6,11 @@ import { constants } from 'node:crypto';
 import type { Server, Socket } from 'node:net';
 import { createServer, type TLSSocket, type Server as TlsServer } from 'node:tls';
 import { type Clock, type Log, Turns } from '../../base/index.ts';
-import { followCertificates, type MutualTlsFiles } from '../sockets/certificates.ts';
-import { limitConnections } from '../sockets/connection-limit.ts';
+import * as nbd from '../../nbd/protocol.ts';
+import { followCertificates, type MutualTlsFiles } from '../../sockets/certificates.ts';
+import { limitConnections } from '../../sockets/connection-limit.ts';
 import { LogLimit } from './log-limit.ts';
 import { encodeGreeting, encodeReply, HANDSHAKE_FLAGS, MAX_OPTION_BYTES } from './options.ts';
-import * as nbd from './protocol.ts';
 
 /** The number of options that a client may send up to STARTTLS. */
 const MAX_OPTIONS = 16;

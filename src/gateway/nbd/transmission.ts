@@ -4,6 +4,7 @@
  */
 
 import { ArchipelagoError, assert, type Clock, concatBytes, EMPTY, type Log } from '../../base/index.ts';
+import * as nbd from '../../nbd/protocol.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
 import type { ClientProbe } from './client-probe.ts';
@@ -11,7 +12,6 @@ import type { NoSpaceRetries } from './host-devices.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
 import { LogLimit } from './log-limit.ts';
 import type { BlockStatus } from './meta-contexts.ts';
-import * as nbd from './protocol.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 

@@ -4,7 +4,7 @@ import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceI
 import type { AdminClient } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
+import { bindUnixSocket } from '../../sockets/unix-socket.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
 import { CallQueues } from './call-queues.ts';
 import { controllerService } from './controller.ts';

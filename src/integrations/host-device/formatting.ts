@@ -10,7 +10,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, isSystemError, SECTOR_BYTES } from '../../base/index.ts';
-import { NbdClient } from '../../gateway/nbd/client.ts';
+import { NbdClient } from '../../nbd/client.ts';
 import type { FileSystem } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';
 import { run } from './programs.ts';

@@ -1,6 +1,6 @@
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
-import { parseNbdUri } from '../../gateway/nbd/uri.ts';
+import { parseNbdUri } from '../../nbd/uri.ts';
 import { startHelper } from './device-helper.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';

@@ -6,7 +6,7 @@ import type { CloneView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { cloneOrigin, parseOrigin } from '../../api/clone-origin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { NbdClient } from '../../gateway/nbd/client.ts';
+import { NbdClient } from '../../nbd/client.ts';
 import { visible } from '../../terminal/text.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import type { Arguments } from './arguments.ts';

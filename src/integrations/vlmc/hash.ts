@@ -3,7 +3,7 @@
  * trailing zeros. The leaves are padded with zero hashes to a power of two.
  */
 import { createHash } from 'node:crypto';
-import type { NbdClient } from '../../gateway/nbd/client.ts';
+import type { NbdClient } from '../../nbd/client.ts';
 
 const BLOCK_BYTES = 4 << 20;
 const HASH_BYTES = 32;

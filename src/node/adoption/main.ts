@@ -3,17 +3,22 @@
  * would keep the control process from renewing leases for seconds. It changes nothing.
  */
 import { batchesOf } from '../../base/index.ts';
+import type { DataMethods } from '../../cluster/protocol.ts';
+import { systemClock as clock } from '../../daemon/clock.ts';
+import { becomeJobProcess } from '../../daemon/job-process.ts';
+import { dieOnBugs, openLog } from '../../daemon/log.ts';
+import { openStore } from '../../daemon/open-store.ts';
+import { computePlan } from '../../recovery/adoption.ts';
+import {
+  ADOPTION_PARENT,
+  type AdoptionParentMethods,
+  type AdoptionProcessMethods,
+  BATCH_ITEMS,
+} from '../../recovery/adoption-methods.ts';
+import { localBasesOf } from '../../recovery/registry-backup/base.ts';
+import { readCopies } from '../../recovery/registry-backups.ts';
 import { Registry, type StoredEntry } from '../../registry/index.ts';
 import { type Caller, Channel, type Handlers } from '../../rpc/index.ts';
-import { systemClock as clock } from '../clock.ts';
-import { readCopies } from '../data/registry-backups.ts';
-import { becomeJobProcess } from '../job-process.ts';
-import { dieOnBugs, openLog } from '../log.ts';
-import { openStore } from '../open-store.ts';
-import type { DataMethods } from '../protocol.ts';
-import { computePlan } from '../recovery/adoption.ts';
-import { localBasesOf } from '../recovery/registry-backup/base.ts';
-import { ADOPTION_PARENT, type AdoptionParentMethods, type AdoptionProcessMethods, BATCH_ITEMS } from './methods.ts';
 
 const handlers: Handlers<AdoptionProcessMethods> = {
   async plan({ config }) {

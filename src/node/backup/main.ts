@@ -13,12 +13,17 @@ import { restoreBackup } from '../../backup/restore.ts';
 import { withTarget } from '../../backup/target.ts';
 import { verifyBackups } from '../../backup/verify.ts';
 import { ArchipelagoError } from '../../base/index.ts';
+import { systemClock as clock } from '../../daemon/clock.ts';
+import { lowerCpuPriority } from '../../daemon/cpu-priority.ts';
+import { becomeJobProcess, throttled } from '../../daemon/job-process.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
-import { systemClock as clock } from '../clock.ts';
-import { lowerCpuPriority } from '../cpu-priority.ts';
-import { becomeJobProcess, throttled } from '../job-process.ts';
-import { BACKUP_PARENT, type BackupParentMethods, type BackupProcessMethods, type TargetCall } from './methods.ts';
-import { checkTarget, explainFailure } from './target-checks.ts';
+import {
+  BACKUP_PARENT,
+  type BackupParentMethods,
+  type BackupProcessMethods,
+  type TargetCall,
+} from '../../services/backups/methods.ts';
+import { checkTarget, explainFailure } from '../../services/backups/target-checks.ts';
 
 const controller = new AbortController();
 

@@ -3,8 +3,8 @@
  * is removed.
  */
 import { AdminClient } from '../../api/client.ts';
-import { systemClock } from '../clock.ts';
-import { loadConfig } from '../config.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import { loadConfig } from '../../daemon/config.ts';
 
 const TIMEOUT_MS = 20_000;
 

@@ -1,12 +1,12 @@
 /** Connects the gate of the admin API to this node's token file, registry and Raft group. */
 import { type Clock, CoalescedRuns, type Log, volumeIdIn, withTimeout } from '../../base/index.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import { tokenReader } from '../../daemon/http-access.ts';
 import type { AuditLog } from '../../gateway/admin/audit-log.ts';
 import { Authenticator, type TokenDirectory } from '../../gateway/admin/authenticator.ts';
 import type { GateServices } from '../../gateway/admin/gate.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
-import { tokenReader } from '../http-access.ts';
-import type { ClusterLinks } from './cluster-links.ts';
 
 const BARRIER_TIMEOUT_MS = 5000;
 

@@ -2,9 +2,10 @@
  * The listening socket that all processes of the object gateway inherit. Unlike with SO_REUSEPORT, no other program can
  * join the port, and the connections in the backlog survive the crash of a process.
  */
-import { type BoundSocket, bindPort } from '../../gateway/sockets/bound-socket.ts';
-import { listenError } from '../../gateway/sockets/listeners.ts';
-import type { HostPort } from '../config.ts';
+
+import type { HostPort } from '../../daemon/config.ts';
+import { type BoundSocket, bindPort } from '../../sockets/bound-socket.ts';
+import { listenError } from '../../sockets/listeners.ts';
 
 /** It is open only while a process uses it. Otherwise clients would wait in the backlog instead of failing over. */
 export class GatewaySocket {

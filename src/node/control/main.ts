@@ -7,6 +7,48 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, type Log, Prng, withTimeout } from '../../base/index.ts';
+import { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { ClusterLinks } from '../../cluster/cluster-links.ts';
+import { type DataChannel, DataChild } from '../../cluster/data-child.ts';
+import { Fanout } from '../../cluster/fanout/fanout.ts';
+import { IndexClient } from '../../cluster/index-client.ts';
+import { NodeLeases } from '../../cluster/leases/leases.ts';
+import { NodeLiveness, type NodeLivenessOptions } from '../../cluster/leases/liveness.ts';
+import { topologyOf } from '../../cluster/link-plan.ts';
+import { Admission } from '../../cluster/membership/admission.ts';
+import { InitialLevel } from '../../cluster/membership/initial-level.ts';
+import { Invitations } from '../../cluster/membership/invitations.ts';
+import { LastAddresses } from '../../cluster/membership/last-addresses.ts';
+import { LeaderNotice } from '../../cluster/membership/leader-notice.ts';
+import { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import { Membership } from '../../cluster/membership/membership.ts';
+import { MountCheck } from '../../cluster/membership/mount-check.ts';
+import { endWhenRefused, StoreHosts } from '../../cluster/membership/store-hosts.ts';
+import { nodeHandlers } from '../../cluster/node-handlers.ts';
+import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
+import { proposeUntilKnown } from '../../cluster/proposing.ts';
+import type { NodeMethods, NodeStatus } from '../../cluster/protocol.ts';
+import { SealSchedule } from '../../cluster/seal-worker.ts';
+import { advertisedAddresses, advertisedNbdAddress } from '../../daemon/announced.ts';
+import { bootId } from '../../daemon/boot-id.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { raiseDiskPriority } from '../../daemon/disk-priority.ts';
+import { FrontLink } from '../../daemon/front/link.ts';
+import { tokenReader } from '../../daemon/http-access.ts';
+import { openLog } from '../../daemon/log.ts';
+import { NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
+import { notifyWhenReady } from '../../daemon/service-manager.ts';
+import {
+  DATA_PID_FILE,
+  markRemoved,
+  refuseRemoved,
+  refuseWithoutLog,
+  warnOfUnreachableSockets,
+} from '../../daemon/start-checks.ts';
+import type { TaskName } from '../../daemon/tasks.ts';
+import { VERSION } from '../../daemon/version.ts';
 import { AuditLog } from '../../gateway/admin/audit-log.ts';
 import { JobTable } from '../../gateway/admin/job-table.ts';
 import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
@@ -14,74 +56,32 @@ import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
+import { planInChild } from '../../recovery/adoption-child.ts';
+import { localBasesOf } from '../../recovery/registry-backup/base.ts';
+import { BackupWriter } from '../../recovery/registry-backup/writer.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
-import { advertisedAddresses, advertisedNbdAddress } from '../announced.ts';
-import { bootId } from '../boot-id.ts';
-import { systemClock } from '../clock.ts';
-import type { NodeConfig } from '../config.ts';
-import { becomeDaemonProcess } from '../daemon-process.ts';
-import { FrontLink } from '../front/link.ts';
-import { tokenReader } from '../http-access.ts';
-import { openLog } from '../log.ts';
-import { NBD_ALIAS, NbdAlias } from '../nbd-alias.ts';
-import { IndexClient } from '../objects/index-client.ts';
-import { FILES_SOCKET } from '../objects/methods.ts';
-import type { NodeMethods, NodeStatus } from '../protocol.ts';
-import { localBasesOf } from '../recovery/registry-backup/base.ts';
-import { BackupWriter } from '../recovery/registry-backup/writer.ts';
-import { notifyWhenReady } from '../service-manager.ts';
-import {
-  DATA_PID_FILE,
-  markRemoved,
-  refuseRemoved,
-  refuseWithoutLog,
-  warnOfUnreachableSockets,
-} from '../start-checks.ts';
-import type { TaskName } from '../tasks.ts';
-import { VERSION } from '../version.ts';
-import { AccountList } from './admin/accounts.ts';
-import { ClusterAccess } from './admin/cluster-access.ts';
-import { Diagnostics } from './admin/diagnostics.ts';
-import { ExportSnapshots } from './admin/export-snapshots.ts';
-import { adminHandlers } from './admin/handlers.ts';
-import { jobMethods } from './admin/jobs.ts';
+import { AccountList } from '../../services/accounts/handlers.ts';
+import { BackupProcesses } from '../../services/backups/processes.ts';
+import { BackupSweeper } from '../../services/backups/sweeper.ts';
+import { NodeEvents } from '../../services/events/events.ts';
+import { GcSchedule } from '../../services/gc/worker.ts';
+import { jobMethods } from '../../services/jobs/handlers.ts';
+import { ControlCounts } from '../../services/metrics/counts.ts';
+import { NodeMetrics } from '../../services/metrics/metrics.ts';
+import { StoreSpace } from '../../services/metrics/store-space.ts';
+import { Diagnostics } from '../../services/nodes/diagnostics.ts';
+import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
+import { Draining } from '../../services/nodes/draining.ts';
+import { Scheduler } from '../../services/schedules/scheduler.ts';
+import { ScrubSchedule } from '../../services/scrub/worker.ts';
+import { TrashExpiry } from '../../services/trash/expiry.ts';
+import { ClientNotes } from '../../services/volumes/client-notes.ts';
+import { ExportSnapshots } from '../../services/volumes/export-snapshots.ts';
+import { ShrinkSweeper } from '../../services/volumes/shrink-sweeper.ts';
 import { adminGate } from './admin-gate.ts';
-import { ClientNotes } from './client-notes.ts';
-import { ClusterLinks } from './cluster-links.ts';
-import { type DataChannel, DataChild } from './data-child.ts';
-import { raiseDiskPriority } from './disk-priority.ts';
-import { NodeEvents } from './events/events.ts';
-import { Fanout } from './fanout/fanout.ts';
-import { planInChild } from './jobs/adoption-child.ts';
-import { BackupProcesses } from './jobs/backup-processes.ts';
-import { BackupSweeper } from './jobs/backup-sweeper.ts';
-import { drainCandidates } from './jobs/drain-candidates.ts';
-import { Draining } from './jobs/draining.ts';
-import { GcSchedule } from './jobs/gc-schedule.ts';
-import { ScrubSchedule } from './jobs/scrub-schedule.ts';
-import { SealSchedule } from './jobs/seal-schedule.ts';
-import { ShrinkSweeper } from './jobs/shrink-sweeper.ts';
-import { TrashExpiry } from './jobs/trash-expiry.ts';
-import { NodeLeases } from './leases/leases.ts';
-import { NodeLiveness, type NodeLivenessOptions } from './leases/liveness.ts';
-import { topologyOf } from './link-plan.ts';
-import { Admission } from './membership/admission.ts';
-import { InitialLevel } from './membership/initial-level.ts';
-import { Invitations } from './membership/invitations.ts';
-import { LastAddresses } from './membership/last-addresses.ts';
-import { LeaderNotice } from './membership/leader-notice.ts';
-import { MemberOperations } from './membership/member-operations.ts';
-import { Membership } from './membership/membership.ts';
-import { MountCheck } from './membership/mount-check.ts';
-import { endWhenRefused, StoreHosts } from './membership/store-hosts.ts';
-import { ControlCounts } from './metrics/counts.ts';
-import { NodeMetrics } from './metrics/metrics.ts';
-import { StoreSpace } from './metrics/store-space.ts';
-import { nodeHandlers } from './node-handlers.ts';
+import { adminHandlers } from './handlers.ts';
 import { ObjectGateway } from './object-gateway.ts';
-import { proposeUntilKnown } from './proposing.ts';
-import { Scheduler } from './schedules/scheduler.ts';
 
 /** The timeout of the read barrier in `settle`. */
 const SETTLE_TIMEOUT_MS = 2000;

@@ -2,15 +2,15 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { ArchipelagoError, Clock, Log } from '../../base/index.ts';
+import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../../cluster/objects-methods.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../../daemon/flags.ts';
+import { Supervisor } from '../../daemon/supervisor.ts';
 import type { DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import { type Registry, type RegistryChange, refuseDoubtful } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
-import type { NodeConfig } from '../config.ts';
-import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../objects/methods.ts';
-import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../runtime.ts';
-import { isSnapshotOf, snapshotPage, snapshotTotals } from './account-snapshots.ts';
+import { isSnapshotOf, snapshotPage, snapshotTotals } from '../../services/accounts/snapshots.ts';
 import type { GatewaySocket } from './gateway-socket.ts';
-import { Supervisor } from './supervisor.ts';
 
 export interface ObjectChildOptions {
   readonly config: NodeConfig;

@@ -1,12 +1,12 @@
 /** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
 import type { JobControl } from '../../api/job.ts';
 import { ArchipelagoError, withTimeout } from '../../base/index.ts';
+import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
+import { runTask } from '../../daemon/tasks.ts';
 import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
-import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../objects/methods.ts';
-import { runTask } from '../tasks.ts';
+import { GatewayTotals } from '../../services/metrics/gateway-totals.ts';
 import { GatewaySocket } from './gateway-socket.ts';
-import { GatewayTotals } from './metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './object-child.ts';
 
 const START_WAIT_MS = 10_000;

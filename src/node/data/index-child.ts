@@ -4,14 +4,19 @@
  */
 
 import { ArchipelagoError, type Clock, type Log, pause, type VolumeId, withTimeout } from '../../base/index.ts';
+import {
+  INDEX_PROCESS,
+  type IndexParentMethods,
+  type IndexProcessMethods,
+  type IndexState,
+} from '../../cluster/index-methods.ts';
+import type { ControlMethods } from '../../cluster/protocol.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../../daemon/processes.ts';
+import { Supervisor } from '../../daemon/supervisor.ts';
+import type { TaskQuery } from '../../daemon/tasks.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { Caller, Channel, Handlers, MessagePort, ParametersOf } from '../../rpc/index.ts';
-import type { NodeConfig } from '../config.ts';
-import { Supervisor } from '../control/supervisor.ts';
-import { INDEX_PROCESS, type IndexParentMethods, type IndexProcessMethods, type IndexState } from '../index/methods.ts';
-import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../local/processes.ts';
-import type { ControlMethods } from '../protocol.ts';
-import type { TaskQuery } from '../tasks.ts';
 import type { IndexInstance } from './index-launcher.ts';
 
 const PING_MS = 500;

@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Clock, type Log, pause } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { INDEX_NODE_FLAGS } from '../../daemon/flags.ts';
+import { identityOf, isRunning, readPidFile, signalProcess } from '../../daemon/processes.ts';
+import { INDEX_PID_FILE } from '../../daemon/start-checks.ts';
+import { POLL_MS } from '../../daemon/supervisor.ts';
+import { wasUpgraded } from '../../daemon/upgrade-guard.ts';
 import { LinePort, type MemoryPort, memoryPorts } from '../../rpc/index.ts';
-import type { NodeConfig } from '../config.ts';
-import { POLL_MS } from '../control/supervisor.ts';
 import { serveIndex } from '../index/services.ts';
-import { identityOf, isRunning, readPidFile, signalProcess } from '../local/processes.ts';
-import { INDEX_NODE_FLAGS } from '../runtime.ts';
-import { INDEX_PID_FILE } from '../start-checks.ts';
-import { wasUpgraded } from '../upgrade-guard.ts';
 
 /** `pid` is null if the services run in the data process. */
 export interface IndexInstance {

@@ -6,6 +6,16 @@
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { ArchipelagoError, type Clock, type VolumeId } from '../../base/index.ts';
+import {
+  INDEX_CLIENT,
+  INDEX_ROUTER,
+  type IndexClientMethods,
+  type IndexRouterMethods,
+} from '../../cluster/index-methods.ts';
+import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
+import type { IndexCall } from '../../cluster/protocol.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { listenForOwner } from '../../daemon/own-socket.ts';
 import type { Handler, Link } from '../../net/index.ts';
 import { RECEIPTS_LEVEL } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -20,11 +30,6 @@ import {
   toJson,
 } from '../../rpc/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
-import type { NodeConfig } from '../config.ts';
-import { INDEX_CLIENT, INDEX_ROUTER, type IndexClientMethods, type IndexRouterMethods } from '../index/methods.ts';
-import { FILES_SOCKET } from '../objects/methods.ts';
-import { listenForOwner } from '../own-socket.ts';
-import type { IndexCall } from '../protocol.ts';
 import type { IndexChild } from './index-child.ts';
 
 const REPLY_BYTES = [256 << 10, 16 << 20];

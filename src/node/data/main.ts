@@ -5,17 +5,7 @@
 import { Socket } from 'node:net';
 import { type Log, Turns } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
-import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
-import { NbdServer } from '../../gateway/nbd/server.ts';
-import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
-import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
-import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
-import { journalBootId } from '../boot-id.ts';
-import { systemClock } from '../clock.ts';
-import type { NodeConfig } from '../config.ts';
-import { becomeDaemonProcess } from '../daemon-process.ts';
-import { openLog } from '../log.ts';
-import { openStore } from '../open-store.ts';
+import { SharedMount } from '../../cluster/membership/shared-mount.ts';
 import {
   type Activate,
   CONTROL_PROCESS,
@@ -24,22 +14,32 @@ import {
   type DataStarted,
   type DataStatistics,
   type StartData,
-} from '../protocol.ts';
-import { readLeaderRecord, writeLeaderRecord } from '../recovery/status-records/leader-record.ts';
-import { type StatusRecordStore, statusRecordStore } from '../recovery/status-records/status-record.ts';
-import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../runtime.ts';
+} from '../../cluster/protocol.ts';
+import { readLeaderRecord, writeLeaderRecord } from '../../cluster/status-records/leader-record.ts';
+import { type StatusRecordStore, statusRecordStore } from '../../cluster/status-records/status-record.ts';
+import { journalBootId } from '../../daemon/boot-id.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../daemon/flags.ts';
+import { FrontPort } from '../../daemon/front/port.ts';
+import { openLog } from '../../daemon/log.ts';
+import { maxNbdClients } from '../../daemon/open-files.ts';
+import { openStore } from '../../daemon/open-store.ts';
+import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
+import { NbdServer } from '../../gateway/nbd/server.ts';
+import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
+import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
+import { CurrentNames } from '../../services/nbd-clients/current-names.ts';
+import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
+import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
+import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
+import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
+import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
-import { CurrentNames } from './current-names.ts';
-import { Disconnects } from './disconnects.ts';
-import { FrontPort } from './front-port.ts';
 import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
-import { KeptClients } from './kept-clients.ts';
-import { maxNbdClients } from './open-files.ts';
 import { Peers } from './peers.ts';
-import { RegisteredClients } from './registered-clients.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
-import { SharedMount } from './shared-mount.ts';
-import { UnconfirmedNames } from './unconfirmed-names.ts';
 
 /** How long passing clients to the front may take after the control process has exited. */
 const LEAVE_WITHIN_MS = 3000;

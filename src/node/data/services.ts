@@ -5,8 +5,13 @@
 
 import type { VolumeId } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
+import type { ControlMethods, DataMethods } from '../../cluster/protocol.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
+import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
+import { readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import { BASIS_LEVEL, type Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
@@ -20,15 +25,10 @@ import {
   type VolumeContext,
   Volumes,
 } from '../../volume/index.ts';
-import type { NodeConfig } from '../config.ts';
-import type { ControlMethods, DataMethods } from '../protocol.ts';
-import { Tasks } from '../tasks.ts';
 import type { ControlNotices } from './control-notices.ts';
 import { IndexChild, type IndexChildOptions } from './index-child.ts';
 import { IndexRoutes } from './index-routes.ts';
-import { blocksOf, epochOf, listLogs } from './log-inspection.ts';
 import type { Peers } from './peers.ts';
-import { readCopies, removeSets } from './registry-backups.ts';
 
 export interface DataServicesOptions
   extends Pick<

@@ -1,12 +1,12 @@
 /** `archipelago node front`: a front that outlives the node's other processes. */
 import { join } from 'node:path';
-import { systemClock } from '../clock.ts';
-import type { NodeConfig } from '../config.ts';
-import { becomeDaemonProcess } from '../daemon-process.ts';
-import { openLog } from '../log.ts';
-import { notifyReady } from '../service-manager.ts';
-import { Front } from './front.ts';
-import { FRONT_SOCKET } from './messages.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { Front } from '../../daemon/front/front.ts';
+import { FRONT_SOCKET } from '../../daemon/front/messages.ts';
+import { openLog } from '../../daemon/log.ts';
+import { notifyReady } from '../../daemon/service-manager.ts';
 
 /** Runs until it receives a signal or a request to exit. Rejects if it cannot start. */
 export async function runFront(config: NodeConfig): Promise<void> {

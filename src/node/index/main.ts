@@ -5,15 +5,15 @@
 import { createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Log } from '../../base/index.ts';
+import { INDEX_CLIENT, INDEX_SOCKET, type LocalIndexMethods, PARENT_DESCRIPTOR } from '../../cluster/index-methods.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { lowerCpuPriority } from '../../daemon/cpu-priority.ts';
+import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { openLog } from '../../daemon/log.ts';
+import { openStore } from '../../daemon/open-store.ts';
+import { listenForOwner } from '../../daemon/own-socket.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
-import { systemClock } from '../clock.ts';
-import type { NodeConfig } from '../config.ts';
-import { lowerCpuPriority } from '../cpu-priority.ts';
-import { becomeDaemonProcess } from '../daemon-process.ts';
-import { openLog } from '../log.ts';
-import { openStore } from '../open-store.ts';
-import { listenForOwner } from '../own-socket.ts';
-import { INDEX_CLIENT, INDEX_SOCKET, type LocalIndexMethods, PARENT_DESCRIPTOR } from './methods.ts';
 import { serveIndex } from './services.ts';
 
 const parent = new LinePort(new Socket({ fd: PARENT_DESCRIPTOR }));

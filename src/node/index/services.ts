@@ -2,23 +2,23 @@
 
 import type { Clock, LivenessEpoch, Log, VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import { PageCache } from '../../mapper/index.ts';
-import { IndexOwner, IndexRepairs, RECEIPTS_LEVEL } from '../../objects/index.ts';
-import type { Command, VolumeRecord } from '../../registry/index.ts';
-import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
-import { NodeLease, type RegistryPort } from '../../volume/index.ts';
-import { keptSnapshotsOf } from '../data/log-inspection.ts';
-import type { IndexCall, RegistryNotice, RegistryTable } from '../protocol.ts';
-import { Tasks } from '../tasks.ts';
-import { GcRuns } from './gc-runs.ts';
 import {
   INDEX_PARENT,
   type IndexParentMethods,
   type IndexProcessMethods,
   type IndexState,
   type StartIndex,
-} from './methods.ts';
-import { ScopeMembers } from './scope-members.ts';
+} from '../../cluster/index-methods.ts';
+import type { IndexCall, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
+import { Tasks } from '../../daemon/tasks.ts';
+import { PageCache } from '../../mapper/index.ts';
+import { IndexOwner, IndexRepairs, RECEIPTS_LEVEL } from '../../objects/index.ts';
+import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
+import type { Command, VolumeRecord } from '../../registry/index.ts';
+import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
+import { GcRuns } from '../../services/gc/runs.ts';
+import { ScopeMembers } from '../../services/gc/scope-members.ts';
+import { NodeLease, type RegistryPort } from '../../volume/index.ts';
 
 export interface IndexEnvironment {
   readonly store: BlockStore;

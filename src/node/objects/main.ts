@@ -6,6 +6,22 @@
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
+import { IndexClient } from '../../cluster/index-client.ts';
+import {
+  FILES_SOCKET,
+  GATEWAY_CONTROL,
+  type GatewayControlMethods,
+  type GatewayMethods,
+  LISTENER_DESCRIPTOR,
+} from '../../cluster/objects-methods.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { lowerCpuPriority } from '../../daemon/cpu-priority.ts';
+import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { openLog } from '../../daemon/log.ts';
+import { openStore } from '../../daemon/open-store.ts';
+import { Tasks } from '../../daemon/tasks.ts';
+import { VERSION } from '../../daemon/version.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
 import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
 import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
@@ -25,24 +41,8 @@ import {
   upgradeCheck,
 } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
-import { systemClock } from '../clock.ts';
-import type { NodeConfig } from '../config.ts';
-import { lowerCpuPriority } from '../cpu-priority.ts';
-import { becomeDaemonProcess } from '../daemon-process.ts';
-import { openLog } from '../log.ts';
-import { openStore } from '../open-store.ts';
-import { Tasks } from '../tasks.ts';
-import { VERSION } from '../version.ts';
-import { DiskLayouts } from './disk-layouts.ts';
-import { IndexClient } from './index-client.ts';
-import {
-  FILES_SOCKET,
-  GATEWAY_CONTROL,
-  type GatewayControlMethods,
-  type GatewayMethods,
-  LISTENER_DESCRIPTOR,
-} from './methods.ts';
-import { SnapshotObjects } from './snapshot-objects.ts';
+import { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
+import { SnapshotObjects } from '../../services/disk-objects/snapshot-objects.ts';
 
 /** The total buffer memory of all uploads. Further uploads wait. */
 const UPLOAD_BYTES = 128 << 20;

@@ -5,6 +5,14 @@
 import { join } from 'node:path';
 import type { VolumeId } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
+import { IndexClient } from '../../cluster/index-client.ts';
+import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
+import { systemClock as clock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { lowerCpuPriority } from '../../daemon/cpu-priority.ts';
+import { becomeJobProcess, throttled } from '../../daemon/job-process.ts';
+import { dieOnBugs, openLog } from '../../daemon/log.ts';
+import { openStore } from '../../daemon/open-store.ts';
 import { PageCache, type ScanProgress } from '../../mapper/index.ts';
 import {
   BLOCK_BYTES,
@@ -18,16 +26,8 @@ import {
   Scrub,
 } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
-import { systemClock as clock } from '../clock.ts';
-import type { NodeConfig } from '../config.ts';
-import { lowerCpuPriority } from '../cpu-priority.ts';
-import { becomeJobProcess, throttled } from '../job-process.ts';
-import { dieOnBugs, openLog } from '../log.ts';
-import { IndexClient } from '../objects/index-client.ts';
-import { FILES_SOCKET } from '../objects/methods.ts';
-import { openStore } from '../open-store.ts';
-import { SCRUB_PARENT, type ScrubParentMethods, type ScrubProcessMethods } from './methods.ts';
-import { runSpaceScan } from './space-scan.ts';
+import { SCRUB_PARENT, type ScrubParentMethods, type ScrubProcessMethods } from '../../services/scrub/methods.ts';
+import { runSpaceScan } from '../../services/usage/space-scan.ts';
 
 /** Stands in for an object index that does not exist or must not be used. Any call would create it. */
 const NO_INDEX = {

@@ -1,7 +1,7 @@
 /** The admin API of a local cluster on TCP, without a token file. */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { loadConfig } from '../../../src/node/config.ts';
+import { loadConfig } from '../../../src/daemon/config.ts';
 import { ask } from '../../gateway/admin/serve.ts';
 import type { Cluster } from './cluster.ts';
 

@@ -6,7 +6,7 @@ import { createBackup } from '../../../src/backup/create.ts';
 import { DirectoryTarget } from '../../../src/backup/directory-target.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import type { Target } from '../../../src/backup/target.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { contextOf, temporaryDirectory } from '../../backup/support.ts';
 
 export const MIB = 1024 ** 2;

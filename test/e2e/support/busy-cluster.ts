@@ -3,7 +3,7 @@ import type { Cluster } from '../../../chaos/process/cluster.ts';
 import type { AtEnd } from '../../../chaos/process/ending.ts';
 import { volumePath } from '../../../chaos/process/raw-admin.ts';
 import { Prng } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { sleep } from './wait.ts';
 
 const MIB = 1 << 20;

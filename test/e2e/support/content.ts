@@ -6,7 +6,7 @@
  * the preceding bytes (4). A sector of zeros has sequence number 0: it was never written, or was trimmed or zeroed.
  */
 import { crc32 } from 'node:zlib';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 
 export const SECTOR_BYTES = 512;
 export const ZEROED = 0;

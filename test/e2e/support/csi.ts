@@ -5,11 +5,11 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { AdminClient } from '../../../src/api/client.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { SERVICES } from '../../../src/integrations/csi/messages.ts';
 import type { Message } from '../../../src/integrations/csi/protobuf.ts';
 import { type HostDevices, openHostDevices } from '../../../src/integrations/host-device/host-devices.ts';
 import { mounts } from '../../../src/integrations/host-device/mounts.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import type { Cluster } from './cluster.ts';
 import { atTestEnd, LAUNCHER, run } from './processes.ts';
 

@@ -1,7 +1,7 @@
 /** Uploads and a guest that keep running while a test kills or stops index processes. */
 import { expect } from 'vitest';
 import { type FileService, requestObject } from '../../../chaos/process/file-service.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import type { Cluster } from './cluster.ts';
 import { eventually, sleep } from './wait.ts';
 

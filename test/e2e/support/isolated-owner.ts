@@ -3,7 +3,7 @@
  * its data process keeps serving guests from the store.
  */
 import { expect } from 'vitest';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import type { Cluster } from './cluster.ts';
 import { eventually, sleep } from './wait.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { expect } from 'vitest';
 import { RawAdminClient } from '../../../chaos/process/raw-admin.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import type { Cluster } from './cluster.ts';
 import { eventually } from './wait.ts';
 

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { type CephCluster, NAMESPACE_PREFIX } from '../../../chaos/ceph/cluster.ts';
 import { silentLog } from '../../../src/base/index.ts';
 import { type NodeStore, openRadosStore, type RadosStoreOptions } from '../../../src/blocker/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 
 /** The location of a store, as plain data that can be passed to another process. */
 export type Place = Omit<RadosStoreOptions, 'clock' | 'log' | 'onBlocklisted'>;

@@ -9,8 +9,8 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
-import { loadConfig } from '../../../src/node/config.ts';
-import { nodePaths } from '../../../src/node/local/layout.ts';
+import { loadConfig } from '../../../src/daemon/config.ts';
+import { nodePaths } from '../../../src/daemon/layout.ts';
 import type { Cluster } from './cluster.ts';
 import { isGatewayUp } from './object-clients.ts';
 import { type Ended, run, runToEnd } from './processes.ts';

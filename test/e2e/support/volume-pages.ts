@@ -1,7 +1,7 @@
 /** Finds the parts of the dashboard's volume pages by their roles and names, as a user would. */
 import type { Locator, Page } from 'playwright-core';
 import { expect } from 'vitest';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import type { Cluster } from './cluster.ts';
 import { atTestEnd } from './processes.ts';
 

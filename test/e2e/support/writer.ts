@@ -7,7 +7,7 @@
  * check that a snapshot is a point-in-time image of the volume.
  */
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { readContent, SECTOR_BYTES, sectorsFor, sequencesIn, ZEROED } from './content.ts';
 import { sleep } from './wait.ts';
 

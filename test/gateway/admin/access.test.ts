@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { tokenReader } from '../../../src/node/http-access.ts';
+import { tokenReader } from '../../../src/daemon/http-access.ts';
 import { memoryLog } from '../../support/memory-log.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Role } from '../../../src/api/roles.ts';
 import { silentLog } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { AuditLog } from '../../../src/gateway/admin/audit-log.ts';
 import { Authenticator } from '../../../src/gateway/admin/authenticator.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import { type HttpServer, type HttpServerOptions, startHttpServer } from '../../../src/gateway/admin/server.ts';
 import { generateToken } from '../../../src/gateway/admin/token-format.ts';
-import type { TcpListen } from '../../../src/gateway/sockets/listeners.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import type { Token } from '../../../src/registry/index.ts';
+import type { TcpListen } from '../../../src/sockets/listeners.ts';
 import { type MemoryAdmin, memoryAdmin } from './memory-admin.ts';
 
 export interface Served {

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { OPERATIONS } from '../../../src/api/admin.ts';
 import { AdminClient } from '../../../src/api/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, type Served, serve } from './serve.ts';
 

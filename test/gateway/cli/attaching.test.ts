@@ -1,7 +1,7 @@
 /** The output of `volume uri --format` is valid for its target program, for any volume name. */
 import { expect, it } from 'vitest';
 import { attachText } from '../../../src/gateway/nbd/attaching.ts';
-import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
+import { unixNbdUri } from '../../../src/nbd/uri.ts';
 
 const NAME = `o'neil, "ö" & <co>`;
 const URI = unixNbdUri('/run/a b/nbd.sock', NAME);

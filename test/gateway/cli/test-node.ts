@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { ArchipelagoError, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
-import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
+import { unixNbdUri } from '../../../src/nbd/uri.ts';
 import { type Device, type Extent, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../../../src/volume/device.ts';
 import { type Served, serve } from '../admin/serve.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { makeProgram } from '../../../src/gateway/cli/program.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { type Served, serve } from '../admin/serve.ts';
 import { cli, LAUNCHER } from './run.ts';
 

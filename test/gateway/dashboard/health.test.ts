@@ -4,8 +4,8 @@ import type { ClusterView, NodeView, ScrubView, SummaryView } from '../../../src
 import { isStoreScarce as isScarceInCli } from '../../../src/gateway/cli/health.ts';
 import * as format from '../../../src/gateway/dashboard/web/format.ts';
 import { assessHealth, type HealthInput, isStoreScarce } from '../../../src/gateway/dashboard/web/health.ts';
-import { summarize } from '../../../src/node/control/admin/summary.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
+import { summarize } from '../../../src/services/volumes/summary.ts';
 import { parseBytes } from '../../../src/terminal/sizes.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
 

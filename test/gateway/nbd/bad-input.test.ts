@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import { RamVolume } from './ram-device.ts';
 import { lengthAnd, noise, optionHeader, RawClient, requestHeader, serve, turns, uint32, until } from './support.ts';
 

@@ -1,7 +1,7 @@
 /** The number of socket writes that replies take. */
 import { Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import { RamVolume } from './ram-device.ts';
 import { RawClient, requestHeader, serve } from './support.ts';
 

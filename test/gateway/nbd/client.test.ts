@@ -3,8 +3,8 @@ import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import { RamVolume } from './ram-device.ts';
 import { noise, scratchDirectory, serve, uint32, until } from './support.ts';
 

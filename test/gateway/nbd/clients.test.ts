@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
 import { copyImage } from '../../../src/images/copy.ts';
 import { fileSink, nbdSource } from '../../../src/images/endpoints.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { RamVolume } from './ram-device.ts';
 import { background, noise, run, scratchDirectory, serve, until } from './support.ts';

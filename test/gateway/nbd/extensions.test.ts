@@ -1,6 +1,6 @@
 /** The protocol side of dirty bitmaps, CACHE and FAST_ZERO. */
 import { expect, it } from 'vitest';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { bitmap, blockStatus, contextRequest, createRecords, infoRequest, namesOf, SIZE } from './records.ts';
 import { noise, RawClient, requestHeader, serve } from './support.ts';

@@ -1,7 +1,7 @@
 /** Host devices: they reconnect after a resize, and wait for free space in the store. */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Clock } from '../../../src/base/index.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import { RamVolume } from './ram-device.ts';
 import { noise, RawClient, requestHeader, serve, turns, until } from './support.ts';
 

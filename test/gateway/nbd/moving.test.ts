@@ -8,8 +8,8 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import type { SocketHandle } from '../../../src/gateway/nbd/adopt.ts';
 import type { MovingClient } from '../../../src/gateway/nbd/connection.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
 import type { NbdServerOptions } from '../../../src/gateway/nbd/server.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import { RamVolume } from './ram-device.ts';
 import { noise, RawClient, requestHeader, serve, turns, until } from './support.ts';
 

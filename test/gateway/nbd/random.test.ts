@@ -9,9 +9,9 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng, silentLog, Turns } from '../../../src/base/index.ts';
 import { listen } from '../../../src/gateway/nbd/adopt.ts';
 import { BufferPool } from '../../../src/gateway/nbd/buffers.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
 import { ClientExports } from '../../../src/gateway/nbd/client-exports.ts';
 import { Connection } from '../../../src/gateway/nbd/connection.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { RamDirectory, RamVolume } from './ram-device.ts';
 import { choppingRelay, noise, scratchDirectory, serve } from './support.ts';
 

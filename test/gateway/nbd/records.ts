@@ -1,7 +1,7 @@
 /** A catalog of records for the volumes of a `RamDirectory`, and the options that refer to them. */
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { ExportRegistry } from '../../../src/gateway/nbd/client-exports.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import { VolumeCatalog } from '../../../src/volume/index.ts';
 import { RamVolume } from './ram-device.ts';

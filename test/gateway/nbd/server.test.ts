@@ -5,9 +5,9 @@ import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
-import { systemClock } from '../../../src/node/clock.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
 import type { VolumeIo } from '../../../src/volume/index.ts';
 import { RamDirectory, RamVolume } from './ram-device.ts';
 import {

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { type Log, Prng } from '../../../src/base/index.ts';
-import * as nbd from '../../../src/gateway/nbd/protocol.ts';
 import { NbdServer, type NbdServerOptions } from '../../../src/gateway/nbd/server.ts';
-import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
+import * as nbd from '../../../src/nbd/protocol.ts';
+import { unixNbdUri } from '../../../src/nbd/uri.ts';
 import { RamDirectory, type RamVolume } from './ram-device.ts';
 
 export interface LogLine {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseNbdUri, unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
+import { parseNbdUri, unixNbdUri } from '../../../src/nbd/uri.ts';
 
 describe('NBD URIs', () => {
   it.each([

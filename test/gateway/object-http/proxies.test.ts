@@ -2,10 +2,10 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { parseConfig } from '../../../src/daemon/config.ts';
 import { createClientResolver } from '../../../src/gateway/object-http/proxies.ts';
 import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { parseConfig } from '../../../src/node/config.ts';
 import { type RequestHeaders, send } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld } from '../swift/world.ts';

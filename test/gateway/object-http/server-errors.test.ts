@@ -1,8 +1,8 @@
 /** Responses and log entries when the store has lost or damaged data. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ArchipelagoError, ERROR_CODES, silentLog } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { type Request, send } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld } from '../swift/world.ts';

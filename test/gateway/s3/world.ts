@@ -2,10 +2,10 @@
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { onTestFinished } from 'vitest';
 import type { Clock } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
 import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { memoryLog } from '../../support/memory-log.ts';
 import { type Request, send } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';

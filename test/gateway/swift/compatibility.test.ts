@@ -1,6 +1,6 @@
 /** Requests that Swift accepts although they are unusual. The expected results follow Swift's source. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../src/node/clock.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { type RequestHeaders, send } from './client.ts';
 import { Users } from './users.ts';
 import { newWorld, type World } from './world.ts';

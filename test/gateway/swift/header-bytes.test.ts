@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { type ObjectServer, startObjectServer } from '../../../src/gateway/object-http/server.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import type { RequestHeaders } from './client.ts';
 import { Users } from './users.ts';
 import { newWorld } from './world.ts';

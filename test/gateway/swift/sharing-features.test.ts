@@ -1,9 +1,9 @@
 /** Shares and links together with the other features of the object store. */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { AccountShares } from '../../../src/node/control/admin/account-shares.ts';
 import { type IndexCaller, ObjectService, SHARING_LIMITS } from '../../../src/objects/index.ts';
 import { tallyEntry } from '../../../src/objects/sharing/records.ts';
+import { AccountShares } from '../../../src/services/accounts/shares.ts';
 import { BOX, newSharers, type Sharers } from './sharers.ts';
 
 const PLACE = { account: 'demo', container: 'box' };

@@ -1,8 +1,8 @@
 /** Storing objects through the Swift handler, without sockets: each rule that a client can observe. */
 import { createHmac } from 'node:crypto';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { newWorld, signedIn } from './world.ts';
 
 /** Added to the wall clock. */

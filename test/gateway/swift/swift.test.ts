@@ -1,9 +1,9 @@
 /** The Swift handler without sockets: authentication, and reads from a virtual container. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import { hashKey, newKey, verifyKey } from '../../../src/objects/auth/keys.ts';
 import { readToken, signToken } from '../../../src/objects/auth/tokens.ts';

@@ -11,7 +11,7 @@
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
-import { SnapshotObjects, type SnapshotObjectsOptions } from '../../../src/node/objects/snapshot-objects.ts';
+import { SnapshotObjects, type SnapshotObjectsOptions } from '../../../src/services/disk-objects/snapshot-objects.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
 import { type Request, type RequestHeaders, type Response, send } from './client.ts';

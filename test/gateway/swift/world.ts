@@ -2,9 +2,9 @@
 
 import type { Clock, Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import { hashKey } from '../../../src/objects/auth/keys.ts';
 import type { DamageRecord } from '../../../src/objects/damage/record.ts';

@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { AdminRequest } from '../../../src/api/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { block, type Driver, fileSystem, MIB, MODE, range, serveDriver, shareDriver } from './driver.ts';
 
 type CreateRequest = Parameters<Driver['controller']['CreateVolume']>[0];

@@ -7,14 +7,14 @@ import { afterAll, beforeAll } from 'vitest';
 import type { VolumeInfoView } from '../../../src/api/admin.ts';
 import type { AdminRequest } from '../../../src/api/client.ts';
 import { AdminClient } from '../../../src/api/client.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import type { VolumeCapability } from '../../../src/integrations/csi/messages.ts';
 import { type DriverOptions, startDriver } from '../../../src/integrations/csi/server.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { prepareDirectory } from '../../../src/node/local/directory.ts';
-import { down } from '../../../src/node/local/down.ts';
-import { up } from '../../../src/node/local/up.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { prepareDirectory } from '../../../src/setup/local/directory.ts';
+import { down } from '../../../src/setup/local/down.ts';
+import { up } from '../../../src/setup/local/up.ts';
 import { callsOf } from './calls.ts';
 
 export const MIB = 2 ** 20;

@@ -8,13 +8,13 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { AdminRequest } from '../../../src/api/client.ts';
 import { ArchipelagoError, type ErrorCode, nextTurn } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { CallQueues } from '../../../src/integrations/csi/call-queues.ts';
 import { failureOf } from '../../../src/integrations/csi/errors.ts';
 import { list } from '../../../src/integrations/csi/lists.ts';
 import { SERVICES } from '../../../src/integrations/csi/messages.ts';
 import type { Message } from '../../../src/integrations/csi/protobuf.ts';
 import { type DriverOptions, startDriver } from '../../../src/integrations/csi/server.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { waitFor } from '../../support/wait.ts';
 import { serveDriver } from './driver.ts';
 

@@ -3,7 +3,7 @@ import { checkScopedDeletions } from '../../../chaos/checkers/scoped-deletions.t
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
 import { GcCycle } from '../../../src/mapper/index.ts';
-import { ScopeMembers } from '../../../src/node/index/scope-members.ts';
+import { ScopeMembers } from '../../../src/services/gc/scope-members.ts';
 import { NOON } from '../../registry/harness.ts';
 import { GcFixture } from './fixture.ts';
 

@@ -8,7 +8,7 @@ import { requireTools } from '../../support/tools.ts';
 
 const CHECK = `
   import { DirectoryTarget } from './src/backup/directory-target.ts';
-  import { checkTarget } from './src/node/backup/target-checks.ts';
+  import { checkTarget } from './src/services/backups/target-checks.ts';
   for (const location of process.argv.slice(1))
     console.log(await checkTarget(new DirectoryTarget(location), { location }).then(() => 'ok', ({ code }) => code));`;
 

@@ -1,9 +1,9 @@
 /** Calls between control processes over real links, whose credit bounds the responses that are outstanding. */
 import { afterEach, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { LANES, NODE_CODEC } from '../../../src/cluster/node-codec.ts';
+import { FORWARDED_METHODS, NODE_METHODS } from '../../../src/cluster/protocol.ts';
 import { DEFAULT_LIMITS } from '../../../src/net/index.ts';
-import { LANES, NODE_CODEC } from '../../../src/node/control/node-codec.ts';
-import { FORWARDED_METHODS, NODE_METHODS } from '../../../src/node/protocol.ts';
 import { LinkCalls, type MethodTable } from '../../../src/rpc/index.ts';
 import { MAX_QUEUED_REQUESTS } from '../../../src/rpc/link-queue.ts';
 import { connectAll, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';

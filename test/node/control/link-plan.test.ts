@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { drainCandidates } from '../../../src/node/control/jobs/drain-candidates.ts';
-import { planLinks } from '../../../src/node/control/link-plan.ts';
+import { planLinks } from '../../../src/cluster/link-plan.ts';
+import { drainCandidates } from '../../../src/services/nodes/drain-candidates.ts';
 
 const names = (count: number) => Array.from({ length: count }, (_, place) => `n${place}`);
 const topology = { level: 4, voters: names(7), leader: 'n0' };

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { addressedTo, type NodeHandlersOptions, nodeHandlers } from '../../../src/node/control/node-handlers.ts';
+import { addressedTo, type NodeHandlersOptions, nodeHandlers } from '../../../src/cluster/node-handlers.ts';
 import { ownedDisk } from '../../registry/harness.ts';
 
 test.each(['drain', 'removeNode'] as const)('a node that resumes from a stall refuses an old `%s`', async (method) => {

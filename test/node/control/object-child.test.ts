@@ -1,7 +1,7 @@
 /** The responses of the control process to its object gateway. */
 import { expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
-import type { NodeConfig } from '../../../src/node/config.ts';
+import type { NodeConfig } from '../../../src/daemon/config.ts';
 import { ObjectChild } from '../../../src/node/control/object-child.ts';
 import { ACCOUNT_LABEL, doubtLabel } from '../../../src/registry/index.ts';
 import { MIB } from '../../registry/harness.ts';

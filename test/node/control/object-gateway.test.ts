@@ -5,10 +5,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import type { GatewayStatistics } from '../../../src/cluster/objects-methods.ts';
+import { NbdSockets } from '../../../src/daemon/front/nbd-sockets.ts';
 import { GatewaySocket } from '../../../src/node/control/gateway-socket.ts';
-import { GatewayTotals } from '../../../src/node/control/metrics/gateway-totals.ts';
-import { NbdSockets } from '../../../src/node/front/nbd-sockets.ts';
-import type { GatewayStatistics } from '../../../src/node/objects/methods.ts';
+import { GatewayTotals } from '../../../src/services/metrics/gateway-totals.ts';
 
 /** The other program offers to share its port. */
 async function occupyPort() {

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
-import { SharedRounds } from '../../../src/node/control/leases/shared-rounds.ts';
+import { SharedRounds } from '../../../src/cluster/leases/shared-rounds.ts';
 
 it('starts one round per interval, each after the calls that it serves', async () => {
   const clock = new ManualClock();

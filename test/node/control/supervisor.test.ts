@@ -4,7 +4,7 @@ import { EventEmitter, once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { nextTurn, silentLog } from '../../../src/base/index.ts';
-import { Supervisor } from '../../../src/node/control/supervisor.ts';
+import { Supervisor } from '../../../src/daemon/supervisor.ts';
 import { type Channel, method, type None } from '../../../src/rpc/index.ts';
 
 const METHODS = { ping: method<None>({ timeoutMs: 100 }) };

@@ -3,11 +3,11 @@
  * responses of any size.
  */
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../src/node/clock.ts';
+import { retrying } from '../../../src/cluster/index-client.ts';
+import type { IndexProcessMethods } from '../../../src/cluster/index-methods.ts';
+import type { IndexCall } from '../../../src/cluster/protocol.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
-import type { IndexProcessMethods } from '../../../src/node/index/methods.ts';
-import { retrying } from '../../../src/node/objects/index-client.ts';
-import type { IndexCall } from '../../../src/node/protocol.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
 import { type Caller, fromJson, toJson } from '../../../src/rpc/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';

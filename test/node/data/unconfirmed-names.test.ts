@@ -3,9 +3,9 @@ import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
 import type { NbdClient } from '../../../src/gateway/nbd/connection.ts';
-import { CurrentNames } from '../../../src/node/data/current-names.ts';
-import { Disconnects } from '../../../src/node/data/disconnects.ts';
-import { UnconfirmedNames } from '../../../src/node/data/unconfirmed-names.ts';
+import { CurrentNames } from '../../../src/services/nbd-clients/current-names.ts';
+import { Disconnects } from '../../../src/services/nbd-clients/disconnects.ts';
+import { UnconfirmedNames } from '../../../src/services/nbd-clients/unconfirmed-names.ts';
 import type { DeviceDirectory } from '../../../src/volume/index.ts';
 import { id, ownedDisk } from '../../registry/harness.ts';
 

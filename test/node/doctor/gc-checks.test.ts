@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { AdminRequest } from '../../../src/api/client.ts';
-import { checkGcCycles } from '../../../src/node/doctor/gc-checks.ts';
-import type { Remedies } from '../../../src/node/doctor/remedies.ts';
+import { checkGcCycles } from '../../../src/setup/doctor/gc-checks.ts';
+import type { Remedies } from '../../../src/setup/doctor/remedies.ts';
 
 it.each([
   ['corrupt', ['warning']],

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { installation } from '../../../src/base/index.ts';
-import { checkModules, checkTools } from '../../../src/node/doctor/host-checks.ts';
-import { remediesFor } from '../../../src/node/doctor/remedies.ts';
-import { checkUnits } from '../../../src/node/doctor/unit-checks.ts';
+import { checkModules, checkTools } from '../../../src/setup/doctor/host-checks.ts';
+import { remediesFor } from '../../../src/setup/doctor/remedies.ts';
+import { checkUnits } from '../../../src/setup/doctor/unit-checks.ts';
 
 const { directory } = installation();
 const SHIPPED = join(directory, 'systemd');

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkHostLoss } from '../../../src/node/doctor/host-loss-check.ts';
+import { checkHostLoss } from '../../../src/setup/doctor/host-loss-check.ts';
 
 const remedies = { command: (args: string) => args };
 

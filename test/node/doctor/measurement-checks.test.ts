@@ -5,8 +5,8 @@ import {
   checkFileLimits,
   checkLogDisk,
   checkVoterFileLimit,
-} from '../../../src/node/doctor/measurement-checks.ts';
-import { remediesFor } from '../../../src/node/doctor/remedies.ts';
+} from '../../../src/setup/doctor/measurement-checks.ts';
+import { remediesFor } from '../../../src/setup/doctor/remedies.ts';
 
 function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnostics {
   return { name, clockOffsetMs: 0, roundTripMs: 0, logSyncsMs: [], openFileLimits: [], gcIntervalMs: 1, ...fields };

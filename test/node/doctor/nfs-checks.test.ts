@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkNfsNeighbors, checkNfsOptions } from '../../../src/node/doctor/nfs-checks.ts';
+import { checkNfsNeighbors, checkNfsOptions } from '../../../src/setup/doctor/nfs-checks.ts';
 
 const UNCACHED = 'acregmin=0,acregmax=0,acdirmin=0,acdirmax=0';
 const UNSHARED = 'warning holds a store without `store.sharedDirectory`';

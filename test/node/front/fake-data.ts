@@ -3,10 +3,10 @@
  * `g` it passes the client back and reports that. With `STUCK` it requests the clients and hangs.
  */
 import { createServer, Socket } from 'node:net';
+import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../../src/daemon/flags.ts';
+import type { KeptClient } from '../../../src/daemon/front/messages.ts';
+import { FrontPort } from '../../../src/daemon/front/port.ts';
 import type { SocketHandle } from '../../../src/gateway/nbd/adopt.ts';
-import { FrontPort } from '../../../src/node/data/front-port.ts';
-import type { KeptClient } from '../../../src/node/front/messages.ts';
-import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../../src/node/runtime.ts';
 
 const front = new FrontPort();
 const control = new Socket({ fd: CONTROL_DESCRIPTOR });

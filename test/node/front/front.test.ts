@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { Front } from '../../../src/node/front/front.ts';
-import { endFront, FrontLink } from '../../../src/node/front/link.ts';
-import type { Launch } from '../../../src/node/front/messages.ts';
-import { isRunning, readPidFile } from '../../../src/node/local/processes.ts';
-import { STORE_DESCRIPTOR_VARIABLE } from '../../../src/node/runtime.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { STORE_DESCRIPTOR_VARIABLE } from '../../../src/daemon/flags.ts';
+import { Front } from '../../../src/daemon/front/front.ts';
+import { endFront, FrontLink } from '../../../src/daemon/front/link.ts';
+import type { Launch } from '../../../src/daemon/front/messages.ts';
+import { isRunning, readPidFile } from '../../../src/daemon/processes.ts';
 import { openPaths } from '../../blocker/support.ts';
 
 const LONG_MS = 600_000;

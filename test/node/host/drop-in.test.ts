@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { expect, it, onTestFinished } from 'vitest';
-import { parseConfig } from '../../../src/node/config.ts';
-import { dropInText } from '../../../src/node/host/drop-in.ts';
-import { ROOT, type SystemUser } from '../../../src/node/host/users.ts';
+import { parseConfig } from '../../../src/daemon/config.ts';
+import { ROOT, type SystemUser } from '../../../src/daemon/users.ts';
+import { dropInText } from '../../../src/setup/host/drop-in.ts';
 
 function settings(
   directory: string,

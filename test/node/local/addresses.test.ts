@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseListenAddress } from '../../../src/node/local/addresses.ts';
+import { parseListenAddress } from '../../../src/setup/local/addresses.ts';
 
 it.each([
   ['10.0.0.1', '/ip4/10.0.0.1/tcp/7001'],

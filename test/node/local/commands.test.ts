@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ClusterFile } from '../../../src/node/local/layout.ts';
-import { groupMembers, identityOf, readPidFile } from '../../../src/node/local/processes.ts';
+import type { ClusterFile } from '../../../src/daemon/layout.ts';
+import { groupMembers, identityOf, readPidFile } from '../../../src/daemon/processes.ts';
 import { cli } from '../../gateway/cli/run.ts';
 import { waitFor } from '../../support/wait.ts';
 

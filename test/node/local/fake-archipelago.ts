@@ -1,6 +1,6 @@
 /** The real CLI, with an `up` that starts fake daemons. */
 import { runCli } from '../../../src/gateway/cli/run.ts';
-import { downCommand, upCommand } from '../../../src/node/local/commands.ts';
+import { downCommand, upCommand } from '../../../src/setup/local/commands.ts';
 import { fakeExecutable } from './fakes.ts';
 
 process.exitCode = await runCli(process.argv.slice(2), {

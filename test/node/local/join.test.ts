@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../../../src/node/clock.ts';
-import { encodeToken } from '../../../src/node/joining.ts';
-import { joinCommand } from '../../../src/node/local/join.ts';
+import { encodeToken } from '../../../src/cluster/joining.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { joinCommand } from '../../../src/setup/host/join.ts';
 
 it('refuses to join from another host while the store directory is not shared', async () => {
   const home = mkdtempSync(join(tmpdir(), 'join-'));

@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { AdminClient } from '../../../src/api/client.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { inspect, startDaemon } from '../../../src/node/local/daemons.ts';
-import { prepareDirectory } from '../../../src/node/local/directory.ts';
-import { down } from '../../../src/node/local/down.ts';
-import { up } from '../../../src/node/local/up.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { inspect, startDaemon } from '../../../src/setup/local/daemons.ts';
+import { prepareDirectory } from '../../../src/setup/local/directory.ts';
+import { down } from '../../../src/setup/local/down.ts';
+import { up } from '../../../src/setup/local/up.ts';
 import { waitFor } from '../../support/wait.ts';
 
 const ceph = { conf: null, user: null, mapsPool: null, blocksPool: null, namespace: null };

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { groupMembers, identityOf, isRunning } from '../../../src/node/local/processes.ts';
+import { groupMembers, identityOf, isRunning } from '../../../src/daemon/processes.ts';
 import { requireTools } from '../../support/tools.ts';
 import { waitFor } from '../../support/wait.ts';
 

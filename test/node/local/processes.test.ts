@@ -3,8 +3,7 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { lockDirectory } from '../../../src/node/local/lock.ts';
-import { freePorts, isFree } from '../../../src/node/local/ports.ts';
+import { lockDirectory } from '../../../src/daemon/lock.ts';
 import {
   groupActivity,
   groupMembers,
@@ -13,7 +12,8 @@ import {
   readPidFile,
   tailOf,
   writePidFile,
-} from '../../../src/node/local/processes.ts';
+} from '../../../src/daemon/processes.ts';
+import { freePorts, isFree } from '../../../src/setup/local/ports.ts';
 import { waitFor } from '../../support/wait.ts';
 
 const scratch = () => mkdtempSync(join(tmpdir(), 'arch-proc-'));
@@ -99,7 +99,7 @@ describe('the lock of a directory', () => {
 
   it('is released when its holder is killed', async () => {
     const directory = scratch();
-    const lock = join(import.meta.dirname, '../../../src/node/local/lock.ts');
+    const lock = join(import.meta.dirname, '../../../src/daemon/lock.ts');
     const code =
       `import(${JSON.stringify(lock)}).then(async (m) => { await m.lockDirectory(${JSON.stringify(directory)}); ` +
       "console.log('held'); setInterval(() => {}, 1000); })";

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { inspect, startDaemon } from '../../../src/node/local/daemons.ts';
-import { prepareDirectory } from '../../../src/node/local/directory.ts';
-import { readDirectoryFile, writeDirectoryFile } from '../../../src/node/local/layout.ts';
-import { groupActivity, groupMembers, readPidFile } from '../../../src/node/local/processes.ts';
-import { type UpRequest, type UpResult, up } from '../../../src/node/local/up.ts';
+import { readDirectoryFile, writeDirectoryFile } from '../../../src/daemon/layout.ts';
+import { groupActivity, groupMembers, readPidFile } from '../../../src/daemon/processes.ts';
+import { inspect, startDaemon } from '../../../src/setup/local/daemons.ts';
+import { prepareDirectory } from '../../../src/setup/local/directory.ts';
+import { type UpRequest, type UpResult, up } from '../../../src/setup/local/up.ts';
 import { waitFor } from '../../support/wait.ts';
 import { fakeExecutable } from './fakes.ts';
 

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { Clock } from '../../../src/base/index.ts';
-import type { ProcessActivity } from '../../../src/node/local/processes.ts';
-import { StartMonitor } from '../../../src/node/local/start-monitor.ts';
+import type { ProcessActivity } from '../../../src/daemon/processes.ts';
+import { StartMonitor } from '../../../src/setup/local/start-monitor.ts';
 
 type Script = (second: number) => Omit<ProcessActivity, 'pid'>[];
 

@@ -2,8 +2,8 @@
 import { existsSync, lchownSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { down } from '../../../src/node/local/down.ts';
-import { up } from '../../../src/node/local/up.ts';
+import { down } from '../../../src/setup/local/down.ts';
+import { up } from '../../../src/setup/local/up.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';
 import { atTestEnd } from '../../e2e/support/processes.ts';
 import { requireTools } from '../../support/tools.ts';

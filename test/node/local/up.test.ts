@@ -5,12 +5,12 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { loadConfig } from '../../../src/node/config.ts';
-import { inspect, stopDaemons } from '../../../src/node/local/daemons.ts';
-import { down } from '../../../src/node/local/down.ts';
-import type { ClusterFile } from '../../../src/node/local/layout.ts';
-import { groupMembers, identityOf, readPidFile } from '../../../src/node/local/processes.ts';
-import { type UpRequest, up } from '../../../src/node/local/up.ts';
+import { loadConfig } from '../../../src/daemon/config.ts';
+import type { ClusterFile } from '../../../src/daemon/layout.ts';
+import { groupMembers, identityOf, readPidFile } from '../../../src/daemon/processes.ts';
+import { inspect, stopDaemons } from '../../../src/setup/local/daemons.ts';
+import { down } from '../../../src/setup/local/down.ts';
+import { type UpRequest, up } from '../../../src/setup/local/up.ts';
 import { waitFor } from '../../support/wait.ts';
 import { fakeExecutable } from './fakes.ts';
 

@@ -1,10 +1,10 @@
 /** Clones of objects that unpack to too much, or are no images. */
 import { gzipSync } from 'node:zlib';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { SharedWork } from '../../../src/daemon/shared-work.ts';
 import type { ImageSink } from '../../../src/images/copy.ts';
 import { limitedSink, type UnpackLimit } from '../../../src/images/limits.ts';
-import { unpackLimits } from '../../../src/node/objects/unpack-limits.ts';
-import { SharedWork } from '../../../src/node/shared-work.ts';
+import { unpackLimits } from '../../../src/services/disk-objects/unpack-limits.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { type AccountCluster, newAccountCluster } from '../control/admin/account-cluster.ts';
 

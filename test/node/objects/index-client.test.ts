@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import type { IndexRouterMethods } from '../../../src/node/index/methods.ts';
-import { IndexClient, retrying } from '../../../src/node/objects/index-client.ts';
-import type { IndexCall } from '../../../src/node/protocol.ts';
+import { IndexClient, retrying } from '../../../src/cluster/index-client.ts';
+import type { IndexRouterMethods } from '../../../src/cluster/index-methods.ts';
+import type { IndexCall } from '../../../src/cluster/protocol.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { Channel, fromJson, LinePort, type None, toJson } from '../../../src/rpc/index.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';
 

@@ -5,6 +5,10 @@ import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } fr
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { backupPartsInMemory } from '../../../src/blocker/memory-backup-parts.ts';
 import { OpenTable, PageCache, type TableEntry } from '../../../src/mapper/index.ts';
+import { bareEntry } from '../../../src/objects/codec.ts';
+import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
+import { objectEntry } from '../../../src/objects/object-codec.ts';
+import { adopt } from '../../../src/recovery/adoption.ts';
 import {
   blocksOf,
   epochOf,
@@ -12,17 +16,13 @@ import {
   keptSnapshotsOf,
   listLogs,
   type MapSource,
-} from '../../../src/node/data/log-inspection.ts';
-import { readCopies } from '../../../src/node/data/registry-backups.ts';
-import { adopt } from '../../../src/node/recovery/adoption.ts';
-import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
-import { storeBase } from '../../../src/node/recovery/registry-backup/base.ts';
-import { type BackupOrigin, changesText } from '../../../src/node/recovery/registry-backup/format.ts';
-import { packBackup } from '../../../src/node/recovery/registry-backup/full-backup.ts';
-import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
-import { bareEntry } from '../../../src/objects/codec.ts';
-import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
-import { objectEntry } from '../../../src/objects/object-codec.ts';
+} from '../../../src/recovery/log-inspection.ts';
+import { USERS_LOST_LABEL } from '../../../src/recovery/lost-users.ts';
+import { storeBase } from '../../../src/recovery/registry-backup/base.ts';
+import { type BackupOrigin, changesText } from '../../../src/recovery/registry-backup/format.ts';
+import { packBackup } from '../../../src/recovery/registry-backup/full-backup.ts';
+import { setOf } from '../../../src/recovery/registry-backup/sets.ts';
+import { readCopies } from '../../../src/recovery/registry-backups.ts';
 import {
   type Command,
   doubtLabel,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readLeaderRecord, writeLeaderRecord } from '../../../src/node/recovery/status-records/leader-record.ts';
+import { readLeaderRecord, writeLeaderRecord } from '../../../src/cluster/status-records/leader-record.ts';
 
 function emptyStore() {
   const records = new Map<string, Uint8Array>();

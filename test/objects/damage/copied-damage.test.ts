@@ -2,8 +2,8 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type VolumeId } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
-import { damageWarnings } from '../../../src/node/control/admin/damage-warnings.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
+import { damageWarnings } from '../../../src/services/volumes/damage-warnings.ts';
 import { MIB, StoreFixture } from '../scrub/store.ts';
 
 const SUB_BLOCK = 64 << 10;

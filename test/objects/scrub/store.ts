@@ -2,10 +2,10 @@
 import { expect } from 'vitest';
 import { type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { FIRST_PAGE_SEQUENCE } from '../../../src/mapper/core/live.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
-import { systemClock } from '../../../src/node/clock.ts';
 import { runsOf } from '../../../src/objects/core/pieces.ts';
 import { Healer } from '../../../src/objects/damage/healer.ts';
 import { type DamageCommand, DamageRecord } from '../../../src/objects/damage/record.ts';

@@ -1,7 +1,7 @@
 /** Imports, exports and backups. A transfer that a fault interrupts must leave either nothing or its whole result. */
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { NbdClient } from '../../../../src/gateway/nbd/client.ts';
+import { NbdClient } from '../../../../src/nbd/client.ts';
 import { expectEqual } from '../checks.ts';
 import { attempt, command, send, sendOnce } from '../commands.ts';
 import { Content, stampedBytes } from '../content.ts';

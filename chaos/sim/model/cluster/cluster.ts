@@ -1,7 +1,7 @@
 /** Simulated nodes over one store and one registry log. */
 import { Prng } from '../../../../src/base/index.ts';
 import { type BackupParts, type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
-import type { NodeMethods } from '../../../../src/node/protocol.ts';
+import type { NodeMethods } from '../../../../src/cluster/protocol.ts';
 import type { Settings } from './config.ts';
 import { Node } from './node.ts';
 import { RegistryLog } from './registry-log.ts';

@@ -1,6 +1,6 @@
 /** The node.toml of a simulated node. No socket or store that it names is ever opened. */
 import { join } from 'node:path';
-import { type NodeConfig, parseConfig } from '../../../../src/node/config.ts';
+import { type NodeConfig, parseConfig } from '../../../../src/daemon/config.ts';
 import { LATEST_LEVEL, versionOf } from '../../../../src/registry/levels.ts';
 
 export const VERSION = versionOf(LATEST_LEVEL);

@@ -5,16 +5,21 @@
 import { EventEmitter } from 'node:events';
 import { type Clock, silentLog, Turns } from '../../../../src/base/index.ts';
 import type { NodeStore } from '../../../../src/blocker/index.ts';
-import type { NodeConfig } from '../../../../src/node/config.ts';
-import type { DataChannel } from '../../../../src/node/control/data-child.ts';
+import type { DataChannel } from '../../../../src/cluster/data-child.ts';
+import {
+  CONTROL_PROCESS,
+  type ControlMethods,
+  DATA_PROCESS,
+  type DataMethods,
+} from '../../../../src/cluster/protocol.ts';
+import type { NodeConfig } from '../../../../src/daemon/config.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
-import { CurrentNames } from '../../../../src/node/data/current-names.ts';
-import { Disconnects } from '../../../../src/node/data/disconnects.ts';
 import { embedIndex } from '../../../../src/node/data/index-launcher.ts';
 import { createDataServices, type DataServices, serviceMethods } from '../../../../src/node/data/services.ts';
-import { CONTROL_PROCESS, type ControlMethods, DATA_PROCESS, type DataMethods } from '../../../../src/node/protocol.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
+import { CurrentNames } from '../../../../src/services/nbd-clients/current-names.ts';
+import { Disconnects } from '../../../../src/services/nbd-clients/disconnects.ts';
 import { SimLink } from '../../ownership/link.ts';
 import type { Delivery } from './delivery.ts';
 

@@ -4,17 +4,15 @@
  */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
+import { retrying } from '../../../../src/cluster/index-client.ts';
+import type { GatewayControlMethods } from '../../../../src/cluster/objects-methods.ts';
+import type { IndexCall } from '../../../../src/cluster/protocol.ts';
+import type { NodeConfig } from '../../../../src/daemon/config.ts';
 import type { HttpResponse } from '../../../../src/gateway/object-http/exchange.ts';
 import { S3 } from '../../../../src/gateway/s3/s3.ts';
 import { Swift } from '../../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
-import type { NodeConfig } from '../../../../src/node/config.ts';
 import { ObjectChild } from '../../../../src/node/control/object-child.ts';
-import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
-import { retrying } from '../../../../src/node/objects/index-client.ts';
-import type { GatewayControlMethods } from '../../../../src/node/objects/methods.ts';
-import { SnapshotObjects } from '../../../../src/node/objects/snapshot-objects.ts';
-import type { IndexCall } from '../../../../src/node/protocol.ts';
 import { s3KeysOf } from '../../../../src/objects/auth/access-keys.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
@@ -28,6 +26,8 @@ import {
 } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
+import { DiskLayouts } from '../../../../src/services/disk-objects/disk-layouts.ts';
+import { SnapshotObjects } from '../../../../src/services/disk-objects/snapshot-objects.ts';
 import { signedHeaders } from '../../../process/s3-requests.ts';
 import { VERSION } from './config.ts';
 

@@ -1,8 +1,8 @@
 /** Calls between nodes that arrive late, arrive twice, or fail. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
-import { VolumeChange } from '../../../../src/node/control/admin/volume-change.ts';
+import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import { BASIS_LEVEL } from '../../../../src/registry/index.ts';
+import { VolumeChange } from '../../../../src/services/volumes/volume-change.ts';
 import { BLOCK_BYTES, MAX_BLOCKS } from '../cells.ts';
 import type { Cluster, NodeCall } from '../cluster/cluster.ts';
 import type { Disk } from '../model.ts';

@@ -4,7 +4,7 @@
  */
 import { gunzipSync } from 'node:zlib';
 import type { PartName } from '../../../../src/blocker/index.ts';
-import type { ChangesOrigin } from '../../../../src/node/recovery/registry-backup/format.ts';
+import type { ChangesOrigin } from '../../../../src/recovery/registry-backup/format.ts';
 import type { RegistryState } from '../cluster/registry-log.ts';
 import type { Run } from '../run.ts';
 

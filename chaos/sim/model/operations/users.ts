@@ -1,6 +1,6 @@
 /** Users. The commands are proposed directly, because the admin API would spend most of a run on hashing keys. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { USERS_LOST_LABEL } from '../../../../src/node/recovery/lost-users.ts';
+import { USERS_LOST_LABEL } from '../../../../src/recovery/lost-users.ts';
 import { ACCOUNT_LABEL, ROTATION_LEVEL } from '../../../../src/registry/index.ts';
 import { CONTAINER } from '../checks.ts';
 import type { Node } from '../cluster/node.ts';

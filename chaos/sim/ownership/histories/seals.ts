@@ -1,13 +1,13 @@
 /** Histories of an owner, A, that is isolated from the majority but still reaches the store. Commands run on C. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { disconnectClients } from '../../../../src/node/control/admin/clients.ts';
-import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
-import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
-import { removeRecord } from '../../../../src/node/control/admin/removing.ts';
-import { renameVolume } from '../../../../src/node/control/admin/renaming.ts';
-import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
-import { removeSealed } from '../../../../src/node/control/admin/sealing.ts';
-import { stopAllOwners } from '../../../../src/node/recovery/new-incarnation.ts';
+import type { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
+import { removeSealed } from '../../../../src/cluster/sealing.ts';
+import { stopAllOwners } from '../../../../src/recovery/new-incarnation.ts';
+import { disconnectClients } from '../../../../src/services/volumes/clients.ts';
+import { lockHandlers } from '../../../../src/services/volumes/locks.ts';
+import { removeRecord } from '../../../../src/services/volumes/removing.ts';
+import { renameVolume } from '../../../../src/services/volumes/renaming.ts';
+import { revertVolume } from '../../../../src/services/volumes/reverting.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { localAdmin } from '../../local-admin.ts';
 import { wrap } from '../bugs/bug.ts';

@@ -1,20 +1,17 @@
 /** The control process of a simulated node, assembled as in `src/node/control/main.ts`. */
 import { ArchipelagoError, type ErrorBody, type Prng, silentLog } from '../../../../src/base/index.ts';
-import { ClusterAccess, type ClusterAccessOptions } from '../../../../src/node/control/admin/cluster-access.ts';
-import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
-import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
-import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { type DrainResult, drain } from '../../../../src/node/control/jobs/drain.ts';
-import { SealSchedule } from '../../../../src/node/control/jobs/seal-schedule.ts';
-import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
-import { NodeLiveness } from '../../../../src/node/control/leases/liveness.ts';
-import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
+import { ClusterAccess, type ClusterAccessOptions } from '../../../../src/cluster/cluster-access.ts';
+import type { DataChannel } from '../../../../src/cluster/data-child.ts';
+import { NodeLeases } from '../../../../src/cluster/leases/leases.ts';
+import { NodeLiveness } from '../../../../src/cluster/leases/liveness.ts';
+import { proposeUntilKnown } from '../../../../src/cluster/proposing.ts';
 import {
   type ControlMethods,
   DATA_PROCESS,
   type DataMethods,
   type NodeMethods,
-} from '../../../../src/node/protocol.ts';
+} from '../../../../src/cluster/protocol.ts';
+import { SealSchedule } from '../../../../src/cluster/seal-worker.ts';
 import { RaftNode, type RaftStorage } from '../../../../src/raft/index.ts';
 import {
   type Command,
@@ -30,6 +27,9 @@ import {
   type ParametersOf,
   type ResultOf,
 } from '../../../../src/rpc/index.ts';
+import { type DrainResult, drain } from '../../../../src/services/nodes/drain.ts';
+import { lockHandlers } from '../../../../src/services/volumes/locks.ts';
+import { revertVolume } from '../../../../src/services/volumes/reverting.ts';
 import type { Host } from '../../host.ts';
 import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import { onTransmit } from '../../raft/inside.ts';

@@ -1,11 +1,11 @@
 /** The data process of a simulated node, assembled as in `src/node/data/main.ts`. */
 import { ArchipelagoError, type LivenessEpoch, type Log, pause, silentLog, Turns } from '../../../../src/base/index.ts';
+import { CONTROL_PROCESS, type ControlMethods, type DataMethods } from '../../../../src/cluster/protocol.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
-import { Disconnects } from '../../../../src/node/data/disconnects.ts';
-import { CONTROL_PROCESS, type ControlMethods, type DataMethods } from '../../../../src/node/protocol.ts';
 import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
+import { Disconnects } from '../../../../src/services/nbd-clients/disconnects.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
 import { sealLogs } from '../../../../src/volume/seals.ts';

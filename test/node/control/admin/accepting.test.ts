@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { systemClock } from '../../../../src/node/clock.ts';
-import { acceptVolume } from '../../../../src/node/control/admin/accepting.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING } from '../../../../src/registry/index.ts';
+import { acceptVolume } from '../../../../src/services/volumes/accepting.ts';
 import { MIB, RegistryHarness } from '../../../registry/harness.ts';
 import { newAccountCluster } from './account-cluster.ts';
 

@@ -6,8 +6,7 @@
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../../src/base/index.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
-import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { accountUsage } from '../../../../src/objects/index/account-usage.ts';
 import { DiskMaps } from '../../../../src/objects/index/disk-maps.ts';
@@ -17,6 +16,7 @@ import type { IndexCaller } from '../../../../src/objects/index.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';
+import { DiskLayouts } from '../../../../src/services/disk-objects/disk-layouts.ts';
 import { type Request, type RequestHeaders, send } from '../../../gateway/swift/client.ts';
 import { newWorld } from '../../../gateway/swift/world.ts';
 import { Interceptor, settle, TestClock } from '../../../objects/support.ts';

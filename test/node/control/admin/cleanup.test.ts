@@ -1,11 +1,11 @@
 /** No lost response and no long outage leaves the temporary record of an import or an export behind. */
 import { beforeEach, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
-import { ExportSnapshots } from '../../../../src/node/control/admin/export-snapshots.ts';
-import { Imports } from '../../../../src/node/control/admin/imports.ts';
+import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { LATEST_LEVEL, type VolumeRecord } from '../../../../src/registry/index.ts';
+import { ExportSnapshots } from '../../../../src/services/volumes/export-snapshots.ts';
+import { Imports } from '../../../../src/services/volumes/imports.ts';
 import { settle, TestClock } from '../../../objects/support.ts';
 import { NOON, ownedDisk, type RegistryHarness } from '../../../registry/harness.ts';
 

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import { type LocalAdmin, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError, type Clock } from '../../../../src/base/index.ts';
-import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import { propose, Registry } from '../../../../src/registry/index.ts';
 
 type Responder = () => unknown;

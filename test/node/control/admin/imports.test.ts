@@ -1,7 +1,7 @@
 /** Imports through the real server and handlers, where the connection closes at each stage. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { AdminClient } from '../../../../src/api/client.ts';
-import { systemClock } from '../../../../src/node/clock.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
 import { type Served, serve } from '../../../gateway/admin/serve.ts';
 import { waitFor } from '../../../support/wait.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';

@@ -1,9 +1,9 @@
 /** A node that does not respond is not taken for a node without clients. */
 import { describe, expect, test } from 'vitest';
 import { silentLog, type VolumeId } from '../../../../src/base/index.ts';
-import { StrandedClients } from '../../../../src/node/control/admin/stranded-clients.ts';
-import { ClientNotes } from '../../../../src/node/control/client-notes.ts';
+import { StrandedClients } from '../../../../src/cluster/stranded-clients.ts';
 import { Registry } from '../../../../src/registry/index.ts';
+import { ClientNotes } from '../../../../src/services/volumes/client-notes.ts';
 import { id, MIB } from '../../../registry/harness.ts';
 import { DISK, newSlowCluster, type SlowCluster } from './slow-cluster.ts';
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import type { AdminRequest } from '../../../../src/api/client.ts';
-import { NODE_METHODS } from '../../../../src/node/protocol.ts';
+import { NODE_METHODS } from '../../../../src/cluster/protocol.ts';
 import { MIB } from '../../../registry/harness.ts';
 import { DISK, newSlowCluster, type SlowCluster } from './slow-cluster.ts';
 

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { nextTurn, pause, type VolumeId } from '../../../../src/base/index.ts';
-import type { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
-import { loadHandlers } from '../../../../src/node/control/admin/load.ts';
-import { callDirectly } from '../../../../src/node/control/fanout/relay.ts';
+import type { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
+import { callDirectly } from '../../../../src/cluster/fanout/relay.ts';
+import { loadHandlers } from '../../../../src/services/volumes/load.ts';
 import { IO_WRITE, type LoadQuery } from '../../../../src/volume/index.ts';
 import { VolumeLoads } from '../../../../src/volume/load/volume-loads.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { systemClock } from '../../../../src/node/clock.ts';
-import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
+import { revertVolume } from '../../../../src/services/volumes/reverting.ts';
 import { epoch, id, ownedDisk } from '../../../registry/harness.ts';
 
 /** Node a owns volume 1, and 2 is a snapshot of it. */

@@ -5,7 +5,7 @@ import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin
 import { Cluster } from '../../../../chaos/sim/model/cluster/cluster.ts';
 import type { AdminRequest } from '../../../../src/api/client.ts';
 import { ArchipelagoError, type ErrorCode, pause } from '../../../../src/base/index.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import { encodeCommand, typeOfCommand } from '../../../../src/registry/codec.ts';
 import type { Command } from '../../../../src/registry/index.ts';
 import { id, MIB } from '../../../registry/harness.ts';

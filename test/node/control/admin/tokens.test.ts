@@ -8,7 +8,7 @@ import { type Role, SOCKET_CLIENT } from '../../../../src/api/roles.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { parseInput, ROUTES } from '../../../../src/gateway/admin/routes.ts';
 import { hashToken } from '../../../../src/gateway/admin/token-format.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import { ACCOUNT_LABEL, DOUBT_LABEL } from '../../../../src/registry/index.ts';
 import { settle } from '../../../objects/support.ts';
 import { id, MIB, ownedDisk } from '../../../registry/harness.ts';

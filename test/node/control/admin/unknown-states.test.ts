@@ -4,7 +4,7 @@ import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { clusterReport, disconnectLine, volumeSheet, volumeTable } from '../../../../src/gateway/cli/views.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import { ownedDisk } from '../../../registry/harness.ts';
 
 /** Node `a` owns the volume `disk`, and runs a GC cycle. */

@@ -5,8 +5,8 @@ import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin
 import type { FamilyView } from '../../../../src/api/admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
 import type { VolumeId } from '../../../../src/base/index.ts';
-import { systemClock } from '../../../../src/node/clock.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import { encodeCommand } from '../../../../src/registry/codec.ts';
 import { DOUBT_LABEL, type VolumeRecord } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { EventView, StreamMessage } from '../../../../src/api/events.ts';
-import { logIndexOf } from '../../../../src/node/control/events/history.ts';
 import type { Command } from '../../../../src/registry/index.ts';
+import { logIndexOf } from '../../../../src/services/events/history.ts';
 import { creation, epoch, id, life } from '../../../registry/harness.ts';
 import { LogCluster } from './log-cluster.ts';
 

@@ -5,9 +5,9 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { EVENT_TYPES } from '../../../../src/api/events.ts';
 import { silentLog } from '../../../../src/base/index.ts';
-import { EventRecorder } from '../../../../src/node/control/events/recorder.ts';
 import { type Command, LATEST_LEVEL, type Registry } from '../../../../src/registry/index.ts';
 import { SCRUB_START } from '../../../../src/registry/scrub.ts';
+import { EventRecorder } from '../../../../src/services/events/recorder.ts';
 import { commandFor, intents } from '../../../registry/arbitrary.ts';
 import { creation, epoch, GIB, hashOf, id, life, NOON, RegistryHarness } from '../../../registry/harness.ts';
 

@@ -1,8 +1,8 @@
 /** The choice of target nodes during a drain. */
 import { expect, test } from 'vitest';
 import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
-import { systemClock } from '../../../../src/node/clock.ts';
-import { drain, drainCompletely } from '../../../../src/node/control/jobs/drain.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
+import { drain, drainCompletely } from '../../../../src/services/nodes/drain.ts';
 
 type Call = readonly [type: string, id: number, to?: string];
 

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Clock, nextTurn, pause, silentLog } from '../../../../src/base/index.ts';
-import { drain, drainCompletely } from '../../../../src/node/control/jobs/drain.ts';
-import { Draining } from '../../../../src/node/control/jobs/draining.ts';
+import { drain, drainCompletely } from '../../../../src/services/nodes/drain.ts';
+import { Draining } from '../../../../src/services/nodes/draining.ts';
 
 /** Each handover takes two simulated seconds, so that one request moves only some of the volumes. */
 function cluster(volumes: Readonly<Record<string, number>>) {

@@ -3,10 +3,10 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
+import type { GcResult, RemovalsResult } from '../../../../src/cluster/protocol.ts';
 import { JobTable } from '../../../../src/gateway/admin/job-table.ts';
-import { GcSchedule } from '../../../../src/node/control/jobs/gc-schedule.ts';
-import type { GcResult, RemovalsResult } from '../../../../src/node/protocol.ts';
 import type { Command, CommandValues } from '../../../../src/registry/index.ts';
+import { GcSchedule } from '../../../../src/services/gc/worker.ts';
 import { epoch, RegistryHarness } from '../../../registry/harness.ts';
 
 const INTERVAL_MS = 60_000;

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { indexHandlers } from '../../../../src/node/control/jobs/index-maintenance.ts';
 import { NO_INDEX_REPORT } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
+import { indexHandlers } from '../../../../src/services/accounts/index-maintenance.ts';
 import { OwnerCluster } from '../../../objects/owner-cluster.ts';
 import { settle } from '../../../objects/support.ts';
 

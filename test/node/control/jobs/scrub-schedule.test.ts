@@ -4,13 +4,13 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { onAbort } from '../../../../src/api/job.ts';
 import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
+import type { NodeConfig } from '../../../../src/daemon/config.ts';
 import { JobTable } from '../../../../src/gateway/admin/job-table.ts';
-import type { NodeConfig } from '../../../../src/node/config.ts';
-import type { runScrubProcess } from '../../../../src/node/control/jobs/scrub-child.ts';
-import { ScrubSchedule } from '../../../../src/node/control/jobs/scrub-schedule.ts';
-import { scrubMetrics } from '../../../../src/node/control/metrics/scrub.ts';
 import type { Command } from '../../../../src/registry/index.ts';
 import { SCRUB_START, type ScrubProgress } from '../../../../src/registry/scrub.ts';
+import type { runScrubProcess } from '../../../../src/services/scrub/child.ts';
+import { scrubMetrics } from '../../../../src/services/scrub/metrics.ts';
+import { ScrubSchedule } from '../../../../src/services/scrub/worker.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 const HOUR_MS = 3_600_000;

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn, silentLog } from '../../../../src/base/index.ts';
-import { SealSchedule } from '../../../../src/node/control/jobs/seal-schedule.ts';
+import { SealSchedule } from '../../../../src/cluster/seal-worker.ts';
 import type { Seal } from '../../../../src/volume/index.ts';
 import { id, RegistryHarness } from '../../../registry/harness.ts';
 

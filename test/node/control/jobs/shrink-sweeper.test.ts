@@ -1,9 +1,9 @@
 /** The leader finds an owner for an unfinished shrink, but never stops a guest for it. */
 import { beforeEach, expect, it } from 'vitest';
 import { silentLog } from '../../../../src/base/index.ts';
-import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
-import { ShrinkSweeper } from '../../../../src/node/control/jobs/shrink-sweeper.ts';
+import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
+import { ShrinkSweeper } from '../../../../src/services/volumes/shrink-sweeper.ts';
 import { settle, TestClock } from '../../../objects/support.ts';
 import { id, MIB, ownedDisk, type RegistryHarness } from '../../../registry/harness.ts';
 

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { startJob } from '../../../../src/api/job.ts';
 import { nextTurn } from '../../../../src/base/index.ts';
-import { UsageViews } from '../../../../src/node/control/admin/usage-views.ts';
-import { type RunScan, type ScanRequest, SpaceScans } from '../../../../src/node/control/jobs/space-scans.ts';
+import { type RunScan, type ScanRequest, SpaceScans } from '../../../../src/services/usage/space-scans.ts';
+import { UsageViews } from '../../../../src/services/usage/views.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 /** Each scan's result is its number, and the test ends it. */

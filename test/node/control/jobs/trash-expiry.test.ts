@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Host } from '../../../../chaos/sim/host.ts';
 import { Time } from '../../../../chaos/sim/model/cluster/time.ts';
 import { silentLog } from '../../../../src/base/index.ts';
-import { TrashExpiry } from '../../../../src/node/control/jobs/trash-expiry.ts';
+import { TrashExpiry } from '../../../../src/services/trash/expiry.ts';
 import { NOON, RegistryHarness } from '../../../registry/harness.ts';
 
 const YEAR_MS = 365 * 86_400_000;

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { type LivenessEpoch, nextTurn, silentLog } from '../../../../src/base/index.ts';
-import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
+import { NodeLeases } from '../../../../src/cluster/leases/leases.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { decodeFrame } from '../../../../src/raft/wire.ts';
 import { Cluster } from '../../../raft/support/cluster.ts';

@@ -1,8 +1,8 @@
 /** A node's liveness epoch when several registry changes arrive in one batch. */
 import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
-import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { NodeLiveness, type NodeLivenessOptions } from '../../../../src/node/control/leases/liveness.ts';
+import type { DataChannel } from '../../../../src/cluster/data-child.ts';
+import { NodeLiveness, type NodeLivenessOptions } from '../../../../src/cluster/leases/liveness.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 const START = {

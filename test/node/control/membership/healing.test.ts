@@ -4,9 +4,9 @@
  */
 import { afterEach, expect, it } from 'vitest';
 import { silentLog } from '../../../../src/base/index.ts';
-import type { ClusterLinks, Member } from '../../../../src/node/control/cluster-links.ts';
-import { Membership } from '../../../../src/node/control/membership/membership.ts';
-import { encodeJson } from '../../../../src/node/joining.ts';
+import type { ClusterLinks, Member } from '../../../../src/cluster/cluster-links.ts';
+import { encodeJson } from '../../../../src/cluster/joining.ts';
+import { Membership } from '../../../../src/cluster/membership/membership.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';
 import { Cluster } from '../../../raft/support/cluster.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, nextTurn, silentLog } from '../../../../src/base/index.ts';
-import { InitialLevel } from '../../../../src/node/control/membership/initial-level.ts';
+import { InitialLevel } from '../../../../src/cluster/membership/initial-level.ts';
 import { encodeCommand } from '../../../../src/registry/codec.ts';
 import { Registry } from '../../../../src/registry/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../../src/registry/levels.ts';

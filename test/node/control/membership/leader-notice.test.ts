@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn, silentLog } from '../../../../src/base/index.ts';
-import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { LeaderNotice } from '../../../../src/node/control/membership/leader-notice.ts';
-import type { LeaderRecord } from '../../../../src/node/recovery/status-records/leader-record.ts';
+import type { DataChannel } from '../../../../src/cluster/data-child.ts';
+import { LeaderNotice } from '../../../../src/cluster/membership/leader-notice.ts';
+import type { LeaderRecord } from '../../../../src/cluster/status-records/leader-record.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 type Stored = LeaderRecord | ArchipelagoError | null;

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type MembershipView, nextMembers } from '../../../../src/node/control/membership/membership-plan.ts';
+import { type MembershipView, nextMembers } from '../../../../src/cluster/membership/membership-plan.ts';
 
 const names = (text: string) => text.split(' ').filter((name) => name !== '');
 const bare = (name: string) => name.replace(/[*!?]/g, '');

@@ -5,8 +5,8 @@
  */
 import { afterEach, expect, it } from 'vitest';
 import { Prng, silentLog } from '../../../../src/base/index.ts';
-import type { ClusterLinks } from '../../../../src/node/control/cluster-links.ts';
-import { Membership } from '../../../../src/node/control/membership/membership.ts';
+import type { ClusterLinks } from '../../../../src/cluster/cluster-links.ts';
+import { Membership } from '../../../../src/cluster/membership/membership.ts';
 import { type Command, propose, Registry } from '../../../../src/registry/index.ts';
 import { Cluster } from '../../../raft/support/cluster.ts';
 import { hashOf } from '../../../registry/harness.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Clock, type ErrorCode, silentLog } from '../../../../src/base/index.ts';
-import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { MountCheck } from '../../../../src/node/control/membership/mount-check.ts';
+import type { DataChannel } from '../../../../src/cluster/data-child.ts';
+import { MountCheck } from '../../../../src/cluster/membership/mount-check.ts';
 import { realClock, until } from '../../../net/hosts.ts';
 
 /** A node's first letter stands for its host. */

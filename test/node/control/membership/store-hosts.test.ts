@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
+import { endWhenRefused, StoreHosts } from '../../../../src/cluster/membership/store-hosts.ts';
 import type { LinkState } from '../../../../src/net/index.ts';
-import { endWhenRefused, StoreHosts } from '../../../../src/node/control/membership/store-hosts.ts';
 
 const errors: string[] = [];
 const log: Log = { ...silentLog, error: (_context: object, message: string) => void errors.push(message) };

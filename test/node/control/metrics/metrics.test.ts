@@ -4,10 +4,10 @@
  */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, pause } from '../../../../src/base/index.ts';
-import { systemClock } from '../../../../src/node/clock.ts';
-import { ControlCounts } from '../../../../src/node/control/metrics/counts.ts';
-import { type MetricSources, NodeMetrics } from '../../../../src/node/control/metrics/metrics.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
+import { ControlCounts } from '../../../../src/services/metrics/counts.ts';
+import { type MetricSources, NodeMetrics } from '../../../../src/services/metrics/metrics.ts';
 import { RegistryHarness } from '../../../registry/harness.ts';
 
 const NO_LINKS = { isConnected: () => false, isDormant: () => false, connectedHubs: () => [] };

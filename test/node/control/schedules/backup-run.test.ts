@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { expiredBackups } from '../../../../src/node/control/schedules/backup-run.ts';
+import { expiredBackups } from '../../../../src/services/schedules/backup-run.ts';
 
 /** An id consists of the volume, the run, and the schedule: `s` is ours, `t` has the same name, and `-` is none. */
 function backupOf(id: string) {

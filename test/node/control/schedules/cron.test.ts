@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { checkCron, dueMs, nextStartOf, overdueMs } from '../../../../src/node/control/schedules/cron.ts';
 import type { Schedule } from '../../../../src/registry/index.ts';
+import { checkCron, dueMs, nextStartOf, overdueMs } from '../../../../src/services/schedules/cron.ts';
 import { definition, NOON } from '../../../registry/harness.ts';
 
 const NOON_MS = Date.parse(NOON);

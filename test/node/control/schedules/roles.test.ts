@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { SOCKET_CLIENT } from '../../../../src/api/roles.ts';
-import { type ScheduleOptions, scheduleHandlers } from '../../../../src/node/control/admin/schedules.ts';
 import { Registry, SCHEDULE_LEVEL } from '../../../../src/registry/index.ts';
+import { type ScheduleOptions, scheduleHandlers } from '../../../../src/services/schedules/handlers.ts';
 import { definition } from '../../../registry/harness.ts';
 
 it('an operator manages snapshot schedules, but no backup schedules', async () => {

@@ -1,7 +1,7 @@
 /** The classification of volumes that are missing from a registry, or were removed after it was saved. */
 import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../../src/base/index.ts';
-import { planAdoption } from '../../../../src/node/recovery/registry-backup/adoption-plan.ts';
+import { planAdoption } from '../../../../src/recovery/registry-backup/adoption-plan.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import { INCARNATION_RANGE } from '../../../../src/registry/recovery.ts';
 import { epoch, id, RegistryHarness } from '../../../registry/harness.ts';

@@ -2,11 +2,11 @@
 import { expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { type BackupParts, openMemoryStore } from '../../../../src/blocker/index.ts';
-import { readCopies } from '../../../../src/node/data/registry-backups.ts';
-import { baseSetOf, storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
-import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
-import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
-import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
+import { baseSetOf, storeBase } from '../../../../src/recovery/registry-backup/base.ts';
+import { packBackup } from '../../../../src/recovery/registry-backup/full-backup.ts';
+import { findBackups } from '../../../../src/recovery/registry-backup/reader.ts';
+import { setOf } from '../../../../src/recovery/registry-backup/sets.ts';
+import { readCopies } from '../../../../src/recovery/registry-backups.ts';
 import { NOON, RegistryHarness } from '../../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);

@@ -2,8 +2,8 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/index.ts';
-import { decodeBackup } from '../../../../src/node/recovery/registry-backup/format.ts';
-import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
+import { decodeBackup } from '../../../../src/recovery/registry-backup/format.ts';
+import { packBackup } from '../../../../src/recovery/registry-backup/full-backup.ts';
 import { Registry } from '../../../../src/registry/index.ts';
 import { hashOf, RegistryHarness } from '../../../registry/harness.ts';
 

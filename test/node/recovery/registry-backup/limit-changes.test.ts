@@ -1,8 +1,8 @@
 /** I/O limits in an adoption after a recovery. */
 import { expect, it } from 'vitest';
 import { Cluster } from '../../../../chaos/sim/ownership/cluster.ts';
-import { limitChanges } from '../../../../src/node/recovery/registry-backup/limit-changes.ts';
-import { withoutTransientFields } from '../../../../src/node/recovery/registry-backup/update-known.ts';
+import { limitChanges } from '../../../../src/recovery/registry-backup/limit-changes.ts';
+import { withoutTransientFields } from '../../../../src/recovery/registry-backup/update-known.ts';
 
 /** Returns a registry whose only volume has this IOPS limit, or one of the first feature level for null. */
 function limitedTo(iops: number | null) {

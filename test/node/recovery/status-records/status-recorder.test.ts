@@ -9,13 +9,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { type ArchipelagoError, Prng, silentLog } from '../../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
-import { startFile } from '../../../../src/node/recovery/status-records/start-file.ts';
+import { startFile } from '../../../../src/cluster/status-records/start-file.ts';
 import {
   decodeStatusRecord,
   encodeStatusRecord,
   statusRecordStore,
-} from '../../../../src/node/recovery/status-records/status-record.ts';
-import { StatusRecorder } from '../../../../src/node/recovery/status-records/status-recorder.ts';
+} from '../../../../src/cluster/status-records/status-record.ts';
+import { StatusRecorder } from '../../../../src/cluster/status-records/status-recorder.ts';
 import { RaftNode } from '../../../../src/raft/index.ts';
 import { Registers } from '../../../raft/support/register.ts';
 

@@ -1,0 +1,44 @@
+/**
+ * The work that consists of many synchronous calls. Arguments and results are plain data, so that a task can run in a
+ * worker thread (`log-thread.ts`). In a shared directory all of them do, because any call can wait for the server.
+ */
+
+import type { LogParts } from '../parts.ts';
+import { measurePaths, peekLog } from '../space-meter.ts';
+import { removeLogs } from './removal.ts';
+import { sealLogsSync } from './seal.ts';
+import { findNewestLog, isWrittenBack, readNewestHeader, readNewestLog } from './stored-logs.ts';
+import { recordCache, recordOwner, takeLogOver } from './takeover.ts';
+import { takeoverBytes } from './takeover-space.ts';
+
+const TASKS = {
+  findNewestLog,
+  isWrittenBack,
+  measurePaths,
+  peekLog,
+  readNewestHeader,
+  readNewestLog,
+  recordCache,
+  recordOwner,
+  removeLogs,
+  sealLogsSync,
+  takeLogOver,
+  takeoverBytes,
+};
+
+type Tasks = typeof TASKS;
+export type LogTask = keyof Tasks;
+
+export type RunLogTask = <Task extends LogTask>(
+  task: Task,
+  ...args: Parameters<Tasks[Task]> extends [unknown, ...infer Args] ? Args : never
+) => Promise<ReturnType<Tasks[Task]>>;
+
+export function executeLogTask(parts: LogParts, task: LogTask, args: readonly unknown[]): unknown {
+  return (TASKS[task] as (parts: LogParts, ...args: readonly unknown[]) => unknown)(parts, ...args);
+}
+
+/** Runs tasks on the calling thread. */
+export function inlineLogTasks(parts: LogParts): RunLogTask {
+  return async (task, ...args) => executeLogTask(parts, task, args) as never;
+}

@@ -1,0 +1,55 @@
+/**
+ * Restores a damaged block object in place. A renamed copy would not reach the descriptors of a node that is cut off,
+ * and would make those of other NFS clients stale.
+ */
+import { constants } from 'node:fs';
+import { dirname } from 'node:path';
+import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
+import type { ObjectName } from '../../store.ts';
+import { objectPath, unfinishedPath } from '../layout.ts';
+import { closeFile, openFile, syncData, syncDirectory } from '../system/durability.ts';
+import type { FileSystem } from '../system/file-system.ts';
+import { truncateFile, writeAll } from '../system/transfer.ts';
+
+export async function restoreBlock(files: FileSystem, directory: string, name: ObjectName, bytes: Uint8Array) {
+  const path = objectPath(directory, name.generation, name.index);
+  try {
+    await overwrite(files, path, constants.O_WRONLY, bytes).catch((error: unknown) => {
+      if (!isSystemError(error, 'ENOENT')) throw error;
+      return recreate(files, path, bytes);
+    });
+    // An earlier attempt may have created the entries without syncing them.
+    await syncDirectory(files, dirname(path));
+    await syncDirectory(files, dirname(dirname(path)));
+  } catch (error) {
+    throw ArchipelagoError.from(error, `restoring ${path}`);
+  }
+}
+
+/** It truncates last, so that it never removes a byte that is right. */
+async function overwrite(files: FileSystem, path: string, flags: number, bytes: Uint8Array): Promise<void> {
+  const fd = await openFile(files, path, flags);
+  try {
+    await writeAll(files, fd, bytes, 0);
+    await truncateFile(files, fd, bytes.byteLength);
+    await syncData(files, fd);
+  } finally {
+    await closeFile(files, fd);
+  }
+}
+
+/** The file gets its name only when it is complete, because the rest of a short file would read as zeros. */
+async function recreate(files: FileSystem, path: string, bytes: Uint8Array): Promise<void> {
+  const unfinished = unfinishedPath(path);
+  // Not recursive: an unmounted store must stay empty.
+  await files.promises.mkdir(dirname(path), { mode: 0o700 }).catch((error: unknown) => {
+    if (!isSystemError(error, 'EEXIST')) throw error;
+  });
+  await overwrite(files, unfinished, constants.O_WRONLY | constants.O_CREAT, bytes);
+  // A concurrent call may have finished first. A rename could replace its result with the file of a third one.
+  await files.promises.link(unfinished, path).catch((error: unknown) => {
+    if (!isSystemError(error, 'EEXIST', 'ENOENT')) throw error;
+    return overwrite(files, path, constants.O_WRONLY, bytes);
+  });
+  await files.promises.rm(unfinished, { force: true });
+}

@@ -1,0 +1,200 @@
+/**
+ * The admin handlers' access to the cluster. Registry changes are proposed on this node. Work on a volume is done by
+ * its owner, or by this node if it has none. Reads wait for a quorum, so they are linearizable across nodes.
+ */
+import {
+  ArchipelagoError,
+  type Clock,
+  type LivenessEpoch,
+  type Log,
+  retryUntil,
+  silentLog,
+  type VolumeId,
+} from '../base/index.ts';
+import type { RaftNode } from '../raft/index.ts';
+import { type Command, type CommandValues, propose, type Registry, type VolumeRecord } from '../registry/index.ts';
+import type { ParametersOf, ResultOf } from '../rpc/index.ts';
+import type { ClusterLinks } from './cluster-links.ts';
+import type { Fanout } from './fanout/fanout.ts';
+import type { MemberStatus, Outcome, RelayedMethod } from './fanout/methods.ts';
+import { callDirectly } from './fanout/relay.ts';
+import type { NodeMethods } from './protocol.ts';
+import { RetryQueues } from './retry-queues.ts';
+import { StrandedClients } from './stranded-clients.ts';
+
+const BARRIER_TIMEOUT_MS = 5000;
+const PROPOSE_TIMEOUT_MS = 10_000;
+/** How long a request follows an ownership that is moving. */
+export const OWNER_TIMEOUT_MS = 10_000;
+/** How long a command competes with other commands for one volume. */
+export const CONTENTION_TIMEOUT_MS = 120_000;
+/** How long a response waits for a node whose part is optional. */
+const GATHER_TIMEOUT_MS = 1000;
+export const RETRY_MS = 50;
+
+export interface ClusterAccessOptions {
+  readonly node: string;
+  readonly clock: Clock;
+  readonly log?: Log;
+  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
+  readonly registry: Registry;
+  readonly links: Pick<ClusterLinks, 'call' | 'memberNames'>;
+  /** This node's liveness epoch; null while its data process is starting. */
+  readonly livenessEpoch: () => LivenessEpoch | null;
+  /** Without it, this node calls every member itself, as below level 4. */
+  readonly fanout?: Fanout;
+}
+
+export class ClusterAccess {
+  /** The name of this node. */
+  readonly node: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly raft: ClusterAccessOptions['raft'];
+  readonly registry: Registry;
+  readonly retries: RetryQueues;
+  readonly stranded: StrandedClients;
+  private readonly options: ClusterAccessOptions;
+
+  constructor(options: ClusterAccessOptions) {
+    this.options = options;
+    this.node = options.node;
+    this.clock = options.clock;
+    this.log = options.log ?? silentLog;
+    this.raft = options.raft;
+    this.registry = options.registry;
+    this.retries = new RetryQueues(options.clock);
+    this.stranded = new StrandedClients(options.registry, options.fanout);
+  }
+
+  propose<Type extends Command['type']>(command: Command & { type: Type }): Promise<CommandValues[Type]> {
+    return propose<Type>(this.raft, command as Extract<Command, { type: Type }>, { timeoutMs: PROPOSE_TIMEOUT_MS });
+  }
+
+  /** Waits until the local registry is up to date. Rejects with `unavailable` if there is no quorum. */
+  async barrier(): Promise<void> {
+    await this.raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
+  }
+
+  /** Returns the current record of a volume or snapshot, by name or as `id:42`. */
+  async find(name: string): Promise<VolumeRecord> {
+    await this.barrier();
+    const record = this.registry.byName(name);
+    if (record !== null) return record;
+    const id = this.registry.idOf(name) ?? this.registry.trashed.named(name).at(-1);
+    const isInTrash = id !== undefined && this.registry.recordById(id)?.trashed !== undefined;
+    throw new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, {
+      hint: isInTrash ? 'it is in the trash; see `archipelago trash ls`' : 'list them with `archipelago volume ls`',
+    });
+  }
+
+  /** Returns the node that owns a volume, or this node if it has no owner. */
+  ownerOf({ owner }: VolumeRecord): string {
+    return owner?.node ?? this.node;
+  }
+
+  /** Repeats `lookUp` and `call` while `call` fails with an error that `retryOn` selects. A failed lookup is final. */
+  followOwner<Target, Result>(
+    lookUp: () => Promise<Target>,
+    call: (target: Target) => Promise<Result>,
+    { timeoutMs = OWNER_TIMEOUT_MS, intervalMs = RETRY_MS, retryOn = hadNoEffect } = {},
+  ): Promise<Result> {
+    const { clock } = this;
+    let wasCalled = false;
+    let startedMs = clock.nowMs();
+    let deadlineMs = startedMs + timeoutMs;
+    const mayRetry = (error: ArchipelagoError) => {
+      // The attempt may have waited behind the command that moved the volume.
+      if (error.code === 'stale-epoch') deadlineMs += clock.nowMs() - startedMs;
+      return wasCalled && retryOn(error) && clock.nowMs() < deadlineMs;
+    };
+    const retry = { clock, timeoutMs: timeoutMs + CONTENTION_TIMEOUT_MS, intervalMs, retryOn: mayRetry };
+    return retryUntil(retry, async () => {
+      startedMs = clock.nowMs();
+      wasCalled = false;
+      const target = await lookUp();
+      wasCalled = true;
+      return call(target);
+    });
+  }
+
+  /** Calls a node, which may be this one. */
+  readonly atNode: ClusterLinks['call'] = (...call) => this.options.links.call(...call);
+
+  /** Like `atNode`, but resolves to null if the call fails or times out. */
+  tryNode<Name extends keyof NodeMethods>(
+    node: string,
+    method: Name,
+    parameters: ParametersOf<NodeMethods, Name>,
+    timeoutMs = GATHER_TIMEOUT_MS,
+  ): Promise<ResultOf<NodeMethods, Name> | null> {
+    // The caller reports the node as unresponsive, or does without its part.
+    return this.atNode(node, method, parameters, timeoutMs).catch(() => null);
+  }
+
+  /** Calls many nodes, over standing links. Returns the outcomes in the order of `nodes`, and never rejects. */
+  atNodes<Name extends RelayedMethod>(
+    nodes: readonly string[],
+    method: Name,
+    parameters: (node: string) => ParametersOf<NodeMethods, Name>,
+    timeoutMs = GATHER_TIMEOUT_MS,
+  ): Promise<Outcome<ResultOf<NodeMethods, Name>>[]> {
+    const { fanout, links } = this.options;
+    const request = { method, calls: nodes.map((node) => ({ node, parameters: parameters(node) })), timeoutMs };
+    return (fanout?.relay.gather(request) ?? callDirectly(links, this.clock, request)) as never;
+  }
+
+  /** Like `atNodes`, but returns the results, with null for each call that fails or times out. */
+  async tryNodes<Name extends RelayedMethod>(
+    nodes: readonly string[],
+    method: Name,
+    parameters: (node: string) => ParametersOf<NodeMethods, Name>,
+  ): Promise<(ResultOf<NodeMethods, Name> | null)[]> {
+    const outcomes = await this.atNodes(nodes, method, parameters);
+    return outcomes.map((outcome) => ('error' in outcome ? null : outcome.value));
+  }
+
+  /** See `Fanout.reportedClients`. */
+  async reportedClients(ids: readonly VolumeId[]): Promise<ReadonlyMap<string, readonly VolumeId[]>> {
+    return this.options.fanout?.reportedClients(ids) ?? new Map();
+  }
+
+  /** See `Fanout.reportedStatuses`. */
+  async reportedStatuses(): Promise<ReadonlyMap<string, MemberStatus>> {
+    return this.options.fanout?.reportedStatuses() ?? new Map();
+  }
+
+  members(): string[] {
+    return this.options.links.memberNames();
+  }
+
+  /** Waits until every responsive node has applied all commands that are committed now. Returns the other nodes. */
+  async settle(): Promise<string[]> {
+    const nodes = this.members();
+    const outcomes = await this.atNodes(nodes, 'settle', () => ({}));
+    return nodes.filter((_, place) => 'error' in outcomes[place]!);
+  }
+
+  /** Returns this node's liveness epoch. Throws `unavailable` while its data process is starting. */
+  livenessEpoch(): LivenessEpoch {
+    const livenessEpoch = this.options.livenessEpoch();
+    if (livenessEpoch !== null) return livenessEpoch;
+    throw new ArchipelagoError('unavailable', `node ${this.node} is starting`, { hint: 'try again in a second' });
+  }
+
+  /** Returns the wall-clock time in ISO 8601. */
+  now(): string {
+    return new Date(this.clock.wallMs()).toISOString();
+  }
+}
+
+/** The node is no longer the owner, is unreachable, or cannot reach another node that it needs. */
+export function hadNoEffect({ code }: ArchipelagoError): boolean {
+  return code === 'stale-epoch' || code === 'unavailable';
+}
+
+export function unknownNode(name: string): ArchipelagoError {
+  return new ArchipelagoError('not-found', `there is no node '${name}'`, {
+    hint: 'list them with `archipelago cluster status`',
+  });
+}

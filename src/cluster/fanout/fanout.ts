@@ -1,0 +1,56 @@
+/** This node's part in requests that concern many members: as their origin, as a relay, and as the leader. */
+import type { VolumeId } from '../../base/index.ts';
+import type { Handlers } from '../../rpc/index.ts';
+import { FANOUT_LEVEL, type FANOUT_METHODS, type MemberStatus } from './methods.ts';
+import { Relay, type RelayOptions } from './relay.ts';
+import { NodeReports, type NodeReportsOptions } from './reports.ts';
+
+export type FanoutOptions = NodeReportsOptions & RelayOptions & { readonly raft: () => RaftView };
+type RaftView = { status(): { leader: string | null; term: number; voters: readonly string[] } };
+
+export class Fanout {
+  readonly relay: Relay;
+  readonly reports: NodeReports;
+  private readonly options: FanoutOptions;
+
+  constructor(options: FanoutOptions) {
+    this.options = options;
+    this.relay = new Relay(options);
+    this.reports = new NodeReports(options);
+  }
+
+  readonly methods: Handlers<typeof FANOUT_METHODS> = {
+    relay: (request) => this.relay.serve(request),
+    report: (report) => this.reports.receive(report),
+    reportedStatuses: ({ term }) => this.reports.statuses(term),
+    reportedClients: ({ term, ...query }) => this.reports.clients(term, query),
+  };
+
+  /** Returns the statuses that the leader has. The caller must call the other nodes. */
+  reportedStatuses(): Promise<Map<string, MemberStatus>> {
+    return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedStatuses', { term }));
+  }
+
+  /**
+   * Returns, by node, those of `ids` that may have clients there. A node without an entry may have clients of all.
+   * After a read barrier, this covers every client that had attached before the barrier.
+   */
+  reportedClients(ids: readonly VolumeId[]): Promise<Map<string, VolumeId[]>> {
+    return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedClients', { term, ids }));
+  }
+
+  /** Like `reportedClients`, but a node that has lost its lease has the clients of its last report. */
+  lastReportedClients(ids: readonly VolumeId[]): Promise<Map<string, VolumeId[]>> {
+    const query = { ids, includesExpired: true } as const;
+    return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedClients', { term, ...query }));
+  }
+
+  private async fromLeader<Value>(call: (leader: string, term: number) => Promise<[string, Value][]>) {
+    const { node, registry, raft, links } = this.options;
+    const { leader, term } = raft().status();
+    const isReachable = leader !== null && (leader === node || links().isConnected(leader));
+    if (registry.level < FANOUT_LEVEL || !isReachable) return new Map<string, Value>();
+    // Without reports, the caller calls every node.
+    return new Map(await call(leader, term).catch(() => []));
+  }
+}

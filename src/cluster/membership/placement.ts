@@ -1,0 +1,65 @@
+/** Publishes this node's `zone` and `voter` settings in the registry, where the leader reads them. */
+import { ArchipelagoError, type Clock, type Log, pause } from '../../base/index.ts';
+import type { RaftNode } from '../../raft/index.ts';
+import { PLACEMENT_LEVEL, propose, type Registry } from '../../registry/index.ts';
+
+const TIMEOUT_MS = 10_000;
+const RETRY_MS = 100;
+
+export interface PlacementOptions {
+  readonly self: string;
+  readonly config: { readonly zone?: string | undefined; readonly voter: boolean };
+  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class Placement {
+  private readonly options: PlacementOptions;
+  private isProposing = false;
+
+  constructor(options: PlacementOptions) {
+    this.options = options;
+  }
+
+  /** Must be called periodically: the feature level may rise, and a recovery may bring back an older record. */
+  step(): void {
+    if (this.isProposing || this.isPublished()) return;
+    this.isProposing = true;
+    this.publish()
+      .catch((error: unknown) => this.options.log.debug({ error: String(error) }, 'cannot publish the placement yet'))
+      .finally(() => {
+        this.isProposing = false;
+      });
+  }
+
+  /** Must precede the node's registration, after which the leader may promote it. Without a quorum it waits. */
+  async publishBeforeStart(): Promise<void> {
+    const { config, raft, clock } = this.options;
+    while (!config.voter) {
+      try {
+        await raft.readBarrier({ timeoutMs: TIMEOUT_MS });
+        if (!this.isPublished()) await this.publish();
+        return;
+      } catch (error) {
+        if (!(error instanceof ArchipelagoError) || !['unavailable', 'timeout'].includes(error.code)) throw error;
+      }
+      await pause(clock, RETRY_MS);
+    }
+  }
+
+  /** Also true while the registry cannot hold the settings. */
+  private isPublished(): boolean {
+    const { self, config, registry } = this.options;
+    const record = registry.node(self);
+    if (record === null || registry.level < PLACEMENT_LEVEL) return true;
+    return record.zone === config.zone && (record.voter ?? true) === config.voter;
+  }
+
+  private async publish(): Promise<void> {
+    const { self, config, raft } = this.options;
+    const command = { type: 'placeNode', name: self, zone: config.zone ?? null, voter: config.voter } as const;
+    await propose<'placeNode', { timeoutMs: number }>(raft, command, { timeoutMs: TIMEOUT_MS });
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Checks that the hosts of a cluster may share its store. With a `file` store, either all nodes set
+ * `store.sharedDirectory` or all run on one host: without the key, each host relies on its own page cache. Nodes
+ * exchange the key and their boot id in the handshake, and refuse a mismatch. Up to feature level 2, a cluster that
+ * spans hosts without the key keeps running and logs an error every minute.
+ */
+import { z } from 'zod';
+import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
+import { bootId } from '../../daemon/boot-id.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { HOW_TO_SHARE, KEY, lackingKey } from '../../daemon/shared-key.ts';
+import type { HostAgreement, LinkState } from '../../net/index.ts';
+
+/** From this feature level on, a cluster that spans hosts must set the key. */
+export const KEY_LEVEL = 3;
+const WARN_EVERY_MS = 60_000;
+/** By then the compatible nodes are in service, so a node that is still refused is the one that differs. */
+const REFUSED_FOR_MS = 10_000;
+const POLL_MS = 1_000;
+/** The permanent handshake errors. All others may be transient. */
+const DISAGREEMENTS: readonly string[] = ['conflict', 'unsupported-version'];
+
+const accessSchema = z.object({ bootId: z.string(), sharedDirectory: z.boolean() });
+
+export type StoreAccess = z.output<typeof accessSchema>;
+
+export class StoreHosts implements HostAgreement {
+  readonly told: StoreAccess | Record<string, never>;
+  private readonly ours: StoreAccess | null;
+  private readonly level: () => number;
+  private readonly clock: Clock;
+  private readonly log: Log;
+  private warning: Timer | null = null;
+
+  constructor(
+    { store }: Pick<NodeConfig, 'store'>,
+    options: { level: () => number; clock: Clock; log: Log; bootId?: string },
+  ) {
+    const { sharedDirectory } = { sharedDirectory: false, ...store };
+    this.ours = store.kind === 'file' ? { bootId: options.bootId ?? bootId(), sharedDirectory } : null;
+    this.told = this.ours ?? {};
+    this.level = options.level;
+    this.clock = options.clock;
+    this.log = options.log;
+  }
+
+  /** True once a node on another host has been seen that uses the directory without the key. */
+  get lackKey(): boolean {
+    return this.warning !== null;
+  }
+
+  check(told: unknown): void {
+    if (this.ours === null) return;
+    const { success, data: theirs } = accessSchema.safeParse(told);
+    if (!success) {
+      this.checkOlder();
+      return;
+    }
+    const { sharedDirectory } = this.ours;
+    if (theirs.sharedDirectory !== sharedDirectory) {
+      throw new ArchipelagoError(
+        'conflict',
+        `${KEY} is ${theirs.sharedDirectory} at one node and ${sharedDirectory} at another`,
+        {
+          hint: HOW_TO_SHARE,
+        },
+      );
+    }
+    if (sharedDirectory || theirs.bootId === this.ours.bootId) return;
+    if (this.level() >= KEY_LEVEL) throw lackingKey();
+    if (this.warning === null) this.warn();
+  }
+
+  /** Versions up to 0.2 ignore the key. */
+  private checkOlder(): void {
+    if (!this.ours?.sharedDirectory) return;
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `an older version ignores ${KEY}, and uses the store's directory as if its host were the only one`,
+      {
+        hint: 'stop all nodes, and start them with the new version',
+      },
+    );
+  }
+
+  private warn(): void {
+    const { message, hint } = lackingKey();
+    this.log.error({ hint }, message);
+    this.warning = this.clock.setTimer(WARN_EVERY_MS, () => this.warn());
+  }
+
+  stop(): void {
+    this.warning?.cancel();
+  }
+}
+
+export interface Refusals {
+  /** The states of the links to all other members. */
+  readonly states: () => readonly LinkState[];
+  readonly isInService: () => boolean;
+  readonly clock: Clock;
+  readonly end: (error: ArchipelagoError) => void;
+}
+
+/** Stops a node that its peers have refused for long enough to come into service without it. */
+export function endWhenRefused({ states, isInService, clock, end }: Refusals): void {
+  let sinceMs: number | null = null;
+  const poll = () => {
+    if (isInService()) return;
+    const refusal = states().find(({ error }) => error !== null && DISAGREEMENTS.includes(error.code))?.error ?? null;
+    const nowMs = clock.nowMs();
+    sinceMs = refusal === null ? null : (sinceMs ?? nowMs);
+    if (refusal !== null && sinceMs !== null && nowMs - sinceMs >= REFUSED_FOR_MS) return end(refusal);
+    clock.setTimer(POLL_MS, poll);
+  };
+  poll();
+}

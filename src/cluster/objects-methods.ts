@@ -1,0 +1,101 @@
+/** The RPC methods between the object gateway and the control process of its node. */
+
+import type { NodeConfig } from '../daemon/config.ts';
+import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
+import type { OperationStatistics } from '../gateway/object-http/monitor.ts';
+import type { DamageCommand, DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../objects/index.ts';
+import type { DamageEntry, User, VolumeRecord } from '../registry/index.ts';
+import { method, type None } from '../rpc/index.ts';
+import { ESSENTIAL } from './protocol.ts';
+
+/** A snapshot in a listing. */
+export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt'>;
+export type SnapshotTotals = Omit<ListedContainer, 'name'>;
+/** A shorter page is the last one. */
+export const SNAPSHOTS_PER_PAGE = 4000;
+
+/** The control process's own timeout for a quorum ends these calls. */
+const LOOKUP = { timeoutMs: Number.POSITIVE_INFINITY, idempotent: true };
+
+/** The control process, as the object gateway calls it. Each result includes all changes committed before the call. */
+export const GATEWAY_CONTROL = {
+  name: 'the control process of this node',
+  methods: {
+    user: method<
+      { account: string; name: string },
+      { user: User; tokenSecret: string; s3Secret: string | null } | null
+    >(LOOKUP),
+    /** The feature level that this node has applied. It needs no quorum. */
+    level: method<None, number>(LOOKUP),
+    /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */
+    takeRequests: method<{ budget: string }, RequestGrant>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    /** An upload that heals a block waits for this call, and continues after its timeout. */
+    changeDamage: method<DamageCommand, unknown>({ timeoutMs: 10_000 }),
+    hasUsers: method<{ account: string }, boolean>(LOOKUP),
+    /** Returns null while the cluster has no user. */
+    tokenSecret: method<None, string | null>(LOOKUP),
+    /** Lists the snapshots of an account or, with null, of the cluster: one page, after the name `after`. */
+    snapshots: method<{ account: string | null; after: string }, SnapshotRow[]>(LOOKUP),
+    snapshotTotals: method<{ account: string | null }, SnapshotTotals>(LOOKUP),
+    /** Returns null if the snapshot does not exist or belongs to another account. */
+    snapshot: method<{ account: string | null; name: string }, VolumeRecord | null>(LOOKUP),
+  },
+};
+
+/**
+ * The data process's socket in the node's directory. Its name must not be longer than `admin.sock`: socket paths are
+ * limited.
+ */
+export const FILES_SOCKET = 'files.sock';
+
+/** The listening socket that a gateway process inherits, after stdio and the IPC channel. */
+export const LISTENER_DESCRIPTOR = 4;
+
+export const OBJECT_GATEWAY = {
+  name: 'the object gateway of this node',
+  methods: {
+    /** Must be the first call. */
+    start: method<NodeConfig, { port: number }>(ESSENTIAL),
+    /** Reloads the TLS certificate. */
+    reload: method<None>(ESSENTIAL),
+    /** A GC cycle has ended on some node. */
+    collected: method<None>(ESSENTIAL),
+    /** The whole damage record. Any block may have been healed since the previous notice. */
+    damageEntries: method<{ entries: DamageEntry[] | null }>(ESSENTIAL),
+    damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
+    /** Responds once the owner of the object index has all generations that no upload is using. */
+    releaseGenerations: method<None>({ timeoutMs: 1000, idempotent: true }),
+    /** Fails with `unavailable` until the gateway listens. */
+    statistics: method<None, GatewayStatistics>({ timeoutMs: 1000, idempotent: true }),
+    /**
+     * Returns the map of the disk in an object, or null if the caller must try `mapDisk` again. Unpacking an image
+     * takes time in proportion to it.
+     */
+    layOut: method<LayoutRequest & TaskName, ObjectDisk | null>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    task: method<TaskQuery, TaskStatus | null>({ timeoutMs: Number.POSITIVE_INFINITY, idempotent: true }),
+  },
+};
+
+export type GatewayControlMethods = typeof GATEWAY_CONTROL.methods;
+export type GatewayMethods = typeof OBJECT_GATEWAY.methods;
+
+export interface GatewayStatistics {
+  readonly processes: number;
+  readonly connections: number;
+  /** Null if the access log is off. */
+  readonly droppedLogLines: number | null;
+  readonly checksumMismatches: number;
+  /** The requests that the rate limit has refused. Null if it is off. */
+  readonly rateLimited: number | null;
+  readonly operations: readonly OperationStatistics[];
+}
+
+export interface ObjectDisk extends DiskMap {
+  /** Only for a manifest: the total size of its segments. */
+  readonly segmentsBytes?: number;
+}
+
+export interface LayoutRequest extends DiskQuery {
+  /** The requested size of the volume, which the disk must not exceed. Null if the request names none. */
+  readonly maxBytes: number | null;
+}

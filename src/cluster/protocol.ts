@@ -1,0 +1,374 @@
+/**
+ * The RPC methods between nodes, and between the control and data process of a node. Parameters and results travel as
+ * JSON, so they contain no bytes and no `undefined`.
+ */
+
+import type { AuditView, ClusterView, MembersView, NodeView } from '../api/admin.ts';
+import type { NodeMeasurements } from '../api/diagnostics.ts';
+import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
+import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
+import type { NodeConfig } from '../daemon/config.ts';
+import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
+import type { BlockSearch, GcProgress } from '../mapper/index.ts';
+import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences, UserRoles } from '../objects/index.ts';
+import type { KeptSnapshotQuery, MapReport, MapSource } from '../recovery/log-inspection.ts';
+import type { StoredPart } from '../recovery/registry-backup/reader.ts';
+import type {
+  Command,
+  CommandValues,
+  DamageEntry,
+  FreedSpace,
+  GcCycleStart,
+  GroupPoint,
+  HeartbeatResponse,
+  NodeRecord,
+  Removal,
+  ScheduleRun,
+  VolumeRecord,
+} from '../registry/index.ts';
+import { method, type None } from '../rpc/index.ts';
+import type { HistoryRequest, HistoryResponse } from '../services/events/recorder.ts';
+import type {
+  Binding,
+  CheckResult,
+  DiffPage,
+  DiffRequest,
+  GroupRequest,
+  HandOverResult,
+  IoStatistics,
+  LoadPending,
+  LoadQuery,
+  LoadReport,
+  OwnedVolume,
+  RemovalOptions,
+  RemovedVolume,
+  Resize,
+  Seal,
+  SeriesReport,
+  VolumeStats,
+} from '../volume/index.ts';
+import { type Attachments, FANOUT_METHODS, type NodeReport } from './fanout/methods.ts';
+import { JOB_METHODS } from './job-methods.ts';
+import type { Standing } from './joining.ts';
+import type { LeaderRecord } from './status-records/leader-record.ts';
+import type { StatusRecord } from './status-records/status-record.ts';
+
+export interface StartData {
+  readonly config: NodeConfig;
+  readonly bootId: string;
+  /** True if the store was created earlier. A missing store is then an error. */
+  readonly storeExists: boolean;
+}
+
+export interface DataStarted {
+  /** The addresses on which the data process listens for other nodes. */
+  readonly addresses: string[];
+  readonly store: StoreStatus;
+}
+
+/** The full registry state. It is sent at activation, and when Raft installs a snapshot. */
+export interface RegistryTable {
+  readonly volumes: readonly VolumeRecord[];
+  readonly nodes: NodeRecord[];
+  /** The cluster's feature level. */
+  readonly level: number;
+  /** The `damageKey` of each block on the damage record. The index process does not receive them. */
+  readonly damageKeys?: readonly string[];
+}
+
+export interface Activate extends RegistryTable {
+  readonly livenessEpoch: LivenessEpoch;
+}
+
+export type RegistryNotice =
+  | { readonly volume: VolumeRecord }
+  | { readonly removed: VolumeId }
+  | { readonly node: NodeRecord }
+  | { readonly removedNode: string }
+  | { readonly level: number };
+
+/** The end of the node's lease for a liveness epoch, on the host's monotonic clock. */
+export interface LeaseNotice {
+  readonly livenessEpoch: LivenessEpoch;
+  readonly deadlineMs: number;
+}
+
+/** The node has a new liveness epoch and owns nothing. It follows the notices of the lost volumes. */
+export interface LivenessNotice {
+  readonly livenessEpoch: LivenessEpoch;
+}
+
+/** The progress of the full scan, or else of the scoped cycle, whose start only its own node records. */
+export interface CycleProgress extends GcProgress {
+  readonly scopedStartedAt?: string;
+}
+
+export interface RemovalsResult extends GcResult {
+  /** False if the cycle has left something to the full scan. */
+  readonly isComplete: boolean;
+}
+
+/** The result of a GC cycle. With an error the cycle was aborted, but the freed space still counts. */
+export interface GcResult extends FreedSpace {
+  /** The number of objects and pages that were examined. */
+  readonly seen: number;
+  readonly error: ErrorBody | null;
+}
+
+/** The status that a node reports. */
+export interface NodeStatus {
+  readonly lease: boolean;
+  readonly version: string;
+  readonly control: number;
+  readonly data: number[];
+  readonly nbdSocket: string;
+  /** The path of that socket on every host. Null if it leads to another socket. Absent if unused, and before 0.5. */
+  readonly nbdAlias?: string | null;
+  /** HOST:PORT of NBD over TCP. Absent without it, and from nodes of version 0.3. */
+  readonly nbdAddress?: string;
+  /** Set if that address requires TLS. */
+  readonly nbdTls?: true;
+  readonly store: ClusterView['store'];
+  /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
+  readonly clients?: NodeView['clients'];
+}
+
+/** The statistics of a data process since its start, for the node's metrics. */
+export interface DataStatistics extends IoStatistics {
+  /** The number of attached NBD clients. */
+  readonly clients: number;
+  readonly clientLimit: number;
+  readonly unfencedBytes: number;
+  readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
+}
+
+export type DrainState = 'serving' | 'draining' | 'drained';
+
+/** A node's lease renewal, sent to the leader. */
+export interface Heartbeat {
+  readonly node: string;
+  readonly livenessEpoch: LivenessEpoch;
+  /** Absent below level 4, and until the data process is in use. */
+  readonly report?: NodeReport;
+}
+
+/** A request to the object index. */
+export interface IndexCall {
+  readonly name: keyof IndexCalls;
+  readonly request: unknown;
+}
+
+/** A query that must not delay its caller for long. */
+const QUERY = { timeoutMs: 5000, idempotent: true };
+/** A query whose response is always small. */
+const SMALL_QUERY = { ...QUERY, replyBytes: 16 << 10 };
+/** An operation that may wait for I/O in flight, or for a quorum. */
+const OPERATION = { timeoutMs: 120_000, stoppable: true };
+/** An operation that reads a whole volume or index. */
+const SCAN = { timeoutMs: 24 * 3_600_000, idempotent: true, stoppable: true, replyBytes: 256 << 10 };
+/**
+ * A call within a node whose caller must learn the outcome, or whose effect must not be overtaken by a retry. It ends
+ * only with its response or with the other process.
+ */
+export const ESSENTIAL = { timeoutMs: Number.POSITIVE_INFINITY, essential: true };
+/** An essential call whose parameter `volumes` has all records of the registry. */
+export const WITH_VOLUMES = { ...ESSENTIAL, longList: 'volumes' };
+
+type ById = { id: VolumeId };
+/** Binds a request that changes a node to the liveness epoch of its receiver. */
+export type Addressed = Pick<Binding, 'livenessEpoch'>;
+type Bound = ById & Binding;
+
+/** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
+const VOLUME_METHODS = {
+  /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. `run` needs level 4. */
+  snapshot: method<
+    Bound & { name: string; volumeName: string; run?: ScheduleRun; exporter?: string | undefined },
+    VolumeRecord
+  >(OPERATION),
+  handOver: method<Bound & { to: string }, HandOverResult>(OPERATION),
+  /** The credit is small, because all volumes of a group may have one owner. */
+  groupStep: method<GroupRequest, GroupPoint | null>({ ...OPERATION, replyBytes: 1 << 10, level: 4 }),
+  /** Acquires the volume if it has no owner. */
+  own: method<Bound, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
+  resize: method<Bound & Resize, VolumeRecord>(OPERATION),
+  remove: method<Bound & RemovalOptions, RemovedVolume>(OPERATION),
+  /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
+  release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true, level: 3 }),
+  check: method<ById & TaskName, CheckResult>(SCAN),
+  /** Returns the root of the volume's current map. */
+  root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
+  diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true, replyBytes: 1 << 20 }),
+  /** `record` is that of the object index. */
+  checkIndex: method<{ record: VolumeRecord; roles?: UserRoles } & TaskName, IndexReport>({
+    ...SCAN,
+    replyBytes: 16 << 20,
+    level: 4,
+  }),
+  repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, replyBytes: 16 << 20, level: 4 }),
+};
+
+/** Methods for the store, which any data process can serve. */
+const STORE_METHODS = {
+  /** These two access this node's status record. */
+  readNote: method<None, StatusRecord | null>(ESSENTIAL),
+  writeNote: method<StatusRecord>(ESSENTIAL),
+  readLeader: method<None, LeaderRecord | null>(ESSENTIAL),
+  writeLeader: method<LeaderRecord>(ESSENTIAL),
+  /** Returns the cluster's incarnation. */
+  incarnation: method<None, number>(ESSENTIAL),
+  /** These five access the parts of registry backups. `listCopies` returns the set of each part. */
+  writeCopy: method<StoredPart>(ESSENTIAL),
+  hasCopy: method<PartName, boolean>(ESSENTIAL),
+  removeCopies: method<{ sets: readonly number[] }>(ESSENTIAL),
+  readCopies: method<None, StoredPart[]>(ESSENTIAL),
+  listCopies: method<None, number[]>(ESSENTIAL),
+  /** Lists all volumes that have a log in the store, including those that the registry lacks. */
+  listLogs: method<None, VolumeId[]>(ESSENTIAL),
+  /** Returns the epoch under which a volume's log was written. */
+  epochOf: method<ById, Epoch>(ESSENTIAL),
+  blocksOf: method<MapSource, MapReport>(ESSENTIAL),
+  searchMap: method<{ root: PageRef | null; blocks: readonly ObjectName[] }, BlockSearch>({
+    ...QUERY,
+    timeoutMs: 10_000,
+  }),
+  keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
+  collect: method<GcCycleStart, GcResult>(ESSENTIAL),
+  stopCollecting: method<None>(ESSENTIAL),
+  /** These three serve scoped GC cycles. The first returns the open volumes in the scopes, by owner. */
+  scopeOwners: method<{ removals: readonly Removal[] }, { node: string; ids: VolumeId[] }[]>(ESSENTIAL),
+  collectRemovals: method<{ begun: GcCycleStart; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
+  stopRemovals: method<None>(ESSENTIAL),
+  /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
+  lookAtShared: method<{ id: string }, readonly string[]>(ESSENTIAL),
+  judgeShared: method<{ id: string }, { stale: string[]; unsafe: string[] }>(ESSENTIAL),
+  storeStatus: method<None, StoreStatus>(ESSENTIAL),
+};
+
+/** Methods and notices that concern every data process of a node. */
+const PROCESS_METHODS = {
+  /** Must be the first call. */
+  start: method<StartData, DataStarted>(ESSENTIAL),
+  activate: method<Activate>(WITH_VOLUMES),
+  table: method<RegistryTable>(WITH_VOLUMES),
+  registry: method<RegistryNotice>(ESSENTIAL),
+  lease: method<LeaseNotice>(ESSENTIAL),
+  liveness: method<LivenessNotice>(ESSENTIAL),
+  /** Responds once all earlier notices have been applied. */
+  ping: method<None>(ESSENTIAL),
+  /** A GC cycle has ended on some node. */
+  collected: method<None>(ESSENTIAL),
+  damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
+  /** The node is draining. From now on it acquires the object index only if no other node can. */
+  avoidIndex: method<None>(ESSENTIAL),
+  owned: method<None, OwnedVolume[]>(ESSENTIAL),
+  attachments: method<None, Attachments | null>(QUERY),
+  figures: method<None, DataStatistics>(QUERY),
+  volumeSeries: method<{ limit: number }, SeriesReport>(QUERY),
+  /** With `keep`, attached clients continue at the next data process. */
+  stopClients: method<{ keep: boolean }>(ESSENTIAL),
+  close: method<None>(ESSENTIAL),
+};
+
+/** The methods that a control process forwards to its data process. */
+export const FORWARDED_METHODS = {
+  ...VOLUME_METHODS,
+  // For the store:
+  sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: 4 }),
+  storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
+  /** Changes the files in the store's directory that the caller has read with `lookAtShared`. */
+  changeShared: method<{ id: string }>({ timeoutMs: 5000, level: 3 }),
+  // For every data process:
+  /** Covers open volumes only. Older nodes ignore `ids`. */
+  stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
+  /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
+  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
+  /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
+  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: 4 }),
+  indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
+  /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
+  checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }>({
+    ...SMALL_QUERY,
+    timeoutMs: 10_000,
+    level: 4,
+  }),
+  /** Returns the progress of the GC cycle on this node, or null if none runs. */
+  collection: method<None, CycleProgress | null>(QUERY),
+};
+
+/**
+ * The I/O load of a data process. The control process forwards these with a timeout: observers repeat them every
+ * second, and each call that a stalled data process left pending would hold link credit.
+ */
+const LOAD_METHODS = {
+  load: method<LoadQuery, LoadReport | LoadPending>({ ...QUERY, timeoutMs: 1000, replyBytes: 256 << 10, level: 4 }),
+  /** The same for one volume, with less credit. */
+  volumeLoad: method<LoadQuery, LoadReport | LoadPending>({ ...SMALL_QUERY, timeoutMs: 1000, level: 4 }),
+};
+
+/** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
+export const NODE_METHODS = {
+  ...FORWARDED_METHODS,
+  ...FANOUT_METHODS,
+  ...JOB_METHODS,
+  ...LOAD_METHODS,
+  status: method<None, NodeStatus>(SMALL_QUERY),
+  /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
+  drain: method<TaskName & Addressed, { node: string; moved: number; left?: number }>({
+    ...OPERATION,
+    idempotent: true,
+  }),
+  drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: 4 }),
+  drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
+  measure: method<None, NodeMeasurements & { wallMs: number }>({ ...SMALL_QUERY, timeoutMs: 3000, level: 4 }),
+  /** Also called at level 3, where a node that lacks the method only cannot help. */
+  eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: 4 }),
+  /** Returns true if this node is connected to `node`. */
+  reaches: method<{ node: string }, boolean>({ ...QUERY, timeoutMs: 1500 }),
+  /** Called by `node` while it has no leader. Also called at level 3, where an older node only cannot help. */
+  findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: 4 }),
+  /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
+  removeNode: method<{ node: string; force: boolean } & Addressed, MembersView>({
+    timeoutMs: 75_000,
+    replyBytes: 4 << 20,
+  }),
+  /** Returns why the node cannot write to the backup target with this id, or null. */
+  checkBackupTarget: method<{ location: string; id: string }, ErrorBody | null>({
+    ...SMALL_QUERY,
+    timeoutMs: 30_000,
+    level: 4,
+  }),
+  collectNow: method<None>(QUERY),
+  /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
+  releaseGenerations: method<None>({ ...SMALL_QUERY, level: 4 }),
+  /** Returns the latest `limit` entries of each kind in the node's audit log. */
+  audit: method<{ limit: number }, Omit<AuditView, 'missing'>>({ ...QUERY, level: 4 }),
+  /** Returns true once the leader's registry backup has everything committed before the call; false on a follower. */
+  saveBackup: method<None, boolean>({ ...QUERY, level: 4 }),
+  /** Responds once the data process has applied everything that was committed before the call. */
+  settle: method<None>(SMALL_QUERY),
+  /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */
+  heartbeat: method<Heartbeat, HeartbeatResponse | null>({ ...SMALL_QUERY, essential: true }),
+};
+
+export const DATA_PROCESS = {
+  name: 'the data process of this node',
+  methods: { ...FORWARDED_METHODS, load: LOAD_METHODS.load, ...STORE_METHODS, ...PROCESS_METHODS },
+};
+
+export const CONTROL_PROCESS = {
+  name: 'the control process of this node',
+  methods: {
+    propose: method<Command, CommandValues[Command['type']]>(ESSENTIAL),
+    /** Responds once the data process has been notified of everything that was committed before the call. */
+    barrier: method<{ timeoutMs?: number }>(ESSENTIAL),
+    /** Responds once the registry backup contains everything that was committed before the call. */
+    copied: method<None>(ESSENTIAL),
+    /** Responds once the leader's report of this node includes these clients. */
+    registerClients: method<Attachments>(QUERY),
+  },
+};
+
+export type NodeMethods = typeof NODE_METHODS;
+export type DataMethods = typeof DATA_PROCESS.methods;
+export type ControlMethods = typeof CONTROL_PROCESS.methods;

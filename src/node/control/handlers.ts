@@ -1,0 +1,64 @@
+/** The admin API of this node: the handlers of all resources. */
+
+import type { AdminHandlers } from '../../api/handlers.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { JobTable } from '../../gateway/admin/job-table.ts';
+import { guardAccounts } from '../../services/accounts/guard.ts';
+import { type AccountOptions, accountHandlers } from '../../services/accounts/handlers.ts';
+import { indexHandlers } from '../../services/accounts/index-maintenance.ts';
+import { backupHandlers } from '../../services/backups/handlers.ts';
+import { backupSessionHandlers } from '../../services/backups/sessions.ts';
+import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
+import { type GcOptions, gcHandlers } from '../../services/gc/handlers.ts';
+import { jobHandlers } from '../../services/jobs/handlers.ts';
+import { type ClusterOptions, clusterHandlers } from '../../services/nodes/handlers.ts';
+import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules/handlers.ts';
+import { scrubHandlers } from '../../services/scrub/handlers.ts';
+import { accessHandlers } from '../../services/tokens/access.ts';
+import { auditHandlers } from '../../services/tokens/audit.ts';
+import { tokenHandlers } from '../../services/tokens/handlers.ts';
+import { trashHandlers } from '../../services/trash/handlers.ts';
+import { usageHandlers } from '../../services/usage/handlers.ts';
+import { type CloneOptions, cloneHandlers } from '../../services/volumes/clones.ts';
+import type { ExportSnapshots } from '../../services/volumes/export-snapshots.ts';
+import { groupSnapshotHandlers } from '../../services/volumes/group-snapshots.ts';
+import { volumeHandlers } from '../../services/volumes/handlers.ts';
+import { Imports } from '../../services/volumes/imports.ts';
+import { ioLimitHandlers } from '../../services/volumes/io-limits.ts';
+import { loadHandlers } from '../../services/volumes/load.ts';
+import { lockHandlers } from '../../services/volumes/locks.ts';
+
+export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions, ScheduleOptions {
+  readonly exports: ExportSnapshots;
+  readonly jobs: JobTable;
+  readonly events: NodeEvents;
+}
+
+export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): AdminHandlers {
+  const imports = new Imports(cluster, options.config);
+  return {
+    ...guardAccounts(cluster, { ...volumeHandlers(cluster, options.config), ...cloneHandlers(cluster, options) }),
+    ...lockHandlers(cluster),
+    ...loadHandlers(cluster),
+    ...groupSnapshotHandlers(cluster),
+    ...ioLimitHandlers(cluster),
+    beginImport: ({ body }) => imports.begin(body),
+    finishImport: ({ name }) => imports.finish(name),
+    beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
+    ...backupSessionHandlers(cluster, options.config, imports),
+    ...trashHandlers(cluster),
+    ...usageHandlers(cluster, options.config),
+    ...gcHandlers(cluster, options),
+    ...jobHandlers(cluster, options.jobs),
+    ...indexHandlers(cluster),
+    ...eventHandlers(options.events),
+    ...backupHandlers(options.backupProcesses),
+    ...scheduleHandlers(cluster, options),
+    ...scrubHandlers(cluster, options.config),
+    ...clusterHandlers(cluster, options),
+    ...accessHandlers(cluster, options),
+    ...accountHandlers(cluster, options),
+    ...tokenHandlers(cluster, options),
+    ...auditHandlers(cluster),
+  };
+}

@@ -1,0 +1,161 @@
+/**
+ * `gc adopt`: adopts the volumes that earlier incarnations of the cluster left in the store, and resumes garbage
+ * collection. It first computes a plan without changing anything, and a dry run stops there. An interrupted run can be
+ * repeated. It deletes nothing from the store.
+ */
+
+import type { AdoptionView } from '../api/admin.ts';
+import { ArchipelagoError, batchesOf, type Clock } from '../base/index.ts';
+import type { BackupParts } from '../blocker/index.ts';
+import type { DataMethods } from '../cluster/protocol.ts';
+import { type Command, type CommandValues, logOf, type Registry } from '../registry/index.ts';
+import type { Caller } from '../rpc/index.ts';
+import type { Plan, Step } from './adoption-draft.ts';
+import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
+import { baseSetOf, baseSetsUpTo, removeBases } from './registry-backup/base.ts';
+import type { States } from './registry-backup/newer-changes.ts';
+import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
+import { findBackups, type StoredPart } from './registry-backup/reader.ts';
+import { readCopies } from './registry-backups.ts';
+
+/** Maximum number of commands in flight. */
+const PARALLEL = 64;
+
+export interface AdoptionOptions {
+  readonly clusterId: string;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly propose: <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ) => Promise<CommandValues[Type]>;
+  /** Calls this node's data process. */
+  readonly request: Caller<DataMethods>;
+  readonly localBases: BackupParts;
+}
+
+export interface AdoptionRequest {
+  readonly dryRun: boolean;
+  /**
+   * Continue even if the store has no registry backup, which loses unregistered snapshots, and discard unreadable logs
+   * that have no record.
+   */
+  readonly acceptsLoss: boolean;
+}
+
+/** A plan with its report. All lists are at the top level, so that they can be sent in batches. */
+export type FlatPlan = Omit<Plan, 'outcome'> & Plan['outcome'] & Pick<AdoptionView, 'copy' | 'problems'>;
+
+/** `parts` are all parts of the registry backups in the store. Blocks the event loop for as long as it decodes them. */
+export async function computePlan(
+  options: Omit<AdoptionOptions, 'propose'>,
+  parts: readonly StoredPart[],
+): Promise<FlatPlan> {
+  const { copy, problems, ...backups } = backupsIn([...parts, ...(await readCopies(options.localBases))], options);
+  const { outcome, ...steps } = await new AdoptionPlanner(options, await options.request('listLogs', {})).plan(backups);
+  return { copy, problems, ...outcome, ...steps };
+}
+
+/** The caller must first bring the local registry up to date. */
+export async function adopt(
+  options: AdoptionOptions,
+  { dryRun, acceptsLoss }: AdoptionRequest,
+  plan = async () => computePlan(options, await options.request('readCopies', {})),
+): Promise<AdoptionView> {
+  const { registry, propose } = options;
+  if (registry.collection().suspended !== true) return { ...NOTHING, collects: true };
+  const { ordered, additions, marks, losses, ...view } = await plan();
+  if (dryRun) return { ...view, collects: false };
+  if (!acceptsLoss && (view.copy === null || losses.length > 0))
+    throw lossRefusal(view.copy !== null, view.problems, losses);
+  for (const step of ordered) await execute(options, step);
+  for (const steps of batchesOf(additions, PARALLEL)) await Promise.all(steps.map((step) => execute(options, step)));
+  for (const step of marks) await execute(options, step);
+  await propose<'endAdoption'>({ type: 'endAdoption' });
+  await removeBases(options.localBases, registry.incarnation);
+  return { ...view, collects: true };
+}
+
+const NOTHING = {
+  copy: null,
+  problems: [],
+  adopted: [],
+  changed: [],
+  gone: [],
+  doubtful: [],
+  users: [],
+  secretRotated: false,
+  s3SecretChanged: false,
+  revokedTokens: [],
+} satisfies Partial<AdoptionView>;
+
+function backupsIn(
+  parts: readonly StoredPart[],
+  { registry, clusterId }: Pick<AdoptionOptions, 'registry' | 'clusterId'>,
+): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
+  const earlierIn = (some: readonly StoredPart[]) => {
+    const { backups, problems } = findBackups(some, clusterId);
+    return { backups: backups.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
+  };
+  const { backups, problems } = earlierIn(parts);
+  const states = backups.map(stateOfBackup);
+  // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
+  const bases = new Set(baseSetsUpTo(registry.incarnation));
+  const ofLeaders = earlierIn(parts.filter(({ set }) => !bases.has(set))).backups;
+  const origin = ofLeaders.length > 0 ? backups[0]?.origin : undefined;
+  let baseSavedAt: string | null = null;
+  const since = new Map<number, Omit<States, 'current'>>();
+  const withoutBase: Registry[] = [];
+  // Each recovery since the last adoption may have missed a backup.
+  const adopted = states.find((state) => state.registry.collection().suspended !== true)?.origin.incarnation ?? 0;
+  for (let incarnation = adopted + 1; incarnation <= registry.incarnation; incarnation++) {
+    const [base] = earlierIn(parts.filter(({ set }) => set === baseSetOf(incarnation))).backups.map(stateOfBackup);
+    baseSavedAt ??= base?.origin.savedAt ?? null;
+    const before = states.filter((state) => state.origin.incarnation < incarnation);
+    const newer = base && newestState(base, before);
+    if (base && newer && newer !== base) since.set(incarnation, { base: base.registry, newer: newer.registry });
+    const previous = ofLeaders.find((backup) => backup.origin.incarnation === incarnation - 1);
+    if (!base && previous) withoutBase.push(stateOfBackup(previous).registry);
+  }
+  return {
+    copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
+    problems: [...problems],
+    backups: states.map((state) => state.registry),
+    mayBeOutdated: problems.length > 0 || origin === undefined,
+    since,
+    withoutBase,
+    usersLostSince: origin === undefined ? baseSavedAt : null,
+  };
+}
+
+/**
+ * Executes one step. A client may have attached since the plan was computed. The registry then refuses a removal, and
+ * does not switch the volume to another log.
+ */
+async function execute({ propose }: AdoptionOptions, { command, expected }: Step): Promise<void> {
+  const record = await propose<Step['command']['type']>(command);
+  if (!('id' in record) || expected === null || logOf(record) === expected) return;
+  throw new ArchipelagoError('conflict', `volume '${record.name}' changed during the adoption`, {
+    hint: 'run `archipelago gc adopt` again',
+  });
+}
+
+function lossRefusal(hasBackup: boolean, problems: readonly string[], losses: readonly string[]): ArchipelagoError {
+  if (hasBackup) {
+    return new ArchipelagoError('conflict', `nothing was adopted: ${losses.join('; ')}`, {
+      hint: 'restore the missing or damaged objects to the store, or accept the loss of that data with --i-accept-loss',
+    });
+  }
+  const why =
+    problems[0] === undefined
+      ? 'the store has no registry backup of the lost cluster'
+      : `the store has no readable registry backup: ${problems[0]}`;
+  return new ArchipelagoError(
+    'conflict',
+    [`snapshots that are missing from the registry cannot be recovered: ${why}`, ...losses].join('; '),
+    {
+      hint:
+        'restore from a newer registry backup, or accept the loss of these snapshots with --i-accept-loss; ' +
+        'volumes are still recovered from their logs',
+    },
+  );
+}

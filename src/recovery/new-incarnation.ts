@@ -1,0 +1,123 @@
+/**
+ * Starts a new incarnation of a cluster with a single node. It can be repeated after a crash at any step. The store
+ * gets the new incarnation number first. From then on no other node can start, and this node cannot start until its own
+ * log has the single-member configuration.
+ */
+import { randomBytes } from 'node:crypto';
+import type { Epoch } from '../base/index.ts';
+import type { BlockStore, NodeStore } from '../blocker/index.ts';
+import { startFile } from '../cluster/status-records/start-file.ts';
+import { encodeStatusRecord, voteOf } from '../cluster/status-records/status-record.ts';
+import type { NodeConfig } from '../daemon/config.ts';
+import type { Survivor } from '../raft/index.ts';
+import {
+  type Command,
+  canBeMarked,
+  doubtLabel,
+  hadLog,
+  INCARNATION_RANGE,
+  LOG_IS_MISSING,
+  levelOf,
+  logOf,
+  type NodeRecord,
+  propose,
+  type Registry,
+  type Token,
+  type VolumeRecord,
+} from '../registry/index.ts';
+import { sealLogs } from '../volume/index.ts';
+import { listLogs } from './log-inspection.ts';
+import type { StatusRecords } from './other-nodes.ts';
+import type { UnconfirmedGrant } from './recovered-grants.ts';
+
+/** The surviving node's identity. It need not have been a member. */
+export type Identity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;
+export type OtherNode = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
+
+export interface SurvivingNode {
+  readonly config: Pick<NodeConfig, 'raftDirectory'>;
+  readonly self: Identity;
+  /** The other members, which are removed permanently. */
+  readonly others: readonly OtherNode[];
+  /** Status records of this node and the others. None of them may be running. */
+  readonly statusRecords: StatusRecords;
+  readonly store: NodeStore;
+  readonly registry: Registry;
+  /** The node's Raft log, with `registry` as its state machine. */
+  readonly survivor: Survivor;
+  /** The admin API tokens that must not survive. */
+  readonly revoked: readonly Token[];
+  /** The same for the grants of NBD clients. */
+  readonly revokedGrants?: readonly UnconfirmedGrant[];
+}
+
+/** Returns the number of the new incarnation. */
+export async function startIncarnation({
+  config,
+  self,
+  others,
+  statusRecords,
+  store,
+  registry,
+  survivor,
+  revoked,
+  revokedGrants = [],
+}: SurvivingNode): Promise<number> {
+  const { name } = self;
+  const incarnation = (await store.incarnation()) + 1;
+  for (const record of statusRecords.values()) survivor.passTerm(record?.term ?? 0);
+  await stopAllOwners(store, incarnation);
+  const apply = (command: Command) => propose(survivor, command);
+  // Register this node first: the last node cannot be removed, and this voids its ownerships.
+  await apply({ type: 'startNode', ...self });
+  for (const other of others) {
+    const record = registry.node(other.name);
+    if (record?.alive)
+      await apply({ type: 'expireNode', node: other.name, livenessEpoch: record.livenessEpoch, term: survivor.term });
+    await apply({ type: 'removeNode', ...other, force: true });
+  }
+  const recover = { type: 'recover', incarnation } as const;
+  // A raise cannot be undone, so recovery goes no higher than its own command requires.
+  if (registry.level < levelOf(recover)) await apply({ type: 'raiseLevel', level: levelOf(recover) });
+  // Must precede `recover`, which erases the records' evidence of earlier owners.
+  for (const { id } of await withMissingLog(registry, store))
+    await apply({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  for (const { tokenId } of revoked) await apply({ type: 'removeToken', tokenId });
+  for (const { id, client } of revokedGrants) await apply({ type: 'revokeAccess', id, client });
+  await apply(recover);
+
+  const own = statusRecords.get(name) ?? null;
+  const record = startFile(config.raftDirectory);
+  const starts = Math.max(own?.starts ?? 0, (await record.read())?.starts ?? 0) + 1;
+  const start = { starts, run: randomBytes(8).toString('hex'), incarnation };
+  await record.write({ ...start, isRecovering: true });
+  await store.beginIncarnation(incarnation);
+  await survivor.goOnAlone(name);
+  const place = { term: survivor.term, vote: voteOf(null), index: 0, indexTerm: 0 };
+  await store.writeStatusRecord(
+    name,
+    encodeStatusRecord({ node: name, starts, run: start.run, ...place, writes: (own?.writes ?? 0) + 1, stopped: true }),
+  );
+  await record.write(start);
+  return incarnation;
+}
+
+/**
+ * Seals every log, including those of volumes that this registry lacks. A paused owner would otherwise serve its guests
+ * again when it resumes.
+ * @public The simulator's recovery calls it.
+ */
+export async function stopAllOwners(store: BlockStore, incarnation: number): Promise<void> {
+  const below = (incarnation * INCARNATION_RANGE) as Epoch;
+  const seals = (await listLogs(store)).map((log) => ({ log, below }));
+  await sealLogs(store, seals);
+}
+
+/**
+ * Returns the volumes whose log is missing: they were removed or reverted after this state, or the store lost the log.
+ * Unless marked, they could be served as empty.
+ */
+async function withMissingLog(registry: Registry, store: NodeStore): Promise<VolumeRecord[]> {
+  const logs = new Set(await listLogs(store));
+  return [...registry.records()].filter((record) => hadLog(record) && !logs.has(logOf(record)) && canBeMarked(record));
+}

@@ -1,0 +1,65 @@
+/**
+ * The base of an incarnation is the registry state that its recovery started from. Recovery stores it next to the
+ * backups, because the recovered registry does not record its origin. `gc adopt` then ignores backups older than the
+ * base, and applies only the changes from a newer one. If the store is full, the base stays on the recovered node.
+ */
+import { ArchipelagoError } from '../../base/index.ts';
+import { type BackupParts, localBackupParts } from '../../blocker/index.ts';
+import { readCopies, removeSets } from '../registry-backups.ts';
+import type { RegistryBackup } from './format.ts';
+import { packBackup } from './full-backup.ts';
+import { savedState } from './newest-state.ts';
+import { findBackups } from './reader.ts';
+import { setOf } from './sets.ts';
+
+/** Not a valid node name, so it cannot collide with one. */
+const WRITER = '/recovery';
+
+export function baseSetOf(incarnation: number): number {
+  return setOf(incarnation, WRITER);
+}
+
+export function baseSetsUpTo(incarnation: number): number[] {
+  return Array.from({ length: incarnation }, (_, before) => baseSetOf(before + 1));
+}
+
+/** The bases for which the store had no space. */
+export function localBasesOf({ dataDirectory }: { readonly dataDirectory: string }): BackupParts {
+  return localBackupParts(dataDirectory, 'recovery-bases');
+}
+
+/** Removes the bases of the incarnations up to `adopted`, whose adoption has ended. */
+export function removeBases(bases: BackupParts, adopted: number): Promise<void> {
+  return removeSets(bases, baseSetsUpTo(adopted));
+}
+
+/** Stores the base of `incarnation`, which is about to start. */
+export async function storeBase(
+  store: BackupParts,
+  local: BackupParts,
+  incarnation: number,
+  { origin, entries }: RegistryBackup,
+): Promise<void> {
+  // Until its adoption has ended, a state does not include the backups of earlier incarnations.
+  const hasAdopted = savedState(origin, entries).registry.collection().suspended !== true;
+  if (hasAdopted) await removeBases(local, origin.incarnation);
+  const name = { set: baseSetOf(incarnation), part: 0 };
+  const bytes = await packBackup(origin, entries);
+  // An interrupted attempt may have started from another state.
+  await local.removePart(name);
+  try {
+    await store.writePart(name, bytes);
+  } catch (error) {
+    if (ArchipelagoError.from(error, 'storing the registry backup').code !== 'no-space') throw error;
+    await local.writePart(name, bytes);
+    // An adoption on another node lacks the base, and must not apply an older backup.
+    const parts = await readCopies(store);
+    const isOlder = (set: number) => {
+      const ofSet = parts.filter((part) => part.set === set);
+      const found = findBackups(ofSet, origin.clusterId).backups[0]?.origin;
+      if (found !== undefined && found.incarnation < origin.incarnation) return hasAdopted;
+      return found?.incarnation === origin.incarnation && found.index < origin.index;
+    };
+    await removeSets(store, [...new Set(parts.map(({ set }) => set))].filter(isOlder));
+  }
+}

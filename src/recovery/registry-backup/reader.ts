@@ -1,0 +1,83 @@
+/** Assembles the newest registry backup of each incarnation from the parts in the store. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { type BackupOrigin, decodeBackup, decodeChanges } from './format.ts';
+import { LAST_PART } from './sets.ts';
+
+export interface StoredBackup {
+  /** The origin of the last part applied. */
+  readonly origin: BackupOrigin;
+  /** Entry values by key, in the encoding that `Registry.load` takes. */
+  readonly entries: ReadonlyMap<string, Uint8Array>;
+}
+
+/** A part as returned by the data process. */
+export interface StoredPart {
+  readonly set: number;
+  readonly part: number;
+  /** Base64. */
+  readonly bytes: string;
+}
+
+export interface StoredBackups {
+  /** The newest backup of each incarnation, newest first. */
+  readonly backups: readonly StoredBackup[];
+  /** Read errors. If there are any, a newer backup may be missing, and these may refer to data that GC has deleted. */
+  readonly problems: readonly string[];
+}
+
+export function findBackups(parts: readonly StoredPart[], clusterId: string): StoredBackups {
+  const newest = new Map<number, StoredBackup>();
+  const problems: string[] = [];
+  for (const full of parts.filter(({ part }) => part === 0)) {
+    try {
+      const backup = assembleBackup(
+        full,
+        parts.filter(({ set }) => set === full.set),
+        problems,
+      );
+      const { incarnation, index } = backup.origin;
+      if (backup.origin.clusterId !== clusterId)
+        throw new ArchipelagoError('conflict', `a registry backup belongs to cluster ${backup.origin.clusterId}`);
+      if (index > (newest.get(incarnation)?.origin.index ?? -1)) newest.set(incarnation, backup);
+    } catch (error) {
+      problems.push(ArchipelagoError.from(error, 'a registry backup').message);
+    }
+  }
+  return { backups: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
+}
+
+/**
+ * Applies consecutive incremental parts to a full backup. Any parts after a mismatch are left over from an earlier
+ * backup or were still being written.
+ */
+function assembleBackup(full: StoredPart, parts: readonly StoredPart[], problems: string[]): StoredBackup {
+  const what = `a registry backup in the store (${full.set})`;
+  const backup = decodeBackup(Buffer.from(full.bytes, 'base64'), what);
+  const entries = new Map(backup.entries.map(({ key, value }) => [key, value]));
+  let { origin } = backup;
+  for (let number = 1; number <= LAST_PART; number++) {
+    const found = parts.find(({ part }) => part === number);
+    if (found === undefined) break;
+    let changes: ReturnType<typeof decodeChanges>;
+    try {
+      changes = decodeChanges(Buffer.from(found.bytes, 'base64'), `part ${number} of ${what}`);
+    } catch (error) {
+      problems.push(ArchipelagoError.from(error, what).message);
+      break;
+    }
+    const { base, part, ...changed } = changes.origin;
+    if (
+      base !== backup.origin.index ||
+      part !== number ||
+      changed.incarnation !== origin.incarnation ||
+      changed.term !== origin.term
+    )
+      break;
+    for (const { key, value } of changes.entries) {
+      if (value === null) entries.delete(key);
+      else entries.set(key, value);
+    }
+    origin = changed;
+  }
+  return { origin, entries };
+}

@@ -1,0 +1,203 @@
+/**
+ * `archipelago cluster restore`: rebuilds a cluster of which only the store is left on a new node, from a backup file
+ * or the registry backup in the store, whichever is newer. The node's Raft log is built in a temporary directory and
+ * renamed at the end, so an interrupted restore can simply be repeated.
+ */
+import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { ArchipelagoError, isSystemError, pathExists, silentLog } from '../base/index.ts';
+import type { NodeStore } from '../blocker/index.ts';
+import type { NodeConfig } from '../daemon/config.ts';
+import { lockDirectory } from '../daemon/lock.ts';
+import { openStore } from '../daemon/open-store.ts';
+import { refuseRemoved } from '../daemon/start-checks.ts';
+import type { Restoration } from '../gateway/cli/restore.ts';
+import { loadOrCreateIdentity } from '../net/index.ts';
+import { LevelStorage, Survivor } from '../raft/index.ts';
+import { Registry } from '../registry/index.ts';
+import { type Identity, type OtherNode, startIncarnation } from './new-incarnation.ts';
+import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
+import type { RecoveryEnvironment } from './recover.ts';
+import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
+import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
+import { localBasesOf, storeBase } from './registry-backup/base.ts';
+import { decodeBackup } from './registry-backup/format.ts';
+import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
+import { findBackups } from './registry-backup/reader.ts';
+import { readCopies } from './registry-backups.ts';
+
+export interface RestoreEnvironment extends RecoveryEnvironment {
+  /** Runs after the backup file is read and before the first write. It may drop root privileges. */
+  readonly prepare?: () => Promise<void>;
+}
+
+/** If `file` is null, restores from the registry backup in the store. */
+export async function restore(
+  config: NodeConfig,
+  file: string | null,
+  environment: RestoreEnvironment,
+): Promise<Restoration> {
+  refuseRemoved(config);
+  const { name, raftDirectory, dataDirectory } = config;
+  if (config.store.kind === 'memory') {
+    throw new ArchipelagoError('conflict', `the store of node ${name} is in memory: there is no data to restore`);
+  }
+  if (pathExists(raftDirectory)) {
+    throw new ArchipelagoError('conflict', `node ${name} has run here before: ${raftDirectory} exists`, {
+      hint:
+        "if it is a node of the lost cluster, use `archipelago node recover`, which also has the node's own log; " +
+        'otherwise use another directory',
+    });
+  }
+  const given = file === null ? null : readBackupFile(file, config.clusterId);
+  await environment.prepare?.();
+  mkdirSync(dataDirectory, { recursive: true });
+  const unlock = await lockDirectory(dataDirectory);
+  const store = await (environment.openStore ?? openStore)(config, true, silentLog).catch(async (error: unknown) => {
+    await unlock();
+    throw error;
+  });
+  try {
+    return await restoreFrom(config, given, store, environment);
+  } finally {
+    await store.close();
+    await unlock();
+  }
+}
+
+async function restoreFrom(
+  config: NodeConfig,
+  given: SavedState | null,
+  store: NodeStore,
+  { clock, version, localBases = localBasesOf(config) }: RecoveryEnvironment,
+): Promise<Restoration> {
+  const { name } = config;
+  const parts = await readCopies(store.backups);
+  const { backups, problems } = findBackups(parts, config.clusterId);
+  const stored = backups.map(stateOfBackup);
+  const [newest = null] = stored;
+  const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
+  const saved = given === null ? newest : newestState(given, stored);
+  if (saved === null) {
+    const message =
+      problems.length === 0
+        ? 'the store has no registry backup'
+        : `the store has no readable registry backup: ${problems[0]}`;
+    throw new ArchipelagoError('not-found', message, {
+      hint: 'specify a backup file; see docs/guides/disaster-recovery.md',
+    });
+  }
+  const { peerId } = await loadOrCreateIdentity(config.identityFile);
+  const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };
+  // The backup in the store may have nodes that the file lacks.
+  const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
+  const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
+  await checkAllStopped(store, statusRecords, clock);
+  const revokedGrants = unconfirmedGrants(saved, parts, await store.incarnation());
+  const revoked = unconfirmedTokens(saved, parts, await store.incarnation());
+  await storeBase(store.backups, localBases, (await store.incarnation()) + 1, saved);
+  const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
+    startIncarnation({
+      config: { raftDirectory },
+      self,
+      others,
+      statusRecords,
+      store,
+      registry,
+      survivor,
+      revoked,
+      revokedGrants,
+    }),
+  );
+  const records = [...saved.registry.volumes()].filter(({ importer }) => importer === null);
+  const volumes = records.filter(({ kind }) => kind === 'volume');
+  return {
+    node: name,
+    incarnation,
+    savedAt: saved.origin.savedAt,
+    volumes: volumes.length,
+    snapshots: records.length - volumes.length,
+    sizeBytes: volumes.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    newerAt: newer?.origin.savedAt ?? null,
+    source: saved === given ? 'file' : 'store',
+    problems,
+    removed: others.map((other) => other.name),
+    ...tokenReport(saved, revoked),
+    ...grantReport(revokedGrants),
+  };
+}
+
+/** Creates the node's Raft log in a temporary directory, lets `recoverInto` append to it, and renames it into place. */
+async function createRaftLog(
+  { name, raftDirectory }: NodeConfig,
+  { origin, entries }: SavedState,
+  recoverInto: (survivor: Survivor, registry: Registry, directory: string) => Promise<number>,
+): Promise<number> {
+  const directory = `${raftDirectory}.restoring`;
+  rmSync(directory, { recursive: true, force: true });
+  const open = () => LevelStorage.open({ id: name, directory, bootstrap: [], log: silentLog });
+  const empty = await open();
+  await Survivor.plant(empty, name, entries, origin).finally(() => empty.close());
+  const storage = await open();
+  let incarnation: number;
+  try {
+    const registry = new Registry();
+    incarnation = await recoverInto(await Survivor.open(storage, registry), registry, directory);
+  } finally {
+    await storage.close();
+  }
+  renameSync(directory, raftDirectory);
+  const home = openSync(dirname(raftDirectory), 'r');
+  fsyncSync(home);
+  closeSync(home);
+  return incarnation;
+}
+
+function readBackupFile(file: string, clusterId: string): SavedState {
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(file);
+  } catch (error) {
+    if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `reading ${file}`);
+    throw new ArchipelagoError('not-found', `there is no file ${file}`, { cause: error });
+  }
+  const { origin, entries } = decodeBackup(bytes, file);
+  if (origin.clusterId === clusterId) return savedState(origin, entries);
+  throw new ArchipelagoError(
+    'conflict',
+    `${file} belongs to cluster ${origin.clusterId}, but node.toml specifies cluster ${clusterId}`,
+    {
+      hint: 'set `clusterId` in node.toml to the id of the cluster that owns this store',
+    },
+  );
+}
+
+/**
+ * Returns all former nodes, except this one if it still has its identity. Throws if its name belonged to another node.
+ */
+function othersOf(self: Identity, registries: readonly Registry[]): OtherNode[] {
+  const members = registries.flatMap((registry) => registry.nodes());
+  const removed = registries.flatMap((registry) => registry.removedNodes());
+  const namesake =
+    removed.find(({ name }) => name === self.name) ??
+    members.find(({ name, peerId }) => name === self.name && peerId !== self.peerId);
+  if (namesake !== undefined) {
+    throw new ArchipelagoError(
+      'exists',
+      `the lost cluster had a node ${self.name} already, and node names cannot be reused`,
+      {
+        hint: 'give this node another name in its node.toml',
+      },
+    );
+  }
+  const gone = new Set(registries[0]?.removedNodes().map(({ name }) => name));
+  const others = [...members, ...removed].filter(({ name }) => name !== self.name && !gone.has(name));
+  return [
+    ...new Map(
+      others.map(({ name, peerId, controlAddresses }) => [
+        name,
+        { name, peerId, controlAddresses: [...controlAddresses] },
+      ]),
+    ).values(),
+  ];
+}

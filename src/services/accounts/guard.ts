@@ -1,0 +1,54 @@
+/**
+ * The parts of volume operations that are reserved for admins. An account can download the snapshots of its volumes,
+ * so a caller who chooses a volume's account can publish any data to any tenant. Snapshots and clones inherit the
+ * account of their source, which moves no data between tenants.
+ */
+import type { AdminHandlers, RequestContext } from '../../api/handlers.ts';
+import { requireRole } from '../../api/roles.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { ACCOUNT_LABEL, BACKUP_BASE_LABEL, DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+
+type Guarded = Pick<AdminHandlers, 'createVolume' | 'cloneSnapshot' | 'labelVolume' | 'revertVolume'>;
+
+const SETS_ACCOUNT = 'choosing the account of a volume';
+
+export function guardAccounts<Handlers extends Guarded>(cluster: ClusterAccess, handlers: Handlers): Handlers {
+  const guarded: Guarded = {
+    async createVolume(input, context) {
+      if (input.body.account !== undefined) requireRole(context.principal, 'admin', SETS_ACCOUNT);
+      checkLabels(input.body.labels ?? {}, context);
+      return handlers.createVolume(input, context);
+    },
+    async cloneSnapshot(input, context) {
+      if (input.body.account !== undefined) requireRole(context.principal, 'admin', SETS_ACCOUNT);
+      return handlers.cloneSnapshot(input, context);
+    },
+    async labelVolume(input, context) {
+      checkLabels(input.body, context);
+      return handlers.labelVolume(input, context);
+    },
+    async revertVolume(input, context) {
+      if (context.principal.role === 'admin') return handlers.revertVolume(input, context);
+      const snapshot = await cluster.find(input.body.snapshot);
+      const volume = await cluster.find(input.name);
+      // The volume has changed its account since the snapshot, which has the data of the previous one.
+      if (accountOf(snapshot) !== accountOf(volume))
+        requireRole(context.principal, 'admin', 'reverting to a snapshot of another account');
+      // By id, so that a rename cannot substitute other records for the checked ones.
+      const body = { ...input.body, snapshot: `id:${snapshot.id}` };
+      return handlers.revertVolume({ ...input, name: `id:${volume.id}`, body }, context);
+    },
+  };
+  return { ...handlers, ...guarded };
+}
+
+function checkLabels(labels: object, { principal }: RequestContext): void {
+  if (Object.hasOwn(labels, ACCOUNT_LABEL)) requireRole(principal, 'admin', SETS_ACCOUNT);
+  // Removing this label accepts the result of a recovery.
+  if (Object.hasOwn(labels, DOUBT_LABEL)) requireRole(principal, 'admin', `changing the label '${DOUBT_LABEL}'`);
+  // Setting such a label causes the event of a finished backup.
+  const base = Object.keys(labels).find((key) => key.startsWith(BACKUP_BASE_LABEL));
+  if (base !== undefined) requireRole(principal, 'admin', `changing the label '${base}'`);
+}
+
+const accountOf = ({ labels }: VolumeRecord) => labels[ACCOUNT_LABEL] || null;

@@ -1,0 +1,82 @@
+/** Jobs on the object index. A check reads the store on this node; a repair runs on the owner of the index. */
+
+import type { IndexCheckView } from '../../api/admin.ts';
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { type Job, type JobControl, startJob } from '../../api/job.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { NODE_METHODS } from '../../cluster/protocol.ts';
+import { runTask } from '../../daemon/tasks.ts';
+import { NO_INDEX_REPORT } from '../../objects/index.ts';
+
+const REPAIR_LEVEL = NODE_METHODS.repairIndex.level!;
+/** The lease of a dead owner expires well within this time. */
+const OWNER_RETRY = { timeoutMs: 30_000, intervalMs: 200 };
+
+type IndexJob = Job<IndexCheckView>;
+
+export function indexHandlers(cluster: ClusterAccess) {
+  const progressAt = (node: string) => cluster.atNode(node, 'indexProgress', {});
+  const findIndex = async () => {
+    await cluster.barrier();
+    return cluster.registry.table();
+  };
+  /** The running repair that was requested on this node. */
+  let repair: { owner: string } | null = null;
+
+  function startCheck(): IndexJob {
+    return startJob('objects-check', null, async (job) => {
+      const record = await findIndex();
+      if (record === null) return NO_INDEX_REPORT;
+      const users = cluster.registry.users();
+      const roles = Object.fromEntries(users.map(({ account, name, role }) => [`${account}:${name}`, role]));
+      const request = { record, roles };
+      return runTask(job, {
+        clock: cluster.clock,
+        start: (task) => cluster.atNode(cluster.node, 'checkIndex', { ...request, ...task }),
+        status: (query) => cluster.atNode(cluster.node, 'task', query),
+        isHarmless: true,
+      });
+    });
+  }
+
+  function startRepair(): IndexJob {
+    const current = { owner: cluster.node };
+    const work = (job: JobControl) =>
+      cluster.followOwner(
+        findIndex,
+        async (record) => {
+          if (record === null) return NO_INDEX_REPORT;
+          const owner = cluster.ownerOf(record);
+          current.owner = owner;
+          if (owner !== cluster.node && cluster.registry.level < REPAIR_LEVEL) throw onlyAtOwner(owner);
+          return runTask(job, {
+            clock: cluster.clock,
+            start: (task) => cluster.atNode(owner, 'repairIndex', { record, ...task }, undefined, job.signal),
+            status: (query) => cluster.atNode(owner, 'task', query),
+          });
+        },
+        OWNER_RETRY,
+      );
+    const job = startJob('objects-repair', null, work);
+    repair = current;
+    void Promise.allSettled([job.result]).then(() => {
+      if (repair === current) repair = null;
+    });
+    return job;
+  }
+
+  return {
+    checkObjects: startCheck,
+    repairObjects: ({ body }) => (body.acceptLoss ? startRepair() : startCheck()),
+    objectsProgress: () => progressAt(repair?.owner ?? cluster.node),
+  } satisfies Partial<AdminHandlers>;
+}
+
+function onlyAtOwner(owner: string): ArchipelagoError {
+  return new ArchipelagoError(
+    'conflict',
+    `node ${owner} owns the object index, and below feature level ${REPAIR_LEVEL} only the owner can repair it`,
+    { hint: `update node ${owner} and run the command there, or run \`archipelago cluster upgrade --finish\` first` },
+  );
+}

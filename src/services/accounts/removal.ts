@@ -1,0 +1,275 @@
+/**
+ * Handles the data of an account whose last user was removed. It is either purged, or passed to a new user who
+ * explicitly reuses the account name.
+ */
+
+import type { PurgeView } from '../../api/admin.ts';
+import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import {
+  type AccountRecord,
+  containersIn,
+  type DeleteTarget,
+  type Headers,
+  type IndexCaller,
+  LISTED_AT_ONCE,
+  type ListedContainer,
+  numberOf,
+  objectsIn,
+  RECEIPTS_LEVEL,
+  REMOVED_AT_ONCE,
+  REVOCATION_MS,
+} from '../../objects/index.ts';
+import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
+import { ACCOUNT_LABEL, type IdLookup } from '../../registry/index.ts';
+import { refuseLocked } from './locks.ts';
+import { AccountShares } from './shares.ts';
+
+/** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
+const STALL_RETRY = { timeoutMs: 60_000, intervalMs: 500 };
+const EVERYTHING = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
+const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
+
+export class AccountRemoval {
+  private readonly cluster: ClusterAccess;
+  private readonly files: IndexCaller;
+  private readonly shares: AccountShares;
+
+  constructor(cluster: ClusterAccess, files: IndexCaller) {
+    this.cluster = cluster;
+    this.files = files;
+    this.shares = new AccountShares(cluster.registry, files);
+  }
+
+  /** Must succeed before a user is added. The user inherits no shares, links or temporary URLs of earlier ones. */
+  async prepareForUser(account: string, user: string, reuse: boolean): Promise<void> {
+    await this.cluster.barrier();
+    const users = this.usersOf(account);
+    if (users.length > 0) return users.includes(user) ? undefined : this.shares.revokeReceived(account, user);
+    const record = await this.recordOf(account);
+    const isRestored = record !== null && hasLostUsers(this.cluster.registry, record);
+    await this.prepareData(account, record, reuse);
+    if (isRestored && !reuse) return;
+    await this.shares.revokeGiven(account);
+    await this.shares.revokeReceived(account, null);
+  }
+
+  private async prepareData(account: string, record: AccountRecord | null, reuse: boolean): Promise<void> {
+    const { registry } = this.cluster;
+    if (!reuse && registry.table() === null && registry.collection().suspended) {
+      const hint = 'run `archipelago gc adopt` first, or add --reuse';
+      throw new ArchipelagoError(
+        'unavailable',
+        `recovery is not finished, so account '${account}' may still have objects`,
+        { hint },
+      );
+    }
+    if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
+    if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
+    const remains = describeRemains(record, this.byAccount.count(account), registry.trashed.ofAccount(account).length);
+    if (remains === '') return record === null ? undefined : this.endTenancy(account);
+    const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
+    throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
+  }
+
+  /**
+   * Runs one bounded step of a purge. Users are removed first and metadata last, so an interrupted purge leaves a
+   * closed account whose name is reserved.
+   */
+  async purge(account: string, { resume }: { resume: boolean }): Promise<PurgeView> {
+    const { cluster } = this;
+    await cluster.barrier();
+    if (!resume) await this.refuseLocked(account);
+    const users = resume ? [] : this.usersOf(account);
+    // Even without users: an interrupted purge must not look like an account whose users were lost in a recovery.
+    if (users.length > 0 || (await this.recordOf(account)) !== null)
+      await beforeUserRemoval(cluster.raft, cluster.registry);
+    for (const name of users) await ignoreMissing(cluster.propose({ type: 'removeUser', account, name }));
+    if (!resume) {
+      // Until then, gateways may still accept requests of users who were removed by this call or just before it.
+      await pause(cluster.clock, REVOCATION_MS);
+      await cluster.barrier();
+      // A user may have locked a version since the first check.
+      await this.refuseLocked(account);
+    }
+    if (this.usersOf(account).length > 0)
+      throw new ArchipelagoError(
+        'conflict',
+        `the purge of account '${account}' has stopped, because a user was added to it`,
+      );
+    const volumes = await this.unlabelVolumes(account);
+    const before = await this.recordOf(account);
+    if (!resume && before === null && users.length + volumes === 0)
+      throw new ArchipelagoError('not-found', `there is no account '${account}'`, {
+        hint: 'list them with `archipelago account ls`',
+      });
+    const after = before === null || before.containers === 0 ? before : await this.deleteSome(account, before);
+    const done = after === null || after.containers === 0;
+    if (done && after !== null) await this.deleteAccountHeaders(account, after.headers, /./);
+    if (done && after !== null) await this.endTenancy(account);
+    if (done && after?.quota !== undefined)
+      await this.files('changeAccount', { account, headers: {}, quota: { bytes: null, objects: null } });
+    if (done) await this.shares.revokeReceived(account, null);
+    const deleted = (count: 'containers' | 'objects' | 'bytes') =>
+      Math.max(0, countOf(before, count) - countOf(after, count));
+    const counts = {
+      users: users.length,
+      volumes,
+      containers: deleted('containers'),
+      objects: deleted('objects'),
+      bytes: deleted('bytes'),
+    };
+    return { account, ...counts, remainingBytes: countOf(after, 'bytes'), done };
+  }
+
+  private async refuseLocked(account: string): Promise<void> {
+    const { registry } = this.cluster;
+    if (registry.level >= RECEIPTS_LEVEL && registry.table() !== null)
+      await refuseLocked(this.files, account, this.containerNames(account));
+  }
+
+  /** Otherwise a hashmap of the next user could name the blocks of deleted objects. */
+  private async endTenancy(account: string): Promise<void> {
+    if (this.cluster.registry.level >= RECEIPTS_LEVEL) await this.files('endTenancy', { account });
+  }
+
+  private async unlabelVolumes(account: string): Promise<number> {
+    let count = 0;
+    // A volume that is restored from the trash must not pass to a later account of the same name.
+    const labelled = () => [...this.byAccount.ids(account), ...this.cluster.registry.trashed.ofAccount(account)];
+    // A snapshot that is taken meanwhile inherits the label.
+    for (let ids = labelled(); ids.length > 0; ids = labelled()) {
+      for (const id of ids)
+        await ignoreMissing(this.cluster.propose({ type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }));
+      count += ids.length;
+      await this.cluster.barrier();
+    }
+    return count;
+  }
+
+  /** Returns the account's record once it has fewer objects or containers. */
+  private async deleteSome(account: string, before: AccountRecord): Promise<AccountRecord | null> {
+    let remains = before;
+    const result = await retryUntil({ clock: this.cluster.clock, ...STALL_RETRY }, async () => {
+      await this.deleteBatch(account);
+      const after = await this.recordOf(account);
+      if (
+        after === null ||
+        countOf(after, 'objects') < countOf(before, 'objects') ||
+        after.containers < before.containers
+      )
+        return after;
+      remains = after;
+      return false;
+    });
+    if (result !== false) return result;
+    const message = `account '${account}' still has ${describeRemains(remains, 0)} that could not be deleted`;
+    const hint = 'stop operators that upload to it, and run `archipelago objects check`';
+    throw new ArchipelagoError('conflict', message, { hint });
+  }
+
+  private async deleteBatch(account: string): Promise<void> {
+    const { files } = this;
+    const targets: DeleteTarget[] = [];
+    for (const { name: container } of await this.containersOf(account, '')) {
+      const limit = REMOVED_AT_ONCE - targets.length - 1;
+      if (limit <= 0) break;
+      // The owner refuses to delete a container that still has objects.
+      targets.push(...(await this.targetsIn(account, container, limit)), {
+        container,
+        name: null,
+      });
+    }
+    const results = await files('removeAll', { account, doomed: targets });
+    if (results.some((result) => result?.refused === 'locked')) await this.refuseLocked(account);
+  }
+
+  private async targetsIn(account: string, container: string, limit: number): Promise<DeleteTarget[]> {
+    const { files } = this;
+    if ((await files('look', { account, container, name: null })).container?.versioning === undefined) {
+      const rows = objectsIn(await files('objects', { account, container, query: { ...EVERYTHING, limit } }));
+      return rows.flatMap((row) => ('name' in row ? { container, name: row.name } : []));
+    }
+    // Oldest first, so that no version becomes current only to be deleted.
+    const { rows } = await files('versions', { account, container, query: { ...EVERYTHING, limit, reverse: true } });
+    return rows.flatMap((row) => ('name' in row ? { container, name: row.name, version: numberOf(row) } : []));
+  }
+
+  private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
+    const { files } = this;
+    await this.deleteAccountHeaders(account, record.headers, TEMPORARY_URL_KEY);
+    for await (const container of this.containerNames(account)) {
+      const found = await files('look', { account, container, name: null });
+      const headers = removalOf(found.container?.headers ?? {}, TEMPORARY_URL_KEY);
+      if (headers !== null) await files('changeContainer', { account, container, headers, mayCreate: false });
+    }
+  }
+
+  private async *containerNames(account: string): AsyncGenerator<string> {
+    for (
+      let page = await this.containersOf(account, '');
+      page.length > 0;
+      page = await this.containersOf(account, page.at(-1)!.name)
+    )
+      for (const { name } of page) yield name;
+  }
+
+  private async deleteAccountHeaders(account: string, present: Headers, names: RegExp): Promise<void> {
+    const headers = removalOf(present, names);
+    if (headers !== null) await this.files('changeAccount', { account, headers });
+  }
+
+  private async containersOf(account: string, marker: string): Promise<ListedContainer[]> {
+    const rows = containersIn(
+      await this.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }),
+    );
+    return rows.filter((row) => 'name' in row);
+  }
+
+  private async recordOf(account: string): Promise<AccountRecord | null> {
+    // A request would create the index.
+    if (this.cluster.registry.table() === null) return null;
+    return (await this.files('look', { account, container: null, name: null })).account;
+  }
+
+  private usersOf(account: string): string[] {
+    return this.cluster.registry.users().flatMap((user) => (user.account === account ? user.name : []));
+  }
+
+  private get byAccount(): IdLookup<string> {
+    return this.cluster.registry.indexes.byLabel(ACCOUNT_LABEL);
+  }
+}
+
+/** Old versions count like objects. */
+function countOf(record: AccountRecord | null, count: 'containers' | 'objects' | 'bytes'): number {
+  const old = { containers: 0, objects: record?.versions, bytes: record?.versionBytes };
+  return (record?.[count] ?? 0) + (old[count] ?? 0);
+}
+
+/** Returns the change that removes the matching headers, or null if none matches. */
+function removalOf(headers: Headers, names: RegExp): Headers | null {
+  const matching = Object.keys(headers).filter((name) => names.test(name));
+  return matching.length === 0 ? null : Object.fromEntries(matching.map((name) => [name, '']));
+}
+
+/** Returns, for example, "2 objects, 1 container, metadata", or an empty string if the account has no data. */
+function describeRemains(record: AccountRecord | null, volumes: number, trashed = 0): string {
+  const counts = Object.entries({
+    object: countOf(record, 'objects'),
+    container: record?.containers ?? 0,
+    volume: volumes,
+    'trashed volume': trashed,
+  });
+  const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? '' : 's'}`));
+  return [...parts, ...(Object.keys(record?.headers ?? {}).length > 0 ? ['metadata'] : [])].join(', ');
+}
+
+/** A concurrent request may have removed the user or volume, which is the intended result. */
+async function ignoreMissing(change: Promise<unknown>): Promise<void> {
+  try {
+    await change;
+  } catch (error) {
+    if (ArchipelagoError.from(error, 'purging an account').code !== 'not-found') throw error;
+  }
+}

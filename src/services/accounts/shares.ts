@@ -1,0 +1,33 @@
+/** Revokes the shares of a name whose holder changes, so that a new account or user inherits no access. */
+import { GROUP_HEADER, type IndexCaller, SHARING_LEVEL } from '../../objects/index.ts';
+import type { Registry } from '../../registry/index.ts';
+
+export class AccountShares {
+  private readonly registry: Pick<Registry, 'level' | 'table'>;
+  private readonly files: IndexCaller;
+
+  constructor(registry: Pick<Registry, 'level' | 'table'>, files: IndexCaller) {
+    this.registry = registry;
+    this.files = files;
+  }
+
+  /** Removes a user, or with null an account and all its users, from all shares and groups. */
+  async revokeReceived(account: string, user: string | null): Promise<void> {
+    for (let isDone = !this.mayExist; !isDone; ) ({ isDone } = await this.files('revokeGrantee', { account, user }));
+  }
+
+  /** Removes the shares, public links and groups of an account. */
+  async revokeGiven(account: string): Promise<void> {
+    if (!this.mayExist) return;
+    for (let isDone = false; !isDone; ) ({ isDone } = await this.files('revokeShares', { account }));
+    const found = await this.files('look', { account, container: null, name: null });
+    const groups = Object.keys(found.account?.headers ?? {}).filter((name) => name.startsWith(GROUP_HEADER));
+    if (groups.length > 0)
+      await this.files('changeAccount', { account, headers: Object.fromEntries(groups.map((name) => [name, ''])) });
+  }
+
+  /** A request would create the index. */
+  private get mayExist(): boolean {
+    return this.registry.level >= SHARING_LEVEL && this.registry.table() !== null;
+  }
+}

@@ -1,0 +1,140 @@
+/** The handlers for the users of the object store. */
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
+import type { KeyView, S3KeysView, UserView } from '../../api/admin.ts';
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { ArchipelagoError, pause } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
+import { beforeUserRemoval } from '../../recovery/lost-users.ts';
+import { S3_LEVEL, type User } from '../../registry/index.ts';
+import type { AccountRemoval } from './removal.ts';
+
+const SECRET_BYTES = 32;
+/** The default of most clients. */
+const S3_REGION = 'us-east-1';
+/** Version 0.3.0 reads only scrypt hashes. */
+const FAST_HASH_LEVEL = 4;
+/** HTTP forbids control characters in a header value, and strips white space from its ends. */
+const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
+
+export function userHandlers(
+  cluster: ClusterAccess,
+  config: NodeConfig,
+  removal: AccountRemoval,
+  gatewayStarted?: () => Promise<void>,
+) {
+  const { registry, clock } = cluster;
+  const now = () => Math.floor(clock.wallMs());
+  const endpoint = () => gatewayUrl(config.objects);
+  const s3View = (secret: string, user: User): S3KeysView => ({
+    endpoint: endpoint(),
+    region: S3_REGION,
+    ...s3KeysOf(secret, user),
+  });
+  async function setS3Secret(replace: boolean) {
+    await cluster.barrier();
+    if (registry.level >= S3_LEVEL) return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
+    throw new ArchipelagoError(
+      'conflict',
+      `S3 needs feature level ${S3_LEVEL}, and the cluster is at ${registry.level}`,
+      {
+        hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
+      },
+    );
+  }
+  /** The secret is created with the first S3 keys, which also covers the users of an upgraded cluster. */
+  const s3Secret = async () => registry.s3Secret ?? (await setS3Secret(false)).secret;
+  /** Nothing that can fail follows `commit`, because the key cannot be shown again. */
+  async function issueKey(key: string, commit: () => Promise<User>): Promise<KeyView> {
+    await cluster.barrier();
+    const secret = registry.level < S3_LEVEL ? null : await s3Secret();
+    const user = await commit();
+    const url = endpoint();
+    const authUrl = url === null ? null : `${url}/auth/v1.0`;
+    return { ...userView(user), key, authUrl, ...(secret !== null && { s3: s3View(secret, user) }) };
+  }
+  return {
+    async listUsers() {
+      await cluster.barrier();
+      return registry.users().map(userView);
+    },
+    async addUser({ body }) {
+      const { account, user: name, operator, member } = body;
+      if (operator && member)
+        throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
+      const role = operator ? 'operator' : member ? 'member' : 'owner';
+      const { key, keyHash } = await prepareKey(body.key, registry.level);
+      const view = await issueKey(key, async () => {
+        await removal.prepareForUser(account, name, body.reuse);
+        const user = { account, name, role, keyHash, changedAtMs: now() } as const;
+        return cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() });
+      });
+      // The caller may use the URL in the response at once.
+      await gatewayStarted?.();
+      return view;
+    },
+    async changeKey({ account, user: name, body }) {
+      const { key, keyHash } = await prepareKey(body.key, registry.level);
+      return issueKey(key, () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() }));
+    },
+    async issueS3Keys({ account, user: name }) {
+      await cluster.barrier();
+      const user = registry.user(account, name);
+      if (user === null) {
+        const hint = 'list them with `archipelago account ls`';
+        throw new ArchipelagoError('not-found', `there is no user '${name}' in account '${account}'`, { hint });
+      }
+      return { ...userView(user), s3: s3View(await s3Secret(), user) };
+    },
+    async removeUser({ account, user: name }) {
+      await beforeUserRemoval(cluster.raft, registry);
+      return userView(await cluster.propose({ type: 'removeUser', account, name }));
+    },
+    async rotateSecret() {
+      const view = await cluster.propose({ type: 'rotateSecret', tokenSecret: newSecret() });
+      // The object gateways cache verified tokens.
+      if (view.rotated) await pause(clock, REVOCATION_MS);
+      return view;
+    },
+    async rotateS3Secret() {
+      const { rotated } = await setS3Secret(true);
+      // The object gateways cache secret keys.
+      if (rotated) await pause(clock, REVOCATION_MS);
+      return { rotated };
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+/** Validates and hashes a key. Generates one if `supplied` is null. */
+async function prepareKey(supplied: string | null, level: number): Promise<{ key: string; keyHash: string }> {
+  if (supplied !== null && UNUSABLE_KEY.test(supplied)) {
+    const message = 'the key has a line break, a control character or outer white space, which X-Auth-Key cannot carry';
+    const hint = 'use one line of text without white space at its ends';
+    throw new ArchipelagoError('invalid-argument', message, { hint });
+  }
+  const key = supplied ?? newKey();
+  return { key, keyHash: supplied === null && level >= FAST_HASH_LEVEL ? hashGeneratedKey(key) : await hashKey(key) };
+}
+
+const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');
+
+function userView({ account, name, role, changedAtMs }: User): UserView {
+  return {
+    account,
+    user: name,
+    operator: role === 'operator',
+    member: role === 'member',
+    keyChangedAt: new Date(changedAtMs).toISOString(),
+  };
+}
+
+/** Returns the URL of this node's object gateway, or null if it has none. */
+function gatewayUrl(objects: NodeConfig['objects']): string | null {
+  if (objects === null) return null;
+  const { host, port, tls, publicUrl } = objects;
+  if (publicUrl !== null) return publicUrl;
+  const name = host === '0.0.0.0' || host === '::' ? hostname() : host;
+  return `${tls === null ? 'http' : 'https'}://${name.includes(':') ? `[${name}]` : name}:${port}`;
+}

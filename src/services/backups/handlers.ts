@@ -1,0 +1,39 @@
+/** The handlers for operations on a backup target. */
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { startJob } from '../../api/job.ts';
+import { parseLocation } from '../../backup/location.ts';
+import type { TargetReference } from './methods.ts';
+import type { BackupProcesses } from './processes.ts';
+
+export function backupHandlers(backups: BackupProcesses) {
+  return {
+    createBackup({ body }) {
+      const request = { ...body, target: targetAt(body.target) };
+      return startJob('backup-create', body.volume, (job) => backups.run('create', request, job));
+    },
+    async listBackups({ query: { target, volume } }, { signal }) {
+      const list = await backups.run('list', { target: targetAt(target) }, { signal });
+      return { ...list, backups: list.backups.filter((backup) => volume === undefined || backup.volume === volume) };
+    },
+    verifyBackups({ body }) {
+      const request = { ...body, target: targetAt(body.target) };
+      return startJob('backup-verify', subjectOf(body), (job) => backups.run('verify', request, job));
+    },
+    removeBackups({ body }) {
+      const request = { ...body, target: targetAt(body.target) };
+      return startJob('backup-remove', subjectOf(body), (job) => backups.run('remove', request, job));
+    },
+    restoreBackup({ body }) {
+      const request = { ...body, target: targetAt(body.target) };
+      return startJob('backup-restore', body.name, (job) => backups.run('restore', request, job));
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+/** Refuses a malformed location, which may contain credentials, before a job or a schedule can show it. */
+export function targetAt(location: string): TargetReference {
+  parseLocation(location);
+  return { location };
+}
+
+const subjectOf = ({ target, ids }: { target: string; ids: readonly string[] }) => ids.join(', ') || target;

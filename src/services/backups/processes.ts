@@ -1,0 +1,120 @@
+/** Runs each operation on a backup target in a backup process of its own. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { JobControl } from '../../api/job.ts';
+import type { TransferProgress } from '../../api/transfer-job.ts';
+import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../base/index.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { forkJobProcess } from '../../daemon/job-process.ts';
+import { Channel, type ParametersOf, type ResultOf } from '../../rpc/index.ts';
+import {
+  BACKUP_PROCESS,
+  type BackupNode,
+  type BackupOperation,
+  type BackupParentMethods,
+  type BackupProcessMethods,
+  type TargetReference,
+} from './methods.ts';
+
+/** In the node's directory. Each process reads it, so new credentials need no restart. */
+const CREDENTIALS_FILE = 'aws-credentials';
+/** Applies to queries and to transfers separately, so that a listing never waits for a backup. Further ones wait. */
+const MAX_PROCESSES = 4;
+const POLL_MS = 100;
+/** How long a process may go without progress. For a transfer, that outlasts the retries of an S3 request. */
+const STALL_MS = { query: 25_000, transfer: 15 * 60_000 };
+/** How long an aborted operation may clean up before its process is killed. */
+const ABORT_GRACE_MS = 8000;
+
+type Request<Name extends BackupOperation> = Omit<ParametersOf<BackupProcessMethods, Name>, 'node'>;
+type Result<Name extends BackupOperation> = Promise<ResultOf<BackupProcessMethods, Name>>;
+type Control = Pick<JobControl, 'signal'> & Partial<Pick<JobControl, 'progress'>>;
+
+const classOf = (name: BackupOperation) => (name === 'list' || name === 'prepare' ? 'query' : 'transfer');
+
+export class BackupProcesses {
+  private readonly node: BackupNode;
+  private readonly clock: Clock;
+  /** The running operations, then the waiting ones. The limits on jobs, requests and schedules bound them. */
+  private readonly queues = { query: [] as symbol[], transfer: [] as symbol[] };
+
+  constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock) {
+    this.node = { name, adminSocket: http.socket, credentialsFile: join(dataDirectory, CREDENTIALS_FILE) };
+    this.clock = clock;
+  }
+
+  /** Sets `control.progress`. An operation that finishes despite an abort returns its result. */
+  async run<Name extends BackupOperation>(name: Name, request: Request<Name>, control: Control): Result<Name> {
+    const queue = this.queues[classOf(name)];
+    const { signal } = control;
+    const turn = Symbol(name);
+    queue.push(turn);
+    try {
+      const waiting = { clock: this.clock, timeoutMs: Number.POSITIVE_INFINITY, intervalMs: POLL_MS, signal };
+      await retryUntil(waiting, () => queue.indexOf(turn) < MAX_PROCESSES);
+      return await this.callProcess(name, request, control);
+    } finally {
+      queue.splice(queue.indexOf(turn), 1);
+    }
+  }
+
+  /** Returns why this node could not run a schedule with the target, or null. */
+  problemOf(target: Required<TargetReference>): Promise<ErrorBody | null> {
+    return this.run('prepare', { target }, { signal: new AbortController().signal }).then(
+      () => null,
+      (error: unknown) => ArchipelagoError.from(error, 'checking the target').toBody(),
+    );
+  }
+
+  private async callProcess<Name extends BackupOperation>(
+    name: Name,
+    request: Request<Name>,
+    control: Control,
+  ): Result<Name> {
+    const { node, clock } = this;
+    const { signal } = control;
+    signal.throwIfAborted();
+    const environment = existsSync(node.credentialsFile) ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {};
+    const child = forkJobProcess(new URL('../../node/backup/main.ts', import.meta.url), environment);
+    const { promise: failure, reject } = Promise.withResolvers<never>();
+    child.on('error', (error) => reject(ArchipelagoError.from(error, `starting ${BACKUP_PROCESS.name}`)));
+    const stallMs = STALL_MS[classOf(name)];
+    const expire = () => reject(stalled(node, stallMs));
+    let watchdog = clock.setTimer(stallMs, expire);
+    const expireIn = (delayMs: number) => {
+      watchdog.cancel();
+      watchdog = clock.setTimer(delayMs, expire);
+    };
+    const progressed = ({ doneBytes: done, totalBytes: total }: TransferProgress) => {
+      control.progress = { done, total, unit: 'bytes' };
+      if (!signal.aborted) expireIn(stallMs);
+    };
+    const channel = new Channel<BackupParentMethods, BackupProcessMethods>(
+      child,
+      { progressed },
+      BACKUP_PROCESS,
+      clock,
+    );
+    const abort = () => {
+      channel.notify('abort', {});
+      expireIn(ABORT_GRACE_MS);
+    };
+    signal.addEventListener('abort', abort);
+    try {
+      const parameters = { ...request, node } as ParametersOf<BackupProcessMethods, Name>;
+      return await Promise.race([channel.request(name, parameters), failure]);
+    } catch (error) {
+      // A closed connection aborts without a coded reason.
+      throw signal.reason instanceof ArchipelagoError ? signal.reason : error;
+    } finally {
+      signal.removeEventListener('abort', abort);
+      child.removeAllListeners('message').kill('SIGKILL');
+      watchdog.cancel();
+    }
+  }
+}
+
+function stalled({ name }: BackupNode, stallMs: number): ArchipelagoError {
+  const message = `node ${name}: ${BACKUP_PROCESS.name} has made no progress for ${stallMs / 1000} s`;
+  return new ArchipelagoError('timeout', message, { hint: 'check that the mount or the S3 server responds' });
+}

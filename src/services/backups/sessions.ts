@@ -1,0 +1,192 @@
+/**
+ * The snapshots of running backups. A session lasts as long as its client's connection. Its snapshot then is either
+ * the base of the next backup, or is removed. `BackupSweeper` removes whatever a failure leaves behind.
+ */
+import { randomBytes } from 'node:crypto';
+import type { Output } from '../../api/admin.ts';
+import type { SnapshotIdentity } from '../../api/backup-sessions.ts';
+import { BACKUP_ID } from '../../api/backup-views.ts';
+import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
+import { onAbort, startJob } from '../../api/job.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import {
+  ACCOUNT_LABEL,
+  BACKUP_BASE_LABEL,
+  BACKUP_LEVEL,
+  BACKUP_SESSION_LABEL,
+  backupSnapshotName,
+  doubtOf,
+  isBackupSnapshot,
+  refuseDoubtful,
+  type VolumeRecord,
+} from '../../registry/index.ts';
+import { retryCleanup } from '../volumes/cleanup.ts';
+import { disconnectClients } from '../volumes/clients.ts';
+import { nbdUri, takeSnapshot } from '../volumes/handlers.ts';
+import type { Imports } from '../volumes/imports.ts';
+import { removeIfUnused } from './sweeper.ts';
+
+const MAX_BASES = 4;
+/** How long the job waits for the removal of its snapshot. */
+const RELEASE = { timeoutMs: 10 * 60_000, intervalMs: 200 };
+
+interface Session {
+  readonly snapshot: VolumeRecord;
+  readonly baseLabel: string;
+  readonly bases: readonly VolumeRecord[];
+  isFinished: boolean;
+}
+
+export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig, imports: Imports) {
+  const sessions = new BackupSessions(cluster, config);
+  return {
+    beginBackup: ({ body }, { signal }) => sessions.begin(body, signal),
+    backupExtents: (input) => sessions.extents(input),
+    finishBackup: ({ id }) => sessions.finish(id),
+    async beginRestore({ body: { account, ...volume } }) {
+      const labels = account === undefined ? {} : { [ACCOUNT_LABEL]: account };
+      const { value, job } = await imports.begin({ ...volume, labels }, 'restore');
+      // By id, so that a rename cannot redirect the data. Below level 3, a node may not accept an id.
+      const uri = cluster.registry.level < 3 ? value.uri : nbdUri(`id:${value.id}`, config.nbd.socket);
+      return { value: { uri }, job };
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+class BackupSessions {
+  private readonly cluster: ClusterAccess;
+  private readonly config: NodeConfig;
+  private readonly open = new Map<string, Session>();
+
+  constructor(cluster: ClusterAccess, config: NodeConfig) {
+    this.cluster = cluster;
+    this.config = config;
+  }
+
+  async begin(body: Input<'beginBackup'>['body'], connection: AbortSignal): Promise<Stream<Output<'beginBackup'>>> {
+    const { cluster } = this;
+    const source = await cluster.find(body.volume);
+    if (cluster.registry.level < BACKUP_LEVEL)
+      throw new ArchipelagoError('conflict', `backups need feature level ${BACKUP_LEVEL}`, {
+        hint: 'update all nodes, and run `archipelago cluster upgrade --finish`',
+      });
+    refuseDoubtful(source);
+    const id = randomBytes(8).toString('hex');
+    const snapshot = source.kind === 'snapshot' ? source : await this.takeSnapshot(source, id);
+    const baseLabel = BACKUP_BASE_LABEL + body.targetKey;
+    const bases = this.basesOf(snapshot, baseLabel)
+      .filter((base) => doubtOf(base) === null && BACKUP_ID.test(base.labels[baseLabel]!))
+      .slice(0, MAX_BASES);
+    const session = { snapshot, baseLabel, bases, isFinished: false };
+    this.open.set(id, session);
+    const job = startJob('backup', source.name, async ({ signal }) => {
+      await new Promise<void>((resolve) => {
+        for (const each of [signal, connection]) onAbort(each, resolve);
+      });
+      this.open.delete(id);
+      if (snapshot !== source) await this.release(snapshot, signal.reason?.code === 'cancelled');
+      if (session.isFinished) return;
+      signal.throwIfAborted();
+      throw new ArchipelagoError('unavailable', 'the client disconnected before the backup had finished');
+    });
+    return { value: this.describe(id, session), job };
+  }
+
+  async extents({ id, query }: Input<'backupExtents'>): Promise<Output<'backupExtents'>> {
+    const { snapshot, bases } = this.find(id);
+    const from = query.base === undefined ? null : bases.find((base) => String(base.id) === query.base)?.root;
+    if (from === undefined) throw new ArchipelagoError('not-found', `backup ${id} has no base '${query.base}'`);
+    const { root: to, sizeBytes, blockSizeBytes } = snapshot;
+    return this.cluster.atNode(this.cluster.node, 'diff', { from, to, sizeBytes, blockSizeBytes, start: query.start });
+  }
+
+  async finish(id: string): Promise<Output<'finishBackup'>> {
+    const { cluster } = this;
+    const session = this.find(id);
+    const { snapshot, baseLabel } = session;
+    session.isFinished = true;
+    const labels = { [baseLabel]: id, [BACKUP_SESSION_LABEL]: null };
+    await cluster.propose({ type: 'label', id: snapshot.id, labels });
+    await cluster.barrier();
+    // The newest base stays, in whichever order concurrent backups finish. A user's snapshot can disappear at any
+    // time, so it does not replace one that a backup has taken.
+    const bases = this.basesOf(snapshot, baseLabel);
+    const kept = [bases[0], bases.find(isBackupSnapshot)];
+    for (const base of bases.filter((each) => !kept.includes(each))) {
+      await cluster
+        .propose({ type: 'label', id: base.id, labels: { [baseLabel]: null } })
+        .then(() => removeIfUnused(cluster, base.id))
+        .catch(() => undefined); // The sweeper or the next backup tries again.
+    }
+    return { id };
+  }
+
+  private find(id: string): Session {
+    const session = this.open.get(id);
+    if (session !== undefined) return session;
+    throw new ArchipelagoError('not-found', `backup ${id} is not in progress on this node`);
+  }
+
+  private async takeSnapshot(volume: VolumeRecord, backupId: string): Promise<VolumeRecord> {
+    const { cluster } = this;
+    const labels = { [BACKUP_SESSION_LABEL]: `${cluster.node}/${cluster.livenessEpoch()}`, [ACCOUNT_LABEL]: null };
+    const snapshot = await takeSnapshot(cluster, `id:${volume.id}`, backupSnapshotName(volume.name, backupId));
+    return cluster.propose({ type: 'label', id: snapshot.id, labels }).catch((error: unknown) => {
+      // The label may have been set although the proposal timed out.
+      void this.release(snapshot, false);
+      throw error;
+    });
+  }
+
+  /** Returns the labelled snapshots of the same volume, the newest first. */
+  private basesOf({ id, originId }: VolumeRecord, baseLabel: string): VolumeRecord[] {
+    const { registry } = this.cluster;
+    return registry
+      .byIds(originId === null ? [id] : registry.indexes.byOrigin.ids(originId))
+      .filter(({ kind, labels }) => kind === 'snapshot' && baseLabel in labels)
+      .sort((a, b) => b.id - a.id);
+  }
+
+  private describe(id: string, { snapshot, bases, baseLabel }: Session): Output<'beginBackup'> {
+    const { cluster, config } = this;
+    const volumeId = snapshot.originId ?? snapshot.id;
+    const { name, labels } = cluster.registry.byId(volumeId) ?? snapshot;
+    return {
+      id,
+      clusterId: config.clusterId,
+      createdAt: cluster.now(),
+      volume: name,
+      volumeId: String(volumeId),
+      labels: { ...labels },
+      size: snapshot.sizeBytes,
+      blockSize: snapshot.blockSizeBytes,
+      blocks: snapshot.root?.blocks ?? 0,
+      uri: nbdUri(`id:${snapshot.id}`, config.nbd.socket),
+      snapshot: identityOf(snapshot),
+      bases: bases.map((base) => ({ backup: base.labels[baseLabel]!, snapshot: identityOf(base) })),
+    };
+  }
+
+  /** Removes the snapshot of an ended session, unless it is a base. Never rejects. */
+  private async release({ id }: VolumeRecord, isCancelled: boolean): Promise<void> {
+    const { cluster } = this;
+    await retryCleanup(cluster, RELEASE, async () => {
+      await cluster.barrier();
+      const record = cluster.registry.byId(id);
+      if (record === null) return;
+      if (BACKUP_SESSION_LABEL in record.labels)
+        await cluster.propose({ type: 'label', id, labels: { [BACKUP_SESSION_LABEL]: null } });
+      await removeIfUnused(cluster, id).catch(async (error: unknown) => {
+        // The client may be suspended, or blocked on its target.
+        if (isCancelled) await disconnectClients(cluster, record, null);
+        throw error;
+      });
+    }).catch(() => undefined); // The attempts continue in the background.
+  }
+}
+
+function identityOf({ id, root, createdAt }: VolumeRecord): SnapshotIdentity {
+  return { id: String(id), root: root && `${root.generation}/${root.sequence}/${root.checksum}`, createdAt };
+}

@@ -1,0 +1,60 @@
+/** Ensures that a node accesses the target that the admin meant. A path can mean another directory in each process. */
+import { hasCode } from '../../backup/errors.ts';
+import { readTargetId } from '../../backup/format.ts';
+import { parseLocation } from '../../backup/location.ts';
+import type { Target } from '../../backup/target.ts';
+import { ArchipelagoError, hasSystemd, isSystemError } from '../../base/index.ts';
+import { resolvedPath } from '../../daemon/layout.ts';
+import { refuseUnmounted } from '../../daemon/systemd.ts';
+import { mounts } from '../../integrations/host-device/mounts.ts';
+import type { TargetCall, TargetReference } from './methods.ts';
+
+/** The sources of the bind mounts for PrivateTmp and ProtectHome. */
+const SANDBOX_ROOT = /\/systemd-private-|\/systemd\/inaccessible\//;
+
+export async function checkTarget(target: Target, reference: TargetReference): Promise<void> {
+  const location = parseLocation(reference.location);
+  if (location.kind === 'directory') await checkDirectory(resolvedPath(location.path));
+  if (reference.id === undefined) return;
+  const id = await readTargetId(target).catch((error: unknown) => {
+    if (hasCode(error, 'not-found')) return null;
+    throw error;
+  });
+  if (id === reference.id) return;
+  const remedy =
+    location.kind === 'directory'
+      ? 'any voter can become the leader, so mount the same directory at this path on all hosts, or use S3'
+      : 'give all nodes the same S3 endpoint';
+  const problem = id === null ? 'is missing or empty' : 'is not the one with which the schedule was created';
+  throw new ArchipelagoError(id === null ? 'not-found' : 'conflict', `the target ${target.name} ${problem}`, {
+    hint: `${remedy}; if the target was replaced, create the schedule again`,
+  });
+}
+
+async function checkDirectory(path: string): Promise<void> {
+  const mount = (await mounts()).findLast((each) => `${path}/`.startsWith(`${each.path}/`));
+  // systemd deletes a private /tmp, with any backups in it, when the service stops.
+  if (mount !== undefined && SANDBOX_ROOT.test(mount.root))
+    throw new ArchipelagoError('invalid-argument', `the sandbox of the systemd service hides ${path}`, {
+      hint: 'use a directory below /mnt, /srv or /var/backups',
+    });
+  if (!hasSystemd()) return;
+  await refuseUnmounted(path).catch((error: unknown) => {
+    // Without D-Bus, only root can query systemd. The id still protects the target of a schedule.
+    if (!hasCode(error, 'io-error')) throw error;
+  });
+}
+
+/** Names the node in an error. The usual hints about access assume the shell of a user, so it replaces them. */
+export function explainFailure(cause: unknown, { node, target }: TargetCall): ArchipelagoError {
+  const error = ArchipelagoError.from(cause, 'accessing the target');
+  const isRefused = error.code === 'forbidden' || isSystemError(error.cause, 'EROFS');
+  const message = `node ${node.name}: ${error.message}`;
+  if (!isRefused) return ArchipelagoError.fromBody({ ...error.toBody(), message });
+  const hint =
+    parseLocation(target.location).kind === 's3'
+      ? `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, or from its own AWS_* environment`
+      : `the directory must belong to uid ${process.getuid?.()}; a confined node cannot write to /usr, /boot or /etc`;
+  // In the admin API, `forbidden` is about the caller's token.
+  return new ArchipelagoError('io-error', message, { hint });
+}

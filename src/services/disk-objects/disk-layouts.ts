@@ -1,0 +1,211 @@
+/**
+ * Lays out the disk in an object. A raw image shares its blocks with its clones. A QEMU image, a compressed file or an
+ * archive is unpacked into new blocks, once for all clones. So is a raw image whose pieces do not coincide with the
+ * blocks of a disk, and a small one in the format of version 0.3.0.
+ */
+
+import { posix } from 'node:path';
+import type { JobControl } from '../../api/job.ts';
+import { ArchipelagoError, type Generation } from '../../base/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
+import type { LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
+import { SharedWork, type WorkControl } from '../../daemon/shared-work.ts';
+import { ALLOW_BACKING_HINT } from '../../images/backing-chain.ts';
+import { type CopyProgress, copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
+import { isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
+import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
+import { unwrapImage } from '../../images/open.ts';
+import {
+  DiskBlocks,
+  type DiskLayout,
+  type DiskMap,
+  type DiskQuery,
+  type IndexCaller,
+  mapRanges,
+  type ObjectCore,
+  type ObjectRecord,
+} from '../../objects/index.ts';
+import { type DiskContent, openDiskContent } from './disk-content.ts';
+import { unpackLimits } from './unpack-limits.ts';
+
+export interface DiskLayoutsOptions {
+  readonly blockStore: BlockStore;
+  readonly core: ObjectCore;
+  readonly files: IndexCaller;
+}
+
+/** One version of the disk in an object. */
+interface DiskVersion {
+  readonly query: DiskQuery;
+  readonly object: ObjectRecord;
+  readonly content: DiskContent;
+}
+
+type Requester = Pick<JobControl, 'signal' | 'progress'>;
+
+const unobserved = (): Requester => ({ signal: new AbortController().signal, progress: null });
+
+export class DiskLayouts {
+  private readonly options: DiskLayoutsOptions;
+  /** The layouts in flight. Concurrent requests for the same version of a disk share one. */
+  private readonly inFlight = new SharedWork<string, DiskMap | null>();
+  /** The size limit of each layout in flight. */
+  private readonly limits = new Map<string, number | null>();
+
+  constructor(options: DiskLayoutsOptions) {
+    this.options = options;
+  }
+
+  /** Returns null if the layout is now stored, or the object has changed. The caller then starts again. */
+  async layOut({ maxBytes, ...query }: LayoutRequest, job: Requester = unobserved()): Promise<ObjectDisk | null> {
+    const { core, files } = this.options;
+    const key = { account: query.account, container: query.container, name: query.name };
+    const { object } = await files('look', key);
+    if (object === null) return null;
+    const content = await openDiskContent(core, key, object);
+    const { size, segmentsTag } = content;
+    if (segmentsTag === undefined) return this.runOnce({ query, object, content }, maxBytes, job);
+    const tagged = { ...query, segmentsTag };
+    const map =
+      (await files('mapDisk', tagged)) ?? (await this.runOnce({ query: tagged, object, content }, maxBytes, job));
+    return map && { ...map, segmentsBytes: size };
+  }
+
+  private async runOnce(version: DiskVersion, maxBytes: number | null, job: Requester): Promise<DiskMap | null> {
+    // A cancelled job must not reach the retry below: it would fail and retry without ever yielding the event loop.
+    job.signal.throwIfAborted();
+    const key = JSON.stringify([version.query, version.object.upload]);
+    const hasOtherLimit = this.limits.has(key) && this.limits.get(key) !== maxBytes;
+    const work = (control: WorkControl) => {
+      this.limits.set(key, maxBytes);
+      return this.run(version, maxBytes, control).finally(() => this.limits.delete(key));
+    };
+    const done = this.inFlight.join(key, job, work);
+    // A layout that fails with another limit may succeed with this one.
+    return hasOtherLimit ? done.catch(() => this.runOnce(version, maxBytes, job)) : done;
+  }
+
+  private async run(
+    { query, object, content }: DiskVersion,
+    maxBytes: number | null,
+    control: WorkControl,
+  ): Promise<DiskMap | null> {
+    const { core, files } = this.options;
+    const { account, container, name, reading } = query;
+    const what = `/${account}/${container}/${name}`;
+    if (content.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
+    let isUnwrapping = true;
+    const file = sourceOf(content, (done) => {
+      control.signal.throwIfAborted();
+      if (isUnwrapping) control.report({ done, total: content.size, unit: 'bytes', phase: 'reading' });
+    });
+    const limits = unpackLimits(what, content.size, maxBytes);
+    const disk = reading === 'raw' ? file : await unwrapObject(what, file, limits.temporaryFile, control.signal);
+    isUnwrapping = false;
+    try {
+      const { upload } = object;
+      const limit = disk.sizeBytes === null ? limits.stream : limits.knownSize;
+      if ((disk.sizeBytes ?? 0) > limit.lengthBytes) throw limit.exceeded();
+      if (reading === 'auto' && !('copyTo' in disk)) await refuseWebPage(what, disk);
+      if (disk === file && content.ranges !== null) {
+        const map = await mapRanges(files, content.ranges);
+        if (map === 'stale') return null;
+        if (map !== 'uneven') {
+          // This frees a copy that was made of other segments.
+          await files('layOut', { ...query, upload, disk: null });
+          return map;
+        }
+      } else if (disk === file && query.segmentsTag === undefined && isDisk(object)) {
+        await files('layOut', { ...query, upload, disk: null });
+        return null;
+      }
+      const source = 'copyTo' in disk ? await disk.read(core.clock) : disk;
+      try {
+        await core.data.withGeneration((generation) =>
+          this.write(source, limit, generation, control, (layout) =>
+            files('layOut', { ...query, upload, disk: layout }),
+          ),
+        );
+      } finally {
+        if (source !== disk) await source.close();
+      }
+      return null;
+    } finally {
+      await disk.close();
+    }
+  }
+
+  private async write<Result>(
+    source: ImageSource,
+    limit: UnpackLimit,
+    generation: Generation,
+    { signal, report }: WorkControl,
+    commit: (disk: DiskLayout & { generation: Generation }) => Promise<Result>,
+  ): Promise<Result> {
+    const blocks = new DiskBlocks(this.options.blockStore, generation);
+    const sink: ImageSink = {
+      sequential: true,
+      write: (_, bytes) => blocks.write(bytes),
+      zero: (_, length) => blocks.zero(length),
+      finish: async () => undefined,
+      close: async () => undefined,
+    };
+    try {
+      const onProgress = ({ doneBytes: done, totalBytes: total }: CopyProgress) =>
+        report({ done, total, unit: 'bytes', phase: 'unpacking' });
+      await copyImage({ source, sink: limitedSink(sink, limit), signal, onProgress });
+    } catch (error) {
+      // The next garbage collection can then free the blocks. If this request fails, the gateway's periodic report
+      // releases the generation.
+      await this.options.files('keepGenerations', { generations: [], released: [generation] }).catch(() => undefined);
+      throw error;
+    }
+    return commit({ ...(await blocks.finish()), generation });
+  }
+}
+
+async function unwrapObject(
+  what: string,
+  source: ImageSource,
+  temporaryFileLimit: UnpackLimit,
+  signal: AbortSignal,
+): ReturnType<typeof unwrapImage> {
+  const layer = { what, fileName: posix.basename(what), path: null, source };
+  try {
+    return await unwrapImage(layer, { format: 'auto', allowBacking: null, temporaryFileLimit }, signal);
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError) || error.hint !== ALLOW_BACKING_HINT) throw error;
+    const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` creates';
+    throw new ArchipelagoError(error.code, error.message, { cause: error, hint });
+  }
+}
+
+async function refuseWebPage(what: string, disk: ImageSource): Promise<void> {
+  if (!isWebPage(await (disk.peek?.(SIGNATURE_BYTES) ?? disk.read(0, Math.min(SIGNATURE_BYTES, disk.sizeBytes ?? 0)))))
+    return;
+  const hint = 'a failed download may have saved an error page; --format raw takes its bytes as they are';
+  throw new ArchipelagoError('invalid-argument', `${what} holds HTML or XML, not a disk image`, { hint });
+}
+
+/** Whether block `i` of the object is block object `i` of one generation, so that its map needs no placed entries. */
+function isDisk({ blocks: [run, ...others] }: ObjectRecord): boolean {
+  return others.length === 0 && run?.first === 0;
+}
+
+/** `beforeRead` receives the offset of each read. */
+function sourceOf(content: DiskContent, beforeRead: (offset: number) => void): ImageSource {
+  return {
+    sizeBytes: content.size,
+    async read(offset, length, into = Buffer.allocUnsafe(length)) {
+      beforeRead(offset);
+      const end = Math.min(offset + length, content.size);
+      let at = 0;
+      for await (const piece of content.read(offset, end)) {
+        into.set(piece, at);
+        at += piece.byteLength;
+      }
+      return into.subarray(0, at);
+    },
+    close: async () => undefined,
+  };
+}

@@ -1,0 +1,38 @@
+/** The types and helpers with which registry commands are described as events. */
+import { type EventType, MAX_EVENT_VOLUMES } from '../../api/events.ts';
+import type { AppliedCommand, Command, Registry, VolumeRecord } from '../../registry/index.ts';
+import type { LostOwners } from './lost-owners.ts';
+
+/** An event without its id and time. */
+export interface Description {
+  readonly type: EventType;
+  readonly message: string;
+  readonly volumes?: readonly VolumeRecord[];
+  readonly nodes?: readonly string[];
+  /** Further fields of the event. They must be small, and must not contain a secret. */
+  readonly details?: Readonly<Record<string, unknown>>;
+}
+
+export interface DescriptionContext {
+  /** The state after the command. */
+  readonly registry: Pick<Registry, 'byId' | 'scrub'>;
+  readonly lostOwners: LostOwners;
+}
+
+/** Returns null if the command has changed nothing that an operator sees. */
+export type Describer<Type extends Command['type']> = (
+  applied: AppliedCommand<Type>,
+  context: DescriptionContext,
+) => Description | null;
+
+/** Null stands for a command that never has an event. */
+export type Describers = { readonly [Type in Command['type']]: Describer<Type> | null };
+
+export function fieldsOf({ type, message, volumes = [], nodes = [], details }: Description) {
+  const named = volumes.slice(0, MAX_EVENT_VOLUMES).map(({ id, name }) => ({ id: String(id), name }));
+  return { type, message, volumes: named, nodes: [...nodes], ...details };
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,38 @@
+/** The events of schedules and their runs. */
+import type { Schedule } from '../../registry/index.ts';
+import { counted, type Describers, type Description } from './description.ts';
+
+const scheduleEvent =
+  (type: Description['type'], predicate: string) =>
+  ({ value: { name } }: { value: Schedule }): Description => ({
+    type,
+    message: `Schedule ${name} ${predicate}`,
+    details: { schedule: name },
+  });
+
+export const SCHEDULE_EVENTS = {
+  createSchedule: scheduleEvent('schedule.created', 'was created'),
+  updateSchedule: scheduleEvent('schedule.updated', 'was updated'),
+  removeSchedule: scheduleEvent('schedule.removed', 'was removed'),
+  beginRun: scheduleEvent('schedule.started', 'started a run'),
+  finishRun({ value: { name, target }, command: { outcome } }) {
+    const { succeeded, failed, pruned, failures } = outcome;
+    const details = { schedule: name, succeeded, failed, pruned };
+    const [first] = failures;
+    if (first === undefined) {
+      const created = counted(succeeded, target === null ? 'snapshot' : 'backup');
+      const message = `Schedule ${name} created ${created} and pruned ${pruned}`;
+      return { type: 'schedule.finished', message, details };
+    }
+    const extent = failed === 0 ? '' : ` for ${failed} of ${counted(succeeded + failed, 'volume')}`;
+    const cause = `${first.volume === null ? '' : `${first.volume}: `}${first.error.message}`;
+    return { type: 'schedule.failed', message: `Schedule ${name} failed${extent}: ${cause}`, details };
+  },
+  scheduledSnapshot({ value: snapshot, command }, { registry }) {
+    const source = registry.byId(command.id)!;
+    const message = `Snapshot ${snapshot.name} was taken of ${source.name}`;
+    return { type: 'volume.snapshotted', message, volumes: [snapshot, source] };
+  },
+  pruneSnapshot: ({ value: snapshot }) =>
+    snapshot && { type: 'volume.removed', message: `Snapshot ${snapshot.name} was pruned`, volumes: [snapshot] },
+} satisfies Partial<Describers>;

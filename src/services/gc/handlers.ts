@@ -1,0 +1,113 @@
+/** The handlers for garbage collection. The cycles themselves are run by the leader's schedule. */
+import type { GcView } from '../../api/admin.ts';
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { retryUntil } from '../../base/index.ts';
+import type { BackupParts } from '../../blocker/index.ts';
+import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
+import { proposeUntilKnown } from '../../cluster/proposing.ts';
+import { type DataMethods, NODE_METHODS } from '../../cluster/protocol.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import type { IndexCaller } from '../../objects/index.ts';
+import type { RaftNode } from '../../raft/index.ts';
+import { type AdoptionOptions, adopt } from '../../recovery/adoption.ts';
+import type { planInChild } from '../../recovery/adoption-child.ts';
+import { type GcRecord, gcSuspendedError, rewordError } from '../../registry/index.ts';
+import type { Caller } from '../../rpc/index.ts';
+
+/** How long `collect` waits for its cycle to start. */
+const START_TIMEOUT_MS = 10_000;
+const PROGRESS_TIMEOUT_MS = 1000;
+
+export interface GcOptions {
+  readonly config: NodeConfig;
+  readonly raft: RaftNode;
+  /** Calls this node's data process. */
+  readonly request: Caller<DataMethods>;
+  /** Calls the owner of the object index. */
+  readonly files: IndexCaller;
+  readonly localBases: BackupParts;
+  /** Absent where no other process can open the store. */
+  readonly planInChild?: typeof planInChild;
+}
+
+export function gcHandlers(
+  cluster: ClusterAccess,
+  { config, raft, request, files, localBases, planInChild }: GcOptions,
+) {
+  const { registry, clock } = cluster;
+  return {
+    async collect({ query }) {
+      if (registry.collection().suspended) throw rewordError(gcSuspendedError().toBody());
+      if (query.now && registry.table() !== null) {
+        // The blocks of a gateway that does not respond wait for a later cycle.
+        if (registry.level >= NODE_METHODS.releaseGenerations.level!)
+          await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
+        await files('giveUpGraves', {});
+      }
+      const cycle = await cluster.propose({ type: 'requestCollection' });
+      // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.
+      await retryUntil({ clock, timeoutMs: START_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
+        if (registry.collection().cycle >= cycle) return true;
+        const { leader } = raft.status();
+        if (leader !== null) await cluster.tryNode(leader, 'collectNow', {});
+        return false;
+      });
+      return { cycle };
+    },
+    collectionStatus: () => gcStatus(cluster, raft),
+    async adopt({ body: { dryRun, acceptLoss } }, { signal }) {
+      await cluster.barrier();
+      const propose: AdoptionOptions['propose'] = (command) => proposeUntilKnown(raft, clock, command);
+      const options = { clusterId: config.clusterId, registry, clock, propose, request, localBases };
+      const plan = planInChild && (() => planInChild(options, config, signal));
+      return adopt(options, { dryRun, acceptsLoss: acceptLoss }, plan);
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+function withoutUndefined({ removals, ...cycle }: NonNullable<GcRecord['last']>): GcView['last'] {
+  return { ...cycle, ...(removals !== undefined && { removals }) };
+}
+
+/** Returns the full scan, or else the leader's scoped cycle. */
+async function runningCycle(cluster: ClusterAccess, leader: string | null) {
+  const { running } = cluster.registry.collection();
+  const node = running?.node ?? (cluster.registry.removals.size > 0 ? leader : null);
+  if (node === null) return { running, progress: null };
+  // Null is a valid response here, so `tryNode` would hide a failure.
+  const reported = await cluster.atNode(node, 'collection', {}, PROGRESS_TIMEOUT_MS).catch(() => 'failed' as const);
+  if (reported === 'failed') return { running, progress: null, unresponsiveNodes: [node] };
+  const startedAt = reported?.scopedStartedAt;
+  if (running === null && reported && startedAt !== undefined)
+    return { running: { cycle: reported.cycle, node, startedAt }, progress: reported };
+  // A node that has not yet started the current cycle may report an earlier one.
+  return { running, progress: startedAt === undefined && reported?.cycle === running?.cycle ? reported : null };
+}
+
+async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView> {
+  await cluster.barrier();
+  const { running, progress, unresponsiveNodes } = await runningCycle(cluster, raft.status().leader);
+  const { last, totals } = cluster.registry.collection();
+  const pendingRemovals = cluster.registry.removals.size;
+  return {
+    running: running && {
+      cycle: running.cycle,
+      node: running.node,
+      startedAt: running.startedAt,
+      phase: progress?.phase ?? 'unknown',
+      pass: progress?.pass ?? 0,
+      volumesRead: progress?.volumesRead ?? 0,
+      volumes: progress?.volumes ?? 0,
+      pagesRead: progress?.pagesRead ?? 0,
+      listed: progress?.listed ?? 0,
+      freedBytes: progress?.freedBytes ?? 0,
+      freedObjects: progress?.freedObjects ?? 0,
+    },
+    last: last && withoutUndefined(last),
+    ...(pendingRemovals > 0 && { pendingRemovals }),
+    ...(unresponsiveNodes && { unresponsiveNodes }),
+    cycles: totals.cycles,
+    freedBytes: totals.freedBytes,
+    freedObjects: totals.freedObjects,
+  };
+}

@@ -1,0 +1,30 @@
+/** What the schedules of full scans and of scoped GC cycles have in common. */
+import type { Clock, LivenessEpoch, Log } from '../../base/index.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import type { DataMethods } from '../../cluster/protocol.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import type { JobTable } from '../../gateway/admin/job-table.ts';
+import type { Command, CommandValues, Registry } from '../../registry/index.ts';
+import type { Caller } from '../../rpc/index.ts';
+
+/** The delay after a removal, which others often follow, and before the retry of an unfinished cycle. */
+export const SOON_MS = 3000;
+/** The time for the checkpoints before a cycle. It is shorter than the timeout of the call. */
+export const CHECKPOINTS_MS = 8000;
+
+export interface GcScheduleOptions {
+  readonly node: string;
+  readonly config: NodeConfig['gc'];
+  readonly registry: Registry;
+  /** This node's liveness epoch; null while its data process is starting. */
+  readonly livenessEpoch: () => LivenessEpoch | null;
+  /** Calls this node's data process. */
+  readonly request: Caller<DataMethods>;
+  readonly links: () => Pick<ClusterLinks, 'call'>;
+  readonly propose: <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ) => Promise<CommandValues[Type]>;
+  readonly jobs: Pick<JobTable, 'add'>;
+  readonly clock: Clock;
+  readonly log: Log;
+}

@@ -1,0 +1,250 @@
+/**
+ * Schedules garbage collection. It runs on the Raft leader, one full scan at a time. A deposed leader stops its scan,
+ * and its successor resumes it. It is harmless if both run for a while. `RemovalSchedule` has the scoped cycles.
+ */
+
+import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { ArchipelagoError, type ErrorBody, type Timer } from '../../base/index.ts';
+import type { GcResult } from '../../cluster/protocol.ts';
+import { repeatUntil } from '../../daemon/tasks.ts';
+import { GC_SCOPE_LEVEL, type GcCycleStart } from '../../registry/index.ts';
+import { CHECKPOINTS_MS, type GcScheduleOptions, SOON_MS } from './options.ts';
+import { RemovalSchedule } from './removal-worker.ts';
+
+/** A scan that no client or removal depends on waits this many times as long as the previous scan took. */
+const REST_FACTOR = 10;
+/** A scan records its position at this interval. */
+const POSITION_MS = 5000;
+const SPACE_CHECK_MS = 30_000;
+/** The store is low on space if less than this share of it is free. */
+const LOW_SPACE = 0.05;
+/** Older nodes lack the error code `cancelled`, and would apply a record that contains it differently. */
+const CANCELLED_LEVEL = 4;
+
+export class GcSchedule {
+  private readonly options: GcScheduleOptions;
+  private readonly removals: RemovalSchedule;
+  private seenByScans = 0;
+  private restUntilMs = 0;
+  private spaceTimer: Timer | null = null;
+  private isCheckingSpace = false;
+  private leading = false;
+  private cycle: Job<unknown> | null = null;
+  /** A client is waiting for a cycle. */
+  private urgent = false;
+  private timer: Timer | null = null;
+  private dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(options: GcScheduleOptions) {
+    this.options = options;
+    this.removals = new RemovalSchedule(options);
+  }
+
+  /** The number of block objects and pages that cycles on this node have examined. */
+  get seen(): number {
+    return this.seenByScans + this.removals.seen;
+  }
+
+  leaderChanged(isLeader: boolean): void {
+    if (isLeader === this.leading) return;
+    this.leading = isLeader;
+    this.removals.leaderChanged(isLeader);
+    if (isLeader) {
+      this.plan();
+      this.watchSpace();
+    } else this.suspend();
+  }
+
+  /** Must be called when the GC record in the registry changes. */
+  changed(): void {
+    this.removals.plan();
+    if (this.leading && this.cycle === null) this.plan();
+  }
+
+  /** Starts a cycle as soon as none is running. Throws `unavailable` unless this node is the leader. */
+  collectNow(): void {
+    if (!this.leading)
+      throw new ArchipelagoError('unavailable', `node ${this.options.node} is not the leader`, {
+        hint: 'send the request to the leader',
+      });
+    this.urgent = true;
+    if (this.cycle === null) this.plan();
+  }
+
+  stop(): void {
+    this.leading = false;
+    this.removals.leaderChanged(false);
+    this.suspend();
+  }
+
+  private suspend(): void {
+    this.cancel();
+    this.spaceTimer?.cancel();
+    this.urgent = false;
+    const hint = 'the next leader starts another cycle';
+    this.cycle?.cancel(
+      new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`, { hint }),
+    );
+  }
+
+  private plan(): void {
+    const { cycle, wanted, running, suspended, hasLeftovers } = this.options.registry.collection();
+    if (suspended) return;
+    const { intervalMs } = this.options.config;
+    // A recorded cycle of a previous leader or of a crashed data process is ended only by the next cycle.
+    if (this.urgent) this.wake(0);
+    else if (running !== null || (wanted > cycle && intervalMs > 0)) this.wake(SOON_MS);
+    else if (intervalMs > 0) this.wake(hasLeftovers ? this.restMs() : intervalMs);
+  }
+
+  private restMs(): number {
+    const { clock, config } = this.options;
+    return Math.min(config.intervalMs, Math.max(SOON_MS, this.restUntilMs - clock.nowMs()));
+  }
+
+  /** Scans more often while the store is low on space: no removal frees overwritten blocks or deleted objects. */
+  private watchSpace(): void {
+    const { clock, config, registry } = this.options;
+    if (config.intervalMs === 0) return;
+    this.spaceTimer = clock.setTimer(SPACE_CHECK_MS, () => {
+      this.watchSpace();
+      if (registry.level >= GC_SCOPE_LEVEL && !this.isCheckingSpace) void this.checkSpace();
+    });
+  }
+
+  private async checkSpace(): Promise<void> {
+    const { registry, request } = this.options;
+    this.isCheckingSpace = true;
+    // A store that does not respond cannot be collected either.
+    const status = await request('storeStatus', {}).catch(() => null);
+    this.isCheckingSpace = false;
+    if (status?.availableBytes == null || !this.leading || this.cycle !== null) return;
+    const isLow = status.availableBytes < (status.usedBytes + status.availableBytes) * LOW_SPACE;
+    if (isLow && !registry.collection().suspended) this.wake(this.restMs());
+  }
+
+  /** Schedules a cycle after `delayMs`, unless one is due earlier. */
+  private wake(delayMs: number): void {
+    const { clock } = this.options;
+    const dueMs = clock.nowMs() + delayMs;
+    if (dueMs >= this.dueMs) return;
+    this.cancel();
+    this.dueMs = dueMs;
+    this.timer = clock.setTimer(delayMs, () => {
+      this.dueMs = Number.POSITIVE_INFINITY;
+      void this.run();
+    });
+  }
+
+  private cancel(): void {
+    this.timer?.cancel();
+    this.timer = null;
+    this.dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  private async run(): Promise<void> {
+    if (!this.leading || this.cycle !== null) return;
+    this.urgent = false;
+    const { clock } = this.options;
+    const startedMs = clock.nowMs();
+    let isRecorded = false;
+    const cycle = startJob('gc', null, async (job) => {
+      const { error, ...result } = await this.runCycle(job);
+      isRecorded = true;
+      if (error !== null) throw job.signal.reason ?? ArchipelagoError.fromBody(error);
+      return result;
+    });
+    this.cycle = cycle;
+    const id = this.options.jobs.add(cycle, { caller: null, role: 'operator' });
+    await cycle.result.catch((error: unknown) => {
+      if (!isRecorded && error !== cycle.signal.reason)
+        this.options.log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
+    });
+    this.cycle = null;
+    this.restUntilMs = clock.nowMs() + (clock.nowMs() - startedMs) * REST_FACTOR;
+    if (!this.leading) return;
+    this.plan();
+    if (!isRecorded) this.wake(SOON_MS);
+  }
+
+  private async runCycle(job: JobControl) {
+    const { node, propose, livenessEpoch: current } = this.options;
+    const livenessEpoch = current();
+    if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is starting');
+    const begun: GcCycleStart = await propose<'beginCollection'>({
+      type: 'beginCollection',
+      node,
+      livenessEpoch,
+      startedAt: this.now(),
+    });
+    const { freedObjects, freedBytes, seen, error } = await this.collect(begun, job);
+    this.seenByScans += seen;
+    const { cycle } = begun;
+    const recorded = error !== null && job.signal.aborted ? this.recordable(job.signal.reason) : error;
+    // The next cycle records the end of one that a deposed leader has stopped.
+    if (this.leading)
+      await propose<'finishCollection'>({
+        type: 'finishCollection',
+        cycle,
+        finishedAt: this.now(),
+        freedObjects,
+        freedBytes,
+        error: recorded,
+      });
+    return { cycle, freedObjects, freedBytes, error };
+  }
+
+  private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
+    const { request, clock, registry, propose } = this.options;
+    const { signal } = job;
+    await this.requestCheckpoints();
+    if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
+    const ended = new AbortController();
+    // If either call fails, the data process has exited, and its cycle has ended with it.
+    const stop = () => void request('stopCollecting', {}).catch(() => undefined);
+    onAbort(signal, stop);
+    let positionDueMs = clock.nowMs() + POSITION_MS;
+    void repeatUntil(ended.signal, clock, async () => {
+      // The scan does not depend on its progress.
+      const progress = await request('collection', {}).catch(() => null);
+      if (progress === null || ended.signal.aborted) return;
+      const { phase, volumesRead, volumes, listed, position } = progress;
+      job.progress =
+        phase === 'sweeping'
+          ? { done: listed, total: null, unit: 'objects', phase }
+          : { done: volumesRead, total: volumes, unit: 'volumes', phase };
+      if (position === undefined || registry.level < GC_SCOPE_LEVEL || clock.nowMs() < positionDueMs) return;
+      positionDueMs = clock.nowMs() + POSITION_MS;
+      // Without this record, a successor only repeats more of the sweep.
+      await propose<'advanceCollection'>({ type: 'advanceCollection', cycle: begun.cycle, position }).catch(
+        () => undefined,
+      );
+    });
+    try {
+      const result = await request('collect', begun);
+      job.progress = { done: result.seen, total: null, unit: 'objects' };
+      return result;
+    } finally {
+      ended.abort();
+      signal.removeEventListener('abort', stop);
+    }
+  }
+
+  private recordable(reason: ArchipelagoError): ErrorBody {
+    const isKnown = reason.code !== 'cancelled' || this.options.registry.level >= CANCELLED_LEVEL;
+    return { ...reason.toBody(), ...(!isKnown && { code: 'conflict' }) };
+  }
+
+  private async requestCheckpoints(): Promise<void> {
+    const { registry, links } = this.options;
+    const nodes = registry.nodes().filter(({ alive }) => alive);
+    // The cycle does not depend on the checkpoints. It only frees less without those of a node.
+    await Promise.allSettled(
+      nodes.map(({ name }) => links().call(name, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS })),
+    );
+  }
+
+  private now(): string {
+    return new Date(this.options.clock.wallMs()).toISOString();
+  }
+}

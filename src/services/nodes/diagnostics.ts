@@ -1,0 +1,95 @@
+/**
+ * Serves the `diagnostics` operation: measures this node, and collects the measurements of the others. It needs no
+ * quorum.
+ */
+import { readFileSync } from 'node:fs';
+import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
+import type { Clock } from '../../base/index.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import type { Relay } from '../../cluster/fanout/relay.ts';
+import { NODE_METHODS, type NodeMethods } from '../../cluster/protocol.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { openFileLimit } from '../../daemon/open-files.ts';
+import type { Registry } from '../../registry/index.ts';
+import type { ResultOf } from '../../rpc/index.ts';
+
+/** The feature level of the RPC method `measure`. */
+export const MEASURE_LEVEL = NODE_METHODS.measure.level!;
+const MAX_SYNCS = 20;
+const MAX_SYNC_AGE_MS = 15 * 60_000;
+
+export interface DiagnosticsOptions {
+  readonly config: Pick<NodeConfig, 'name' | 'file' | 'gc'>;
+  readonly registry: Pick<Registry, 'level' | 'collection' | 'removals' | 'nodes'>;
+  readonly links: () => Pick<ClusterLinks, 'memberNames'>;
+  readonly relay: Pick<Relay, 'gather'>;
+  readonly dataPid: () => number | null;
+  readonly clock: Clock;
+}
+
+export class Diagnostics {
+  private readonly options: DiagnosticsOptions;
+  /** The metrics histogram is cumulative, so it shows neither a recent slowdown nor the recovery from one. */
+  private readonly syncs: { readonly atMs: number; readonly elapsedMs: number }[] = [];
+
+  constructor(options: DiagnosticsOptions) {
+    this.options = options;
+  }
+
+  logSynced(elapsedMs: number): void {
+    if (this.syncs.push({ atMs: this.options.clock.nowMs(), elapsedMs }) > MAX_SYNCS) this.syncs.shift();
+  }
+
+  measure(): ResultOf<NodeMethods, 'measure'> {
+    const { config, clock, dataPid } = this.options;
+    const recent = this.syncs.filter(({ atMs }) => clock.nowMs() - atMs <= MAX_SYNC_AGE_MS);
+    return {
+      logSyncsMs: recent.map(({ elapsedMs }) => elapsedMs),
+      openFileLimits: openFileLimits(dataPid()),
+      gcIntervalMs: config.gc.intervalMs,
+      wallMs: clock.wallMs(),
+    };
+  }
+
+  async view(): Promise<DiagnosticsView> {
+    const { config, registry, links } = this.options;
+    const { wallMs: _, ...own } = this.measure();
+    const peers = registry.level < MEASURE_LEVEL ? [] : links().memberNames();
+    const others = await this.measurePeers(peers.filter((name) => name !== config.name));
+    const { suspended = false, wanted, cycle } = registry.collection();
+    return {
+      configFile: config.file,
+      members: registry.nodes().map(({ name, controlAddresses }) => ({ name, addresses: [...controlAddresses] })),
+      gc: { suspended, pending: wanted > cycle || registry.removals.size > 0 },
+      nodes: [{ name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 }, ...others],
+    };
+  }
+
+  /** Omits the nodes that do not respond, which `doctor` reports. */
+  private async measurePeers(names: readonly string[]): Promise<NodeDiagnostics[]> {
+    const { relay, clock } = this.options;
+    const calls = names.map((node) => ({ node, parameters: {} }));
+    const outcomes = await relay.gather({ method: 'measure', calls, timeoutMs: NODE_METHODS.measure.timeoutMs });
+    const endMs = clock.wallMs();
+    return outcomes.flatMap((outcome, place) => {
+      if ('error' in outcome) return [];
+      const { value, roundTripMs, ageMs } = outcome;
+      const { wallMs, ...measurements } = value as ResultOf<NodeMethods, 'measure'>;
+      const clockOffsetMs = wallMs + roundTripMs / 2 - (endMs - ageMs);
+      return { name: names[place]!, ...measurements, clockOffsetMs, roundTripMs };
+    });
+  }
+}
+
+function openFileLimits(dataPid: number | null): NodeMeasurements['openFileLimits'] {
+  const limits: NodeMeasurements['openFileLimits'] = [{ process: 'control', limit: openFileLimit('self') }];
+  if (dataPid === null) return limits;
+  try {
+    limits.push({ process: 'data', limit: openFileLimit(dataPid) });
+    const frontPid = Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${dataPid}/status`, 'latin1'))?.[1]);
+    if (frontPid !== process.pid) limits.push({ process: 'front', limit: openFileLimit(frontPid) });
+  } catch {
+    // The process has just exited.
+  }
+  return limits;
+}

@@ -1,0 +1,95 @@
+/** Hands over or releases the volumes that this node owns, several at a time. */
+import type { JobControl } from '../../api/job.ts';
+import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../base/index.ts';
+import type { DataChild } from '../../cluster/data-child.ts';
+import type { NodeMethods } from '../../cluster/protocol.ts';
+import type { ResultOf } from '../../rpc/index.ts';
+
+/** The number of handovers and releases in flight. Each mostly waits for disks and Raft. */
+const PARALLEL = 8;
+/** After this time, the remaining volumes are left for the next request. */
+const DRAIN_TIMEOUT_MS = 15_000;
+/** No handover starts this close to the deadline: it would finish between two requests, and neither would count it. */
+const HANDOVER_MS = 5000;
+
+export interface DrainResult {
+  /** The number of volumes that this node no longer owns. */
+  readonly moved: number;
+  readonly left: number;
+}
+
+export interface DrainOptions {
+  readonly child: Pick<DataChild, 'request'>;
+  /** The nodes that can accept volumes. */
+  readonly targets: readonly string[];
+  /** True if this node is stopping, and its clients are disconnected. */
+  readonly last: boolean;
+  /** Its signal lets the handovers in flight finish, and starts no more. */
+  readonly task?: Pick<JobControl, 'signal' | 'progress'> | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * Hands over volumes that have clients, to minimize their I/O pause, and syncs and releases the others. With `last` and
+ * without a target, it releases all volumes. Those that a stopping node still owns are recovered as after a crash.
+ */
+export async function drain({ child, targets, last, task, clock, log }: DrainOptions): Promise<DrainResult> {
+  const owned = await child.request('owned', {});
+  const deadlineMs = clock.nowMs() + DRAIN_TIMEOUT_MS;
+  const queue = owned.map((volume, index) => ({ ...volume, index, refusals: 0 }));
+  let moved = 0;
+  const work = async (): Promise<void> => {
+    for (let volume = queue.shift(); volume; volume = queue.shift()) {
+      if (task?.signal.aborted || clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
+      if (task) task.progress = { done: moved, total: owned.length, unit: 'volumes' };
+      const { id, epoch, clients } = volume;
+      const ownership = { id, ...(epoch !== undefined && { epoch }) };
+      const target = targets[(volume.index + volume.refusals) % Math.max(1, targets.length)];
+      if (clients > 0 && target === undefined && !last) continue;
+      const moving =
+        clients > 0 && target !== undefined
+          ? child.request('handOver', { ...ownership, to: target })
+          : child.request('release', ownership);
+      try {
+        await withTimeout(moving, deadlineMs - clock.nowMs(), clock);
+        moved++;
+      } catch (error) {
+        const code = error instanceof ArchipelagoError ? error.code : null;
+        // Another node has acquired the volume meanwhile, or the target has refused it.
+        if (code === 'stale-epoch' && !(await child.request('owned', {})).some((each) => each.id === id)) moved++;
+        else if (code === 'unavailable' && ++volume.refusals < targets.length) queue.push(volume);
+        else log.warn({ volume: id, error: String(error) }, 'could not hand over or release a volume');
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL }, work));
+  return { moved, left: owned.length - moved };
+}
+
+/**
+ * Repeats a drain request while volumes move. Fails if any are left. `request` receives the number of volumes that
+ * earlier batches have moved. A cancellation leaves those on their new nodes.
+ */
+export async function drainCompletely(
+  request: (before: number) => Promise<ResultOf<NodeMethods, 'drain'>>,
+  job?: Pick<JobControl, 'signal' | 'progress'>,
+): Promise<{ node: string; moved: number }> {
+  for (let before = 0; ; ) {
+    const { node, moved, left = 0 } = await request(before);
+    before += moved;
+    if (job) job.progress = { done: before, total: before + left, unit: 'volumes' };
+    if (left === 0) return { node, moved: before };
+    job?.signal.throwIfAborted();
+    if (moved === 0) throw incompleteDrain(node, before, left);
+  }
+}
+
+function incompleteDrain(node: string, moved: number, left: number): ArchipelagoError {
+  const volumes = left === 1 ? 'a volume' : `${left} volumes`;
+  return new ArchipelagoError('unavailable', `node ${node} still has ${volumes}; ${moved} were moved`, {
+    hint:
+      'check with `archipelago cluster status` that other nodes are up; ' +
+      "this node's log shows why the handovers failed",
+  });
+}

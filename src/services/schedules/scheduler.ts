@@ -1,0 +1,123 @@
+/** Starts the runs that are due, and performs those that the registry records. Only the Raft leader does this. */
+import { type Job, type JobControl, startJob } from '../../api/job.ts';
+import { ArchipelagoError, type Log, pause, type Timer } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { JobTable } from '../../gateway/admin/job-table.ts';
+import type { RunOutcome, Schedule } from '../../registry/index.ts';
+import type { BackupProcesses } from '../backups/processes.ts';
+import { runBackups } from './backup-run.ts';
+import { dueMs } from './cron.ts';
+import { beginRun, Run } from './run.ts';
+import { runSnapshots } from './snapshot-run.ts';
+
+/** The wall clock may be set, so due times are computed again at this interval. */
+const PLAN_MS = 60_000;
+const RETRY_MS = 500;
+
+export interface SchedulerOptions {
+  readonly cluster: ClusterAccess;
+  readonly jobs: Pick<JobTable, 'add'>;
+  readonly backupProcesses: BackupProcesses;
+  readonly log: Log;
+}
+
+export class Scheduler {
+  private readonly options: SchedulerOptions;
+  private isLeader = false;
+  /** By schedule id. On the leader, each schedule has either a job or a timer. */
+  private readonly jobs = new Map<string, Job<unknown>>();
+  private readonly timers = new Map<string, Timer>();
+
+  constructor(options: SchedulerOptions) {
+    this.options = options;
+    options.cluster.registry.onChange((change) => {
+      if (change.kind === 'schedule') this.plan(change.scheduleId);
+      if (change.kind === 'reset') this.planAll();
+    });
+  }
+
+  leaderChanged(isLeader: boolean): void {
+    this.isLeader = isLeader;
+    this.planAll();
+  }
+
+  private planAll(): void {
+    const { schedules } = this.options.cluster.registry;
+    for (const id of new Set([...schedules.keys(), ...this.jobs.keys(), ...this.timers.keys()])) this.plan(id);
+  }
+
+  private plan(id: string): void {
+    const { cluster, jobs } = this.options;
+    const { clock } = cluster;
+    const schedule = cluster.registry.schedules.get(id);
+    this.timers.get(id)?.cancel();
+    this.timers.delete(id);
+    if (schedule === undefined || !this.isLeader) {
+      this.jobs.get(id)?.cancel(schedule === undefined ? scheduleRemoved() : leadershipLost());
+      return;
+    }
+    // The end of the job calls this method again.
+    if (this.jobs.has(id)) return;
+    if (schedule.runningSince !== null) {
+      const job = this.start(schedule, (control) => this.perform(schedule, control));
+      jobs.add(job, { caller: null, role: schedule.target === null ? 'operator' : 'admin' });
+      return;
+    }
+    const delayMs = dueMs(schedule, clock.wallMs()) - clock.wallMs();
+    const replan = () => this.plan(id);
+    if (delayMs > 0) this.timers.set(id, clock.setTimer(Math.min(delayMs, PLAN_MS), replan));
+    else this.start(schedule, () => beginRun(cluster, schedule));
+  }
+
+  private start(schedule: Schedule, work: (job: JobControl) => Promise<unknown>): Job<unknown> {
+    const { cluster, log } = this.options;
+    const { scheduleId, name } = schedule;
+    const job = startJob('schedule', name, work);
+    this.jobs.set(scheduleId, job);
+    void job.result
+      .catch(async (error: unknown) => {
+        // A changed record has the outcome, or the step was outdated.
+        if (cluster.registry.schedules.get(scheduleId) !== schedule) return;
+        log.info({ schedule: name, error: String(error) }, 'a scheduled run was interrupted, and will be continued');
+        await pause(cluster.clock, RETRY_MS);
+      })
+      .then(() => {
+        this.jobs.delete(scheduleId);
+        this.plan(scheduleId);
+      });
+    return job;
+  }
+
+  private async perform(schedule: Schedule, job: JobControl): Promise<RunOutcome> {
+    const { cluster, backupProcesses, log } = this.options;
+    const run = new Run(cluster, schedule, job, log);
+    const { target } = await run.currentSchedule();
+    try {
+      // Opening a volume before its adoption would keep an outdated state, and a protection may have been lost.
+      if (cluster.registry.collection().suspended) throw adoptionPending();
+      await (target === null ? runSnapshots(run) : runBackups(run, target, backupProcesses));
+    } catch (error) {
+      // Only a cancellation ends the run. After any other interruption, the next leader continues it.
+      if (job.signal.aborted && job.signal.reason.code !== 'cancelled') throw job.signal.reason;
+      if (!cluster.registry.schedules.has(schedule.scheduleId)) throw scheduleRemoved();
+      run.recordFailure(null, error);
+    }
+    const { outcome } = run;
+    await cluster.propose({ type: 'finishRun', run: run.id, finishedAt: cluster.now(), outcome });
+    const [failure] = outcome.failures;
+    if (failure !== undefined) throw job.signal.reason ?? ArchipelagoError.fromBody(failure.error);
+    return outcome;
+  }
+}
+
+const scheduleRemoved = () => new ArchipelagoError('cancelled', 'the schedule was removed');
+
+const leadershipLost = () =>
+  new ArchipelagoError('unavailable', 'the node of this job is no longer the leader', {
+    hint: 'the run continues as a new job of the next leader',
+  });
+
+const adoptionPending = () =>
+  new ArchipelagoError('conflict', 'schedules do not run until the recovery of the cluster is complete', {
+    hint: 'run `archipelago gc adopt`',
+  });

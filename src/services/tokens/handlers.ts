@@ -1,0 +1,108 @@
+/** The handlers for the tokens of the admin API. */
+import type { Output, TokenView } from '../../api/admin.ts';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { ArchipelagoError, retryUntil, SerialQueue } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { proposeUntilKnown } from '../../cluster/proposing.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { generateToken } from '../../gateway/admin/token-format.ts';
+import type { RaftNode } from '../../raft/index.ts';
+import { TOKEN_LEVEL, type Token } from '../../registry/index.ts';
+
+const CREATE_TIMEOUT_MS = 10_000;
+/** How long a revocation waits for the registry backup in the store. */
+const BACKUP_RETRY = { timeoutMs: 3000, intervalMs: 500 };
+
+export interface TokenOptions {
+  readonly config: Pick<NodeConfig, 'clusterId'>;
+  readonly raft: Pick<RaftNode, 'status'>;
+}
+
+export function tokenHandlers(cluster: ClusterAccess, options: TokenOptions) {
+  const { registry, clock } = cluster;
+  const creations = new SerialQueue();
+  return {
+    async createToken({ body }, { signal }) {
+      await cluster.barrier();
+      if (registry.level >= TOKEN_LEVEL) return createToken(cluster, creations, body, signal);
+      const message = `tokens need feature level ${TOKEN_LEVEL}, and the cluster is at ${registry.level}`;
+      const hint = 'when all nodes run the new version: archipelago cluster upgrade --finish';
+      throw new ArchipelagoError('conflict', message, { hint });
+    },
+    async listTokens() {
+      await cluster.barrier();
+      return registry.tokens().map((token) => tokenView(token, clock.wallMs()));
+    },
+    async removeToken({ name }) {
+      await cluster.barrier();
+      const token = registry.tokens().find((each) => each.name === name);
+      if (token === undefined) {
+        const hint = 'list them with `archipelago token ls`';
+        throw new ArchipelagoError('not-found', `there is no token '${name}'`, { hint });
+      }
+      await cluster.propose({ type: 'removeToken', tokenId: token.tokenId });
+      const [backedUp] = await Promise.all([saveBackup(cluster, options), cluster.settle()]);
+      return { ...tokenView(token, clock.wallMs()), backedUp };
+    },
+    async whoAmI(_input, { principal: { name, role, via, expiresAt } }) {
+      return { name, role, via, expiresAt, node: cluster.node, clusterId: options.config.clusterId };
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+/**
+ * A token that commits after its request has timed out or its client has disconnected is removed again, because its
+ * secret was never shown. A retry on this node waits in `creations` until the name is free.
+ */
+function createToken(
+  cluster: ClusterAccess,
+  creations: SerialQueue,
+  { name, role, expiresInMs }: Input<'createToken'>['body'],
+  connection: AbortSignal,
+): Promise<Output<'createToken'>> {
+  const { raft, clock } = cluster;
+  const { promise, resolve, reject } = Promise.withResolvers<Output<'createToken'>>();
+  let hasTimedOut = false;
+  const timer = clock.setTimer(CREATE_TIMEOUT_MS, () => {
+    hasTimedOut = true;
+    const hint = 'try again when `archipelago cluster status` shows a quorum';
+    reject(new ArchipelagoError('timeout', `no quorum has confirmed token '${name}', so it is withdrawn`, { hint }));
+  });
+  const isAbandoned = () => hasTimedOut || connection.aborted;
+  const create = async () => {
+    if (!isAbandoned()) {
+      const { token, tokenId, secretHash } = generateToken();
+      const createdAtMs = Math.floor(clock.wallMs());
+      const expiresAtMs = expiresInMs === null ? null : createdAtMs + expiresInMs;
+      const record = { tokenId, name, role, secretHash, createdAtMs, expiresAtMs };
+      await proposeUntilKnown<'createToken'>(raft, clock, { type: 'createToken', token: record });
+      await cluster.settle();
+      if (!isAbandoned()) return { token, ...tokenView(record, createdAtMs) };
+      await proposeUntilKnown<'removeToken'>(raft, clock, { type: 'removeToken', tokenId });
+    }
+    throw new ArchipelagoError('unavailable', `token '${name}' was not created, because its client has disconnected`);
+  };
+  void creations
+    .run(create)
+    .then(resolve, reject)
+    .finally(() => timer.cancel());
+  return promise;
+}
+
+/** Resolves to true once a restore from the store would include all changes so far. A full store only prevents that. */
+export function saveBackup(cluster: ClusterAccess, { raft }: TokenOptions): Promise<boolean> {
+  return retryUntil({ clock: cluster.clock, ...BACKUP_RETRY }, async (remainingMs) => {
+    const { leader } = raft.status();
+    return leader !== null && (await cluster.tryNode(leader, 'saveBackup', {}, Math.max(1, remainingMs))) === true;
+  });
+}
+
+function tokenView({ name, role, createdAtMs, expiresAtMs }: Token, nowMs: number): TokenView {
+  return {
+    name,
+    role,
+    createdAt: new Date(createdAtMs).toISOString(),
+    expiresAt: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString(),
+    expired: expiresAtMs !== null && expiresAtMs <= nowMs,
+  };
+}

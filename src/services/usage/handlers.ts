@@ -1,0 +1,47 @@
+/** The handlers that measure space. */
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { type JobControl, startJob } from '../../api/job.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { ACCOUNT_LABEL, logOf, type VolumeRecord } from '../../registry/index.ts';
+import { type ScanResult, scanInChild } from './space-scan-child.ts';
+import { type ScanRequest, SpaceScans } from './space-scans.ts';
+import { UsageViews } from './views.ts';
+
+export function usageHandlers(cluster: ClusterAccess, config: NodeConfig) {
+  const scans = new SpaceScans(cluster.clock, scanInChild(cluster, config));
+  const scan = async (job: JobControl, request: Partial<ScanRequest<ScanResult>>) => {
+    const result = await scans.request({ labelKeys: [], coversStore: false, job, ...request });
+    await cluster.barrier();
+    return UsageViews.of(result, cluster.registry);
+  };
+  return {
+    volumeUsage: ({ query: { name, label, account, limit, maxAgeMs } }) =>
+      startJob('usage', name ?? null, async (job) => {
+        const named = name === undefined ? null : await cluster.find(name);
+        job.target = named?.name ?? null;
+        const [key, value] = label?.split(/=(.*)/s) ?? [];
+        const matches = ({ id, labels }: VolumeRecord) =>
+          (named === null || id === named.id) &&
+          (key === undefined || labels[key] === value) &&
+          (account === undefined || labels[ACCOUNT_LABEL] === account);
+        const accepts = ({ volumes }: ScanResult) =>
+          named === null || volumes.some(({ logId, isHidden }) => logId === logOf(named) && !isHidden);
+        const views = await (await scan(job, { maxAgeMs, accepts })).volumes(matches, limit);
+        if (named === null || views.length > 0 || !matches(await cluster.find(`id:${named.id}`))) return views;
+        throw new ArchipelagoError('unavailable', `volume '${named.name}' was reverted during the scan`, {
+          hint: 'try again',
+        });
+      }),
+    usageTotals: ({ query: { by, limit, maxAgeMs } }) =>
+      startJob('usage', null, async (job) => {
+        const key = by === 'account' ? ACCOUNT_LABEL : by.slice('label:'.length);
+        return (await scan(job, { labelKeys: [key], maxAgeMs })).totals(key, limit);
+      }),
+    trashUsage: ({ query: { maxAgeMs } }) =>
+      startJob('usage', null, async (job) => (await scan(job, { maxAgeMs })).trash()),
+    storeUsage: ({ query: { maxAgeMs } }) =>
+      startJob('usage', null, async (job) => (await scan(job, { coversStore: true, maxAgeMs })).store()),
+  } satisfies Partial<AdminHandlers>;
+}

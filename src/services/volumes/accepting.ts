@@ -1,0 +1,45 @@
+/** `volume accept`: serves a doubtful volume, or one whose log has lost data, in its current state. */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { NODE_METHODS } from '../../cluster/protocol.ts';
+import { DOUBT_LABEL, doubtOf, LOG_END_LEVEL, type VolumeRecord } from '../../registry/index.ts';
+
+export async function acceptVolume(
+  cluster: ClusterAccess,
+  record: VolumeRecord,
+  acceptsLoss: boolean,
+): Promise<VolumeRecord> {
+  const { registry } = cluster;
+  const { id, kind } = record;
+  // Makes the owner open the log, which may take as long as a check.
+  const open = (current: VolumeRecord) =>
+    cluster.atNode(cluster.ownerOf(current), 'root', { id }, NODE_METHODS.check.timeoutMs);
+  const latest = async () => {
+    await cluster.barrier();
+    return registry.byId(id) ?? record;
+  };
+  const clearMark = () => cluster.propose({ type: 'label', id, labels: { [DOUBT_LABEL]: null } });
+  const damage = kind === 'volume' ? await open(record).then(() => null, asDamage) : null;
+  // If the log opens, its record stays in the registry, so that a later loss is detected.
+  if (damage === null) return clearMark();
+  if (!acceptsLoss) {
+    const hint =
+      'restore the log in the store; ' +
+      'if it is permanently missing or truncated, --i-accept-loss serves the remaining data';
+    throw new ArchipelagoError('corrupt', damage.message, { cause: damage, hint });
+  }
+  // Below that level, a recovered volume has only the mark. For any other volume, the registry's error names the
+  // required level.
+  if (registry.level >= LOG_END_LEVEL || doubtOf(record) === null) {
+    // The attempt to open the log has used an epoch.
+    await cluster.propose({ type: 'forgetLog', id, epoch: (await latest()).epoch });
+  }
+  // The owner records the log again when it opens it.
+  await open(await clearMark());
+  return latest();
+}
+
+function asDamage(error: unknown): ArchipelagoError {
+  if (error instanceof ArchipelagoError && error.code === 'corrupt') return error;
+  throw error;
+}

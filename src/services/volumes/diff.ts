@@ -1,0 +1,78 @@
+/** Compares two maps page by page. The client keeps the position in an opaque cursor, so the nodes keep no state. */
+import { z } from 'zod';
+import type { Output } from '../../api/admin.ts';
+import type { Input } from '../../api/handlers.ts';
+import { ArchipelagoError, type Generation, type PageRef, type VolumeId } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
+
+const counter = z.int().min(0);
+const cursorSchema = z.strictObject({
+  from: counter,
+  to: counter,
+  /** The map root and the size of the newer side when the comparison started. */
+  root: z.strictObject({ generation: counter, sequence: counter, checksum: counter, blocks: counter }).nullable(),
+  sizeBytes: counter,
+  start: counter,
+});
+
+interface DiffCursor {
+  readonly from: VolumeId;
+  readonly to: VolumeId;
+  readonly root: PageRef | null;
+  readonly sizeBytes: number;
+  readonly start: number;
+}
+
+export async function diffVolume(
+  cluster: ClusterAccess,
+  { name, query }: Input<'diffVolume'>,
+): Promise<Output<'diffVolume'>> {
+  const from = await cluster.find(name);
+  const to = await cluster.find(query.to);
+  if (from.kind !== 'snapshot') {
+    const hint = 'take a snapshot of it, and compare with that';
+    const message = `'${name}' is a volume, but the base of a diff must be a snapshot`;
+    throw new ArchipelagoError('invalid-argument', message, { hint });
+  }
+  if (from.blockSizeBytes !== to.blockSizeBytes) {
+    const sizes = `${from.blockSizeBytes} and ${to.blockSizeBytes} bytes`;
+    const hint = 'their maps share no blocks; compare the data instead';
+    throw new ArchipelagoError('invalid-argument', `'${name}' and '${query.to}' have blocks of ${sizes}`, { hint });
+  }
+  const cursor =
+    query.cursor === undefined ? await firstCursor(cluster, from, to) : decodeCursor(query.cursor, from.id, to.id);
+  const { root, sizeBytes, start } = cursor;
+  const request = { from: from.root, to: root, sizeBytes, blockSizeBytes: to.blockSizeBytes, start };
+  const { extents, next } = await cluster.atNode(cluster.node, 'diff', request);
+  return { extents, next: next === null ? null : encodeCursor({ ...cursor, start: next }) };
+}
+
+async function firstCursor(cluster: ClusterAccess, from: VolumeRecord, to: VolumeRecord): Promise<DiffCursor> {
+  const rootAtOwner = (volume: VolumeRecord) => cluster.atNode(cluster.ownerOf(volume), 'root', { id: volume.id });
+  const root =
+    to.kind === 'snapshot' ? to.root : await cluster.followOwner(() => cluster.find(`id:${to.id}`), rootAtOwner);
+  return { from: from.id, to: to.id, root, sizeBytes: to.sizeBytes, start: 0 };
+}
+
+function encodeCursor(cursor: DiffCursor): string {
+  return Buffer.from(JSON.stringify(cursor)).toString('base64url');
+}
+
+/** Throws `invalid-argument` if the cursor is malformed or belongs to another comparison. */
+function decodeCursor(text: string, from: VolumeId, to: VolumeId): DiffCursor {
+  let value: unknown = null;
+  try {
+    value = JSON.parse(Buffer.from(text, 'base64url').toString());
+  } catch {
+    // Rejected below.
+  }
+  const checked = cursorSchema.safeParse(value);
+  if (!checked.success || checked.data.from !== from || checked.data.to !== to) {
+    throw new ArchipelagoError('invalid-argument', 'the cursor does not belong to this comparison', {
+      hint: 'start again without a cursor',
+    });
+  }
+  const { root, sizeBytes, start } = checked.data;
+  return { from, to, root: root && { ...root, generation: root.generation as Generation }, sizeBytes, start };
+}

@@ -1,0 +1,119 @@
+/**
+ * Temporary snapshots for exports. Each is removed when the client's connection closes, or its job is
+ * cancelled. A label identifies those that a crashed node leaves behind, and its next start removes them.
+ */
+
+import type { VolumeView } from '../../api/admin.ts';
+import type { Input, Stream } from '../../api/handlers.ts';
+import { type Job, onAbort, startJob } from '../../api/job.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { EXPORT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
+import { disconnectClients } from './clients.ts';
+import { labelVolume, takeSnapshot } from './handlers.ts';
+import { viewVolume } from './lists.ts';
+import { removeRecord } from './removing.ts';
+
+/** How long the job waits for the removal, which fails while the reader is attached or there is no quorum. */
+const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200 };
+
+export class ExportSnapshots {
+  private readonly cluster: ClusterAccess;
+  /** The names of the snapshots that this process has taken and not yet removed. */
+  private readonly active = new Set<string>();
+
+  constructor(cluster: ClusterAccess) {
+    this.cluster = cluster;
+  }
+
+  async begin({ volume, name }: Input<'beginExport'>['body'], connection: AbortSignal): Promise<Stream<VolumeView>> {
+    if (name === undefined) return this.beginOfSnapshot(volume, connection);
+    const { cluster } = this;
+    if (this.active.has(name))
+      throw new ArchipelagoError('exists', `the name '${name}' is taken`, { hint: 'choose another name' });
+    this.active.add(name);
+    const snapshot = await takeSnapshot(cluster, volume, name, connection, cluster.node).catch((error: unknown) => {
+      this.active.delete(name);
+      if (error instanceof ArchipelagoError && error.code === 'timeout') this.removeIfTaken(name);
+      throw error;
+    });
+    const job = startExport(volume, connection, (isCancelled) => this.remove(snapshot, isCancelled));
+    try {
+      // Below level 5, the snapshot has no label yet.
+      const value = await labelVolume(cluster, name, { [EXPORT_LABEL]: cluster.node });
+      connection.throwIfAborted();
+      return { value, job };
+    } catch (error) {
+      job.cancel();
+      throw error;
+    }
+  }
+
+  /** The owner may have taken a snapshot although its response was lost. */
+  private removeIfTaken(name: string): void {
+    const { cluster } = this;
+    cleanUpInBackground(cluster, async () => {
+      await cluster.barrier();
+      const record = cluster.registry.byName(name);
+      if (record?.kind === 'snapshot' && record.labels[EXPORT_LABEL] === cluster.node && !this.active.has(name))
+        await this.remove(record);
+    });
+  }
+
+  private async beginOfSnapshot(name: string, connection: AbortSignal): Promise<Stream<VolumeView>> {
+    const record = await this.cluster.find(name);
+    if (record.kind === 'volume')
+      throw new ArchipelagoError('invalid-argument', `'${record.name}' is a volume, whose content may change`, {
+        hint: "name a temporary snapshot in 'name'",
+      });
+    const value = await viewVolume(this.cluster, record);
+    return { value, job: startExport(record.name, connection, async () => undefined) };
+  }
+
+  /** Removes the snapshots that exports left behind before this start of the node. Needs a quorum. */
+  async removeLeftovers(): Promise<void> {
+    const { registry, node } = this.cluster;
+    const leftovers = registry
+      .byIds(registry.indexes.byLabel(EXPORT_LABEL).ids(node))
+      .filter(({ kind, name }) => kind === 'snapshot' && !this.active.has(name));
+    await Promise.all(leftovers.map((snapshot) => this.remove(snapshot)));
+  }
+
+  /** Keeps a snapshot that the operator has renamed or protected, and any other volume with its name. Never rejects. */
+  private async remove({ id, name }: VolumeRecord, isCancelled = false): Promise<void> {
+    const { cluster } = this;
+    await retryCleanup(cluster, REMOVAL, async () => {
+      await cluster.barrier();
+      const record = cluster.registry.byId(id);
+      if (record === null) return;
+      if (record.name !== name || record.protected) {
+        // With the label, the next start would remove it.
+        await labelVolume(cluster, `id:${id}`, { [EXPORT_LABEL]: null });
+        return;
+      }
+      await removeRecord(cluster, record).catch(async (error: unknown) => {
+        // The client may be suspended, or blocked on its destination.
+        if (isCancelled) await disconnectClients(cluster, record, null);
+        throw error;
+      });
+    }).catch(() => undefined); // The attempts continue in the background.
+    this.active.delete(name);
+  }
+}
+
+/** A client that reports its progress must also report the completion. For any other, the export ends by closing. */
+function startExport(
+  name: string,
+  connection: AbortSignal,
+  cleanUp: (isCancelled: boolean) => Promise<void>,
+): Job<void> {
+  return startJob('export', name, async (job) => {
+    await new Promise<void>((resolve) => {
+      for (const signal of [job.signal, connection]) onAbort(signal, resolve);
+    });
+    const isCancelled = job.signal.reason?.code === 'cancelled';
+    await cleanUp(isCancelled);
+    if (isCancelled || job.progress !== null) job.signal.throwIfAborted();
+  });
+}

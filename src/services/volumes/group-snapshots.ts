@@ -1,0 +1,92 @@
+/** The handler for group snapshots. The node that receives the request is the coordinator. */
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { ArchipelagoError, refuseProblem, volumeNameProblem } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { GROUP_LABEL, GROUP_LEVEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { coordinateGroup } from '../../volume/index.ts';
+import { volumeView } from './views.ts';
+import { refuseAbandoned } from './volume-change.ts';
+
+/** Longer than for one volume, because each attempt opens and closes the volumes that have no owner. */
+const RETRY_MS = 250;
+
+/** A volume, and the name of its snapshot. */
+interface Source {
+  readonly volume: VolumeRecord;
+  readonly name: string;
+}
+
+export function groupSnapshotHandlers(cluster: ClusterAccess) {
+  const { registry } = cluster;
+  let attempts = 0;
+
+  async function takeGroup(sources: readonly Source[], signal: AbortSignal): Promise<readonly VolumeRecord[]> {
+    refuseAbandoned(signal);
+    // The registry would detect this too, but only after the volumes have paused.
+    const taken = sources.find(({ name }) => registry.isTaken(name));
+    if (taken)
+      throw new ArchipelagoError('exists', `the name '${taken.name}' is taken`, { hint: 'choose another suffix' });
+    return coordinateGroup({
+      group: `${cluster.node}/${cluster.livenessEpoch()}/${++attempts}`,
+      members: sources.map(({ volume }) => ({ id: volume.id, name: volume.name, node: nodeFor(cluster, volume) })),
+      clock: cluster.clock,
+      call: (node, request, timeoutMs) => cluster.atNode(node, 'groupStep', request, timeoutMs),
+      publish(points) {
+        refuseAbandoned(signal);
+        const members = points.map((point, place) => ({ ...point, name: sources[place]!.name }));
+        return cluster.propose({ type: 'snapshotGroup', members, createdAt: cluster.now() });
+      },
+    });
+  }
+
+  return {
+    async snapshotGroup({ query, body }, { signal }) {
+      const snapshots = await cluster.followOwner(
+        () => findSources(cluster, body),
+        (sources) =>
+          takeGroup(sources, signal).catch(
+            (error: unknown) => (query.ifMissing && existingGroup(registry, sources)) || Promise.reject(error),
+          ),
+        { intervalMs: RETRY_MS },
+      );
+      return snapshots.map((snapshot) => volumeView(registry, snapshot));
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function findSources(cluster: ClusterAccess, { suffix, volumes }: Input<'snapshotGroup'>['body']) {
+  const records = await Promise.all(volumes.map((name) => cluster.find(name)));
+  const { level } = cluster.registry;
+  if (level < GROUP_LEVEL)
+    throw new ArchipelagoError(
+      'conflict',
+      `group snapshots need feature level ${GROUP_LEVEL}, and the cluster is at ${level}`,
+      { hint: 'when all nodes run the new version: archipelago cluster upgrade --finish' },
+    );
+  return records.map((volume, place): Source => {
+    if (volume.kind !== 'volume')
+      throw new ArchipelagoError('read-only', `'${volume.name}' is a snapshot`, { hint: 'a group has only volumes' });
+    if (records.findIndex(({ id }) => id === volume.id) < place)
+      throw new ArchipelagoError('invalid-argument', `volume '${volume.name}' is named twice`);
+    refuseDoubtful(volume);
+    const name = `${volume.name}@${suffix}`;
+    refuseProblem(`the snapshot name '${name}'`, volumeNameProblem(name));
+    return { volume, name };
+  });
+}
+
+/** A locked volume without an owner can be acquired only by the node that holds the lock. */
+function nodeFor(cluster: ClusterAccess, volume: VolumeRecord): string {
+  const { owner, hold } = volume;
+  return owner === null && hold?.mode === 'locked' ? hold.holders[0]!.node : cluster.ownerOf(volume);
+}
+
+/** Returns null unless all snapshots exist and were taken together. */
+function existingGroup(registry: Registry, sources: readonly Source[]): VolumeRecord[] | null {
+  const snapshots = sources.flatMap(({ volume, name }) => {
+    const snapshot = registry.byName(name);
+    return snapshot?.originId === volume.id && GROUP_LABEL in snapshot.labels ? [snapshot] : [];
+  });
+  const groups = new Set(snapshots.map(({ labels }) => labels[GROUP_LABEL]));
+  return snapshots.length === sources.length && groups.size === 1 ? snapshots : null;
+}

@@ -1,0 +1,202 @@
+/** The handlers for volumes and snapshots. */
+
+import type { Output } from '../../api/admin.ts';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { type JobControl, startJob } from '../../api/job.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { runTask } from '../../daemon/tasks.ts';
+import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
+import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import { acceptVolume } from './accepting.ts';
+import { changeVolume, isStale, proposeChange } from './changing.ts';
+import { disconnectClients, listClients } from './clients.ts';
+import { diffVolume } from './diff.ts';
+import { volumeFamily } from './families.ts';
+import { createIfMissing } from './if-missing.ts';
+import { refuseInUse } from './in-use.ts';
+import { countVolumes, listVolumes, viewVolume, viewVolumeInDetail } from './lists.ts';
+import { removeVolume } from './removing.ts';
+import { renameVolume } from './renaming.ts';
+import { revertVolume } from './reverting.ts';
+import { holdView, volumeView } from './views.ts';
+import { refuseAbandoned, type VolumeChange } from './volume-change.ts';
+
+const DEFAULT_BLOCK_BYTES = 4 << 20;
+
+export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
+  const { registry } = cluster;
+  return {
+    listVolumes: ({ query }) => listVolumes(cluster, query),
+    countVolumes: ({ query }) => countVolumes(cluster, query),
+    volumeFamily: (input) => volumeFamily(cluster, input),
+    createVolume({ query, body }) {
+      const { name, size: sizeBytes, blockSize: blockSizeBytes, account } = body;
+      const labels = { ...body.labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };
+      const spec = { name, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account } as const;
+      return createIfMissing(cluster, spec, query, () => createVolume(cluster, { ...body, labels }, null));
+    },
+    async volumeInfo({ name }) {
+      const record = await cluster.find(name);
+      const [view, listed] = await Promise.all([viewVolumeInDetail(cluster, record), listClients(cluster, record)]);
+      const unresponsiveNodes = [...new Set([...(view.unresponsiveNodes ?? []), ...listed.unresponsiveNodes])];
+      return {
+        ...view,
+        ...(unresponsiveNodes.length > 0 && { unresponsiveNodes }),
+        attached: listed.attached,
+        hold: holdView(record),
+        lostWritesAt: record.lostWrites?.noticedAt ?? null,
+      };
+    },
+    removeVolume: (input, { signal }) => removeVolume(cluster, input, signal),
+    snapshotVolume: ({ name: origin, query, body: { name } }, { signal }) =>
+      createIfMissing(cluster, { name, kind: 'snapshot', origin }, query, () =>
+        takeSnapshot(cluster, origin, name, signal),
+      ),
+    resizeVolume: async (input, { signal }) => viewVolume(cluster, await resizeVolume(cluster, input, signal)),
+    revertVolume: async ({ name, body }, { signal }) =>
+      volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),
+    renameVolume: async ({ name, body }, { signal }) =>
+      viewVolume(cluster, await renameVolume(cluster, name, body.name, signal)),
+    labelVolume: ({ name, body }, { signal }) => labelVolume(cluster, name, body, signal),
+    migrateVolume: ({ name, body }, { signal }) =>
+      changeVolume(cluster, { volume: name, signal }, (change) => migrateVolume(cluster, change, body.to)),
+    checkVolume: ({ name }) => startJob('check', name, (job) => checkVolume(cluster, name, job)),
+    async acceptVolume({ name, body }, { signal }) {
+      const record = await cluster.find(name);
+      refuseAbandoned(signal);
+      return viewVolume(cluster, await acceptVolume(cluster, record, body.acceptLoss));
+    },
+    diffVolume: (input) => diffVolume(cluster, input),
+    async volumeUri({ name, query }) {
+      const record = await cluster.find(name);
+      const status = await cluster.atNode(query.node ?? cluster.node, 'status', {});
+      const { nbdSocket, nbdAlias, nbdAddress, nbdTls } = status;
+      // Below level 3, a node may not accept an id as the export name.
+      const exportName = registry.level >= 3 ? name : record.name;
+      const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
+      const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
+      const commonUri = nbdAlias && nbdUri(exportName, nbdAlias);
+      return {
+        uri: format(localUriFor(query.format ?? 'uri', nbdUri(exportName, nbdSocket), commonUri)),
+        ...(commonUri !== undefined && { commonUri: commonUri && format(commonUri) }),
+        ...(nbdAddress !== undefined && {
+          tcpUri: format(`${nbdTls ? 'nbds' : 'nbd'}://${nbdAddress}/${encodeURIComponent(exportName)}`),
+        }),
+        reconnectSeconds,
+        id: String(record.id),
+        labels: { ...record.labels },
+      };
+    },
+    disconnectClients: async ({ name, body }, { signal }) =>
+      disconnectClients(cluster, await cluster.find(name), body.client, signal),
+  } satisfies Partial<AdminHandlers>;
+}
+
+export function createVolume(
+  cluster: ClusterAccess,
+  {
+    name,
+    size: sizeBytes,
+    blockSize: blockSizeBytes = DEFAULT_BLOCK_BYTES,
+    labels = {},
+  }: Input<'createVolume'>['body'],
+  importer: Extract<Command, { type: 'create' }>['importer'],
+): Promise<VolumeRecord> {
+  const createdAt = cluster.now();
+  return cluster.propose({ type: 'create', name, sizeBytes, blockSizeBytes, labels, importer, createdAt });
+}
+
+export async function takeSnapshot(
+  cluster: ClusterAccess,
+  volume: string,
+  name: string,
+  signal?: AbortSignal,
+  exporter?: string,
+): Promise<VolumeRecord> {
+  const { registry } = cluster;
+  const cached = registry.byName(volume);
+  // A volume that this node owns needs no read barrier: the owner verifies its name with a command that is committed
+  // after this call.
+  const first = cached?.owner?.node === cluster.node && !registry.isTaken(name) ? cached : await cluster.find(volume);
+  // The owner would detect this too, but only after doing the work.
+  if (registry.isTaken(name))
+    throw new ArchipelagoError('exists', `the name '${name}' is taken`, { hint: 'choose another name' });
+  return changeVolume(cluster, { volume, first, signal }, (change) =>
+    change.send('snapshot', { name, volumeName: change.record.name, exporter }),
+  );
+}
+
+export async function labelVolume(
+  cluster: ClusterAccess,
+  volume: string,
+  labels: Input<'labelVolume'>['body'],
+  signal?: AbortSignal,
+) {
+  return viewVolume(
+    cluster,
+    await proposeChange(cluster, { volume, signal }, ({ id }) => ({ type: 'label', id, labels })),
+  );
+}
+
+function resizeVolume(
+  cluster: ClusterAccess,
+  { name, body }: Input<'resizeVolume'>,
+  signal: AbortSignal,
+): Promise<VolumeRecord> {
+  const { size: sizeBytes, shrink, force } = body;
+  return changeVolume(cluster, { volume: name, signal, discardsData: shrink }, async (change) => {
+    const { record } = change;
+    checkSize(sizeBytes, record.blockSizeBytes);
+    if (sizeBytes < record.sizeBytes) {
+      refuseProtected(record, 'shrunk');
+      // An import shrinks the volume that it has created while its own client is attached.
+      if (!force && record.kind === 'volume' && record.importer === null) await refuseInUse(cluster, record, 'shrink');
+    }
+    return change.send('resize', { sizeBytes, shrink, force });
+  });
+}
+
+async function migrateVolume(
+  cluster: ClusterAccess,
+  change: VolumeChange,
+  to: string,
+): Promise<Output<'migrateVolume'>> {
+  const { name, kind, owner } = change.record;
+  if (!cluster.registry.node(to)) throw unknownNode(to);
+  if (kind !== 'volume')
+    throw new ArchipelagoError('read-only', `'${name}' is a snapshot, which every node serves`, {
+      hint: 'a snapshot needs no migration',
+    });
+  if (owner === null) {
+    const startedMs = cluster.clock.nowMs();
+    const { epoch } = await change.send('own', {}, to);
+    return { name, from: to, to, epoch: String(epoch), pauseMs: cluster.clock.nowMs() - startedMs };
+  }
+  // Even if `to` is the owner: a client that has started to write on another node may be about to move the volume.
+  const { epoch, pauseMs } = await change.send('handOver', { to });
+  return { name, from: owner.node, to, epoch: String(epoch), pauseMs };
+}
+
+async function checkVolume(cluster: ClusterAccess, name: string, job: JobControl): Promise<Output<'checkVolume'>> {
+  const record = await cluster.find(name);
+  job.target = record.name;
+  const checkAt = (owner: string) =>
+    runTask(job, {
+      clock: cluster.clock,
+      start: (task) => cluster.atNode(owner, 'check', { id: record.id, ...task }, undefined, job.signal),
+      status: (query) => cluster.atNode(owner, 'task', query),
+      isHarmless: true,
+    });
+  const { blocks, pages, problems } = await cluster.followOwner(
+    () => cluster.find(`id:${record.id}`),
+    (current) => checkAt(cluster.ownerOf(current)),
+    { retryOn: isStale },
+  );
+  return { name: record.name, ok: problems.length === 0, blocks, pages, problems };
+}
+
+export function nbdUri(name: string, socket: string): string {
+  return `nbd+unix:///${encodeURIComponent(name)}?socket=${encodeURIComponent(socket).replaceAll('%2F', '/')}`;
+}

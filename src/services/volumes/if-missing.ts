@@ -1,0 +1,78 @@
+/**
+ * Idempotent creation, for a client that retries after a timeout. With `ifMissing`, an existing volume or snapshot that
+ * matches the request is the result.
+ */
+import type { VolumeView } from '../../api/admin.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { ACCOUNT_LABEL, LINEAGE_LEVEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { viewVolume } from './lists.ts';
+import { volumeView } from './views.ts';
+
+/** The requested properties. An undefined one matches any value. */
+interface VolumeSpec {
+  readonly name: string;
+  readonly kind: VolumeRecord['kind'];
+  /** A name, or an id as `id:42`; null for an empty volume. */
+  readonly origin: string | null;
+  /** The path of the object to clone. */
+  readonly image?: string | undefined;
+  readonly sizeBytes?: number | undefined;
+  readonly blockSizeBytes?: number | undefined;
+  readonly account?: string | undefined;
+}
+
+export async function createIfMissing(
+  cluster: ClusterAccess,
+  spec: VolumeSpec,
+  { ifMissing }: { ifMissing: boolean },
+  create: () => Promise<VolumeRecord>,
+): Promise<VolumeView> {
+  try {
+    return volumeView(cluster.registry, await create());
+  } catch (error) {
+    if (!ifMissing) throw error;
+    return viewVolume(cluster, findMatching(cluster.registry, spec, error));
+  }
+}
+
+/** Returns the existing record after `error` has prevented its creation. Otherwise throws that or the mismatch. */
+function findMatching(registry: Registry, spec: VolumeSpec, error: unknown): VolumeRecord {
+  const { name } = spec;
+  const { code } = ArchipelagoError.from(error, 'creating a volume');
+  // The origin may have been removed since the first request.
+  const existing = (code === 'exists' || code === 'not-found') && registry.isTaken(name) ? registry.byName(name) : null;
+  if (existing === null || existing.importer !== null) throw error;
+  const difference = describeMismatch(registry, existing, spec);
+  if (difference === null) return existing;
+  throw new ArchipelagoError('exists', `there is another ${existing.kind} '${name}': ${difference}`, {
+    cause: error,
+    hint: 'choose another name',
+  });
+}
+
+function describeMismatch(
+  registry: Registry,
+  existing: VolumeRecord,
+  { kind, origin, image, sizeBytes, blockSizeBytes, account }: VolumeSpec,
+): string | null {
+  if (existing.kind !== kind) return `the request is for a ${kind}`;
+  if (existing.originId !== (origin === null ? null : registry.idOf(origin))) {
+    return existing.originId === null
+      ? 'it was created empty'
+      : `it was created from '${registry.originName(existing) ?? `id:${existing.originId}`}'`;
+  }
+  if (image !== undefined && existing.image !== image) {
+    if (existing.image !== undefined) return `it was created from object:${existing.image}`;
+    // A clone that was created below this level has a map, but neither a GC scope nor a record of its object.
+    const mayBeOlderClone = registry.level < LINEAGE_LEVEL || (existing.root !== null && !existing.gcScope);
+    if (!mayBeOlderClone) return 'it was not created from an object';
+  }
+  if (sizeBytes !== undefined && existing.sizeBytes !== sizeBytes)
+    return `it has ${existing.sizeBytes} bytes, not ${sizeBytes}`;
+  if (blockSizeBytes !== undefined && existing.blockSizeBytes !== blockSizeBytes)
+    return `its blocks have ${existing.blockSizeBytes} bytes, not ${blockSizeBytes}`;
+  if (account !== undefined && existing.labels[ACCOUNT_LABEL] !== account)
+    return `it does not belong to account '${account}'`;
+  return null;
+}

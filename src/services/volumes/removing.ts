@@ -1,0 +1,59 @@
+/** Removes a volume or snapshot that has no clients, to the trash or permanently. */
+import type { Output, VolumeView } from '../../api/admin.ts';
+import type { Input } from '../../api/handlers.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { sealToDiscard } from '../../cluster/sealing.ts';
+import { refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import type { RemovalOptions } from '../../volume/index.ts';
+import { changeVolume } from './changing.ts';
+import { refuseInUse } from './in-use.ts';
+import { viewVolume } from './lists.ts';
+import { volumeView } from './views.ts';
+import { VolumeChange } from './volume-change.ts';
+
+export function removeVolume(
+  cluster: ClusterAccess,
+  { name, query }: Input<'removeVolume'>,
+  signal: AbortSignal,
+): Promise<Output<'removeVolume'>> {
+  const { registry } = cluster;
+  return changeVolume(cluster, { volume: name, signal, discardsData: true }, async (change) => {
+    const { retentionMs } = registry.trash();
+    if (query.permanent || retentionMs === 0 || change.record.importer !== null) return attempt(cluster, change, {});
+    const removedAt = cluster.now();
+    const view = await attempt(cluster, change, { trash: { removedAt, retentionMs } });
+    return { ...view, expiresAt: new Date(Date.parse(removedAt) + retentionMs).toISOString() };
+  }).catch((error: unknown) => {
+    const isMissing = ArchipelagoError.from(error, 'removing').code === 'not-found' && !registry.byName(name);
+    if (query.ifExists && isMissing) return null;
+    throw error;
+  });
+}
+
+/** Removes a record permanently. Fails with `stale-epoch` if another command changes it first. */
+export async function removeRecord(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
+  await attempt(cluster, new VolumeChange(cluster, record), {});
+}
+
+async function attempt(cluster: ClusterAccess, change: VolumeChange, options: RemovalOptions): Promise<VolumeView> {
+  const { record } = change;
+  const { id, epoch, clean, blockSizeBytes } = record;
+  // The registry would refuse it too, but only after a seal has stopped the guest of an isolated owner.
+  refuseProtected(record, 'removed');
+  // An owner counts only the clients that have reached it since it became the owner.
+  const stats = await refuseInUse(cluster, record, 'remove');
+  if (record.owner !== null || record.importer !== null) {
+    const { blocks } = await change.send('remove', options);
+    return volumeView(cluster.registry, record, new Map([[id, { clients: 0, blocks }]]));
+  }
+  // The volume is not opened, and GC deletes its log.
+  const view = await viewVolume(cluster, record, stats);
+  await sealToDiscard(cluster, record);
+  // The count lacks the journal of an owner that has failed.
+  const blocks = clean && view.allocatedBytes !== null ? view.allocatedBytes / blockSizeBytes : null;
+  // A client that attached after the count either made its node the owner, under a new epoch, or finds no volume.
+  if (options.trash === undefined) await change.propose({ type: 'remove', id, epoch });
+  else await change.propose({ type: 'trash', id, epoch, isDrained: false, ...options.trash, blocks });
+  return view;
+}

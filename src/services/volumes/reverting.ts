@@ -1,0 +1,57 @@
+/**
+ * Rolls a volume back to a snapshot. The registry reverts only a volume without an owner, so the owner releases it
+ * first. The volume must have no clients, because their caches would no longer match it.
+ */
+import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
+import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
+import { sealToDiscard } from '../../cluster/sealing.ts';
+import { DOUBT_LABEL, doubtOf, refuseDoubtful, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import { changeVolume } from './changing.ts';
+import { refuseInUse } from './in-use.ts';
+import type { VolumeChange } from './volume-change.ts';
+
+/** How long the owner may take to release the volume. */
+const TIMEOUT_MS = 30_000;
+
+export async function revertVolume(
+  cluster: ClusterAccess,
+  name: string,
+  snapshotName: string,
+  signal?: AbortSignal,
+): Promise<VolumeRecord> {
+  const snapshot = await cluster.find(snapshotName);
+  refuseDoubtful(snapshot);
+  // The id is used from here on, in case the volume is renamed.
+  const first = await cluster.find(name);
+  const { id } = first;
+  const retryOn = (error: ArchipelagoError) => error.code === 'timeout' || hadNoEffect(error);
+  const request = { volume: `id:${id}`, first, signal, discardsData: true, timeoutMs: TIMEOUT_MS, retryOn };
+  const reverted = await changeVolume(cluster, request, async (change) => {
+    const { record } = change;
+    // An attempt may have succeeded although its response was lost. A second revert would discard later writes.
+    const isDone = record.reverted?.snapshotId === snapshot.id && record.reverted.epoch > first.epoch;
+    const reverted = isDone ? record : await attempt(cluster, change, snapshot.id);
+    // None of the doubtful data is left.
+    if (doubtOf(reverted) !== null) await cluster.propose({ type: 'label', id, labels: { [DOUBT_LABEL]: null } });
+    return reverted;
+  });
+  // Otherwise a client that attaches on another node right now could get the previous size.
+  await cluster.settle();
+  return cluster.registry.byId(id) ?? reverted;
+}
+
+async function attempt(cluster: ClusterAccess, change: VolumeChange, snapshotId: VolumeId): Promise<VolumeRecord> {
+  const { registry } = cluster;
+  const { record } = change;
+  const { id, epoch, name, owner } = record;
+  refuseProtected(record, 'reverted');
+  await refuseInUse(cluster, record, 'revert');
+  // A client that attaches from now on makes a node the owner, under a new epoch.
+  if (owner !== null && registry.level >= 3) {
+    await change.send('release', {});
+    throw new ArchipelagoError('stale-epoch', `volume '${name}' was just released`);
+  }
+  // An isolated owner would go on serving from the old log. The registry refuses another volume's snapshot.
+  if (registry.byId(snapshotId)?.originId === id) await sealToDiscard(cluster, record);
+  return change.propose({ type: 'revert', id, epoch, snapshotId });
+}

@@ -1,0 +1,113 @@
+/** One attempt to change a volume, bound to the state that this node saw when it looked the volume up (ADR 36). */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeMethods } from '../../cluster/protocol.ts';
+import {
+  BASIS_LEVEL,
+  type Basis,
+  type BoundType,
+  type Command,
+  type CommandValues,
+  type NodeRecord,
+  type VolumeRecord,
+} from '../../registry/index.ts';
+import type { ParametersOf, ResultOf } from '../../rpc/index.ts';
+import { type Binding, lateRequestError, ownershipEpoch } from '../../volume/index.ts';
+
+type BoundMethod = 'snapshot' | 'handOver' | 'own' | 'release' | 'resize' | 'remove';
+
+export class VolumeChange {
+  readonly record: VolumeRecord;
+  private readonly cluster: ClusterAccess;
+  private readonly signal: AbortSignal | undefined;
+  private readonly revisions: Basis['revisions'];
+  /** The sender, and the receiver once the change is sent. */
+  private readonly nodes = new Map<string, NodeRecord>();
+
+  /** `record` must be current in the local registry. Once `signal` has aborted, nothing is sent or proposed. */
+  constructor(cluster: ClusterAccess, record: VolumeRecord, signal?: AbortSignal) {
+    this.cluster = cluster;
+    this.record = record;
+    this.signal = signal;
+    this.revisions = cluster.registry.revisionsOf(record.id);
+    this.bindTo(cluster.node);
+    refuseAbandoned(signal);
+  }
+
+  async propose<Type extends BoundType>(command: Command & { type: Type }): Promise<CommandValues[Type]> {
+    refuseAbandoned(this.signal);
+    return this.cluster.propose<Type>({ ...command, ...this.basisField });
+  }
+
+  /** Sends the change to `node`: by default the owner, or this node if the volume has none. */
+  async send<Name extends BoundMethod>(
+    method: Name,
+    parameters: Omit<ParametersOf<NodeMethods, Name>, 'id' | keyof Binding>,
+    node = this.cluster.ownerOf(this.record),
+  ): Promise<ResultOf<NodeMethods, Name>> {
+    const { cluster, record } = this;
+    const epoch = ownershipEpoch(record);
+    refuseAbandoned(this.signal);
+    // The owner would refuse it too, but it may have lost the volume because it is unresponsive.
+    if (this.hasOwnershipChanged) throw lateRequestError(record, epoch);
+    const livenessEpoch = this.bindTo(node)?.livenessEpoch;
+    const request = { ...parameters, id: record.id, epoch, livenessEpoch, ...this.basisField };
+    return cluster.atNode(node, method, request as never, undefined, this.signal).catch((error: unknown) => {
+      // The request was withdrawn from the queue of the link.
+      if (error === this.signal?.reason) refuseAbandoned(this.signal);
+      throw error;
+    });
+  }
+
+  /** True if the local registry no longer has the state of the lookup. */
+  get isOutdated(): boolean {
+    const { registry } = this.cluster;
+    const { id } = this.record;
+    return registry.recordById(id) !== this.record || registry.revisionsOf(id) !== this.revisions || this.hasStalled;
+  }
+
+  /** True if other commands may have changed the volume's content while this attempt was stalled. */
+  get wasOvertaken(): boolean {
+    const { registry } = this.cluster;
+    const { id, epoch, disconnected } = this.record;
+    if (!this.hasStalled) return false;
+    if (registry.level >= BASIS_LEVEL) return registry.revisionsOf(id).content !== this.revisions.content;
+    const current = registry.recordById(id);
+    return current?.epoch !== epoch || current.disconnected?.count !== disconnected?.count;
+  }
+
+  private get hasOwnershipChanged(): boolean {
+    const current = this.cluster.registry.recordById(this.record.id);
+    return current === null || ownershipEpoch(current) !== ownershipEpoch(this.record);
+  }
+
+  private get hasStalled(): boolean {
+    return [...this.nodes.values()].some(({ name, livenessEpoch, alive }) => {
+      const current = this.cluster.registry.node(name);
+      return current?.livenessEpoch !== livenessEpoch || current.alive !== alive;
+    });
+  }
+
+  private get basisField(): Pick<Binding, 'basis'> {
+    if (this.cluster.registry.level < BASIS_LEVEL) return {};
+    // The control process of an expired node still serves commands.
+    const nodes = [...this.nodes.values()].flatMap(({ name, livenessEpoch, alive }) =>
+      alive ? { node: name, livenessEpoch } : [],
+    );
+    return { basis: { revisions: this.revisions, nodes } };
+  }
+
+  private bindTo(name: string): NodeRecord | null {
+    const node = this.nodes.get(name) ?? this.cluster.registry.node(name);
+    if (node !== null) this.nodes.set(name, node);
+    return node;
+  }
+}
+
+/**
+ * Throws if the client of a request has left. A request can wait in the socket of a stalled process for any time; after
+ * a read barrier, the process has also noticed the end of that connection.
+ */
+export function refuseAbandoned(signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw new ArchipelagoError('cancelled', 'the request was cancelled before it took effect');
+}

@@ -1,0 +1,177 @@
+/**
+ * `archipelago doctor`: runs all checks. Checks are read-only and have a time limit. A check that cannot run is
+ * reported as a finding.
+ */
+
+import { currentContext, type LocateContext } from '../../api/locate.ts';
+import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
+import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
+import { MEASURE_LEVEL } from '../../services/nodes/diagnostics.ts';
+import { checkMembers, checkQuorum, checkSpace, checkVersions, checkZones } from './cluster-checks.ts';
+import { error, remedyOf, sentence, unchecked } from './findings.ts';
+import { checkGaneti } from './ganeti-checks.ts';
+import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
+import { checkModules, checkTools } from './host-checks.ts';
+import { checkHostLoss } from './host-loss-check.ts';
+import { findHostNodes, type HostNode } from './host-nodes.ts';
+import { checkClocks, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
+import { checkNbdPort } from './nbd-checks.ts';
+import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
+import { type Remedies, remediesFor } from './remedies.ts';
+import { checkStore } from './store-checks.ts';
+import { checkUnits } from './unit-checks.ts';
+
+interface DoctorEnvironment {
+  readonly clock: Clock;
+  /** The program's version. */
+  readonly version: string;
+}
+
+export async function diagnose(
+  options: DoctorOptions,
+  environment: DoctorEnvironment,
+  around = currentContext(),
+): Promise<Finding[]> {
+  const groups = await Promise.all([
+    checkNodes(options, environment, around),
+    attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
+    attempt('ganeti', 'The Ganeti installation', () => (around.host ? checkGaneti(environment.clock) : [])),
+    attempt('modules', 'The kernel modules', () => checkModules('/')),
+    checkTools(around.env['PATH'] ?? ''),
+  ]);
+  return groups.flat();
+}
+
+async function attempt(
+  check: CheckName,
+  subject: string,
+  run: () => Finding[] | Promise<Finding[]>,
+): Promise<Finding[]> {
+  try {
+    return await run();
+  } catch (cause) {
+    const failure = ArchipelagoError.from(cause, 'the check failed');
+    return [
+      unchecked(
+        check,
+        subject,
+        sentence(failure.message),
+        remedyOf(failure, `Fix the other findings first. ${AS_NODE_USER}`),
+      ),
+    ];
+  }
+}
+
+async function checkNodes(
+  options: DoctorOptions,
+  environment: DoctorEnvironment,
+  around: LocateContext,
+): Promise<Finding[]> {
+  const { clock } = environment;
+  let found: HostNode[];
+  try {
+    found = findHostNodes(options, around);
+  } catch (cause) {
+    const failure = ArchipelagoError.from(cause, 'looking for a node');
+    const reason = 'Without a node, only the units, kernel modules and tools of this host are checked.';
+    return [
+      error(
+        failure.code === 'forbidden' ? 'sockets' : 'node',
+        sentence(failure.message),
+        reason,
+        remedyOf(failure, 'Name its node.toml with --config.'),
+      ),
+    ];
+  }
+  const nodes = await Promise.all(found.map((node) => contactNode(node, clock)));
+  const remedies = remediesFor(installation().kind, nodes[0]?.configFile ?? null, serviceNodes(around.host ?? null));
+  const configs = nodes.flatMap((node) => configOf(node) ?? []);
+  const stores = Map.groupBy(configs, ({ clusterId, store }) => JSON.stringify([clusterId, store]));
+  const groups = await Promise.all([
+    ...nodes.map((node) => checkHostNode(node, remedies)),
+    ...configs.map((config) => checkNbdPort(config, clock.wallMs())),
+    checkCluster(nodes, remedies, environment),
+    ...Array.from(stores.values(), (users) =>
+      attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length)),
+    ),
+  ]);
+  return groups.flat();
+}
+
+async function checkCluster(
+  nodes: readonly ContactedNode[],
+  remedies: Remedies,
+  { clock, version }: DoctorEnvironment,
+): Promise<Finding[]> {
+  const contacts = nodes.flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : contact));
+  const rank = ({ view, diagnostics }: Contact) =>
+    2 * Number(view.quorum) + Number(!(diagnostics instanceof ArchipelagoError));
+  const [best] = contacts.toSorted((a, b) => rank(b) - rank(a));
+  if (best === undefined) {
+    const subject = 'Quorum, versions, clocks, file limits, log disks, free space and garbage collection';
+    return [
+      unchecked(
+        'node',
+        subject,
+        'No node of this host responds.',
+        'Run this command again when one does, or on another host of the cluster.',
+      ),
+    ];
+  }
+  const { view, request, diagnostics } = best;
+  const members = diagnostics instanceof ArchipelagoError ? undefined : diagnostics.members;
+  const local = nodes.flatMap(({ name }) => name ?? []);
+  const reported = nodes.flatMap(({ name, contact }) =>
+    contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
+  );
+  const gc = view.quorum
+    ? await attempt('gc', 'Garbage collection', () => checkGcCycles(request, clock, remedies))
+    : [unchecked('gc', 'Garbage collection', 'Its status needs a quorum.', 'Restore the quorum first.')];
+  return [
+    ...checkQuorum(view, remedies),
+    ...checkZones(view),
+    ...checkHostLoss(view.nodes, members, local, remedies),
+    ...checkMembers(view, reported, remedies),
+    ...checkVersions(view, local, version, remedies),
+    ...checkSpace(view, remedies),
+    ...checkMeasurements(best, remedies),
+    ...gc,
+  ];
+}
+
+function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): Finding[] {
+  const measured = diagnostics instanceof ArchipelagoError ? [] : diagnostics.nodes;
+  const measurementOf = (node: string) => measured.find(({ name }) => name === node);
+  const limits = view.nodes.flatMap((node) => [
+    ...checkVoterFileLimit(node, measurementOf(node.name), view.nodes.length, remedies),
+    ...checkFileLimits(node, measurementOf(node.name), remedies),
+  ]);
+  const upgrade = `Upgrade all nodes, and run ${remedies.command('cluster upgrade --finish')}.`;
+  if (diagnostics instanceof ArchipelagoError) {
+    const isOld = diagnostics.code === 'not-found';
+    const reason = isOld ? 'Nodes report these from version 0.4.0 on.' : sentence(diagnostics.message);
+    return [
+      ...limits,
+      unchecked(
+        'node',
+        'Clocks, log disks and the suspension of garbage collection',
+        reason,
+        isOld ? upgrade : 'Run this command again.',
+      ),
+    ];
+  }
+  const missing = view.nodes.filter(({ name, up }) => up && measurementOf(name) === undefined).map(({ name }) => name);
+  const [reason, remedy] =
+    view.level < MEASURE_LEVEL
+      ? [`Nodes exchange these measurements from feature level ${MEASURE_LEVEL} on.`, upgrade]
+      : ['There was no response in time.', 'Run this command again.'];
+  return [
+    ...limits,
+    ...checkClocks(measured),
+    ...measured.flatMap(checkLogDisk),
+    ...checkGcSchedule(diagnostics, view.leader, remedies),
+    ...(missing.length === 0
+      ? []
+      : [unchecked('node', `The clock and the log disk of ${missing.join(', ')}`, reason, remedy)]),
+  ];
+}

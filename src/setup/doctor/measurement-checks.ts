@@ -1,0 +1,106 @@
+/** Checks of the running nodes' measurements: clock skew, Raft log latency and open file limits. */
+import type { ClusterView } from '../../api/admin.ts';
+import type { NodeDiagnostics } from '../../api/diagnostics.ts';
+import { maxNbdClients } from '../../daemon/open-files.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import { error, record, warning } from './findings.ts';
+import type { Remedies } from './remedies.ts';
+
+const MAX_SKEW_MS = 1000;
+const SLOW_MEDIAN_MS = 100;
+/** A few syncs that each exceed the default Raft heartbeat interval reveal a slowdown before the median does. */
+const STALL_MS = 250;
+const MIN_STALLS = 3;
+const MIN_OPEN_FILES = 4096;
+/** The descriptors of a control process for its Raft log, admin clients and pending handshakes. */
+const CONTROL_FILES = 256;
+
+/** Returns the upper median for an even count. */
+function median<Value>(values: readonly Value[], key: (value: Value) => number): Value {
+  return values.toSorted((a, b) => key(a) - key(b))[Math.floor(values.length / 2)]!;
+}
+
+/** Compares with the median clock, so that the finding names the outlier regardless of which node was queried. */
+export function checkClocks(nodes: readonly NodeDiagnostics[]): Finding[] {
+  const reference = median(nodes, ({ clockOffsetMs }) => clockOffsetMs);
+  return nodes.flatMap(({ name, clockOffsetMs, roundTripMs }) => {
+    const skewMs = clockOffsetMs - reference.clockOffsetMs;
+    if (Math.abs(skewMs) - (roundTripMs + reference.roundTripMs) / 2 <= MAX_SKEW_MS) return [];
+    return warning(
+      'clock',
+      `Clock skew: node ${name} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ` +
+        `${skewMs > 0 ? 'ahead of' : 'behind'} node ${reference.name}.`,
+      'Tokens, temporary URLs, invitations and objects with an expiry expire early or late. ' +
+        'Leases and fencing do not use the wall clock.',
+      'Synchronize the clocks of all hosts with NTP: `timedatectl set-ntp true`, or install chrony.',
+    );
+  });
+}
+
+export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
+  if (logSyncsMs.length === 0) {
+    const finding = `The latency of the log disk of node ${name} is unknown.`;
+    return [
+      record(
+        'log-disk',
+        finding,
+        'The node has not written its Raft log for 15 minutes.',
+        'Run this command again after a change, such as a new volume.',
+      ),
+    ];
+  }
+  const medianMs = median(logSyncsMs, (ms) => ms);
+  if (medianMs <= SLOW_MEDIAN_MS && logSyncsMs.filter((ms) => ms > STALL_MS).length < MIN_STALLS) return [];
+  const latency = `${Math.round(medianMs)} ms median and ${Math.round(Math.max(...logSyncsMs))} ms maximum`;
+  return [
+    warning(
+      'log-disk',
+      `The log disk of node ${name} is slow: its last ${logSyncsMs.length} Raft log syncs had a latency of ${latency}.`,
+      'Volume operations, takeovers and elections wait for these syncs.',
+      "Put the node's data directory on an SSD that it shares with neither the store nor guests. " +
+        '`iostat -x 1` shows the load of the disk.',
+    ),
+  ];
+}
+
+/**
+ * `measured` is missing for a node of an older version. Its client limit then reveals the file limit that its data
+ * process started with.
+ */
+export function checkFileLimits(
+  { name, clients }: ClusterView['nodes'][number],
+  measured: NodeDiagnostics | undefined,
+  remedies: Remedies,
+): Finding[] {
+  const remedy = remedies.raiseFileLimit(name);
+  if (clients !== undefined && clients.attached >= clients.limit) {
+    const finding = `Node ${name} has ${clients.attached} NBD clients, the most that its limit of open files allows.`;
+    return [error('file-limits', finding, 'It refuses new clients.', remedy)];
+  }
+  const low = measured?.openFileLimits.filter(({ limit }) => limit < MIN_OPEN_FILES) ?? [];
+  const isClientLimitLow = clients !== undefined && clients.limit < maxNbdClients(MIN_OPEN_FILES);
+  if (low.length === 0 && !isClientLimitLow) return [];
+  const limits =
+    low.length > 0
+      ? low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ')
+      : `enough for ${clients?.limit} NBD clients`;
+  const reason =
+    'Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. ' +
+    `It should have at least ${MIN_OPEN_FILES}.`;
+  return [warning('file-limits', `Node ${name} has a low limit of open files: ${limits}.`, reason, remedy)];
+}
+
+/** A voter has a connection to every member, and any node that may vote can become one at any time. */
+export function checkVoterFileLimit(
+  { name, role, mayVote }: Pick<ClusterView['nodes'][number], 'name' | 'role' | 'mayVote'>,
+  measured: NodeDiagnostics | undefined,
+  members: number,
+  remedies: Remedies,
+): Finding[] {
+  const limit = measured?.openFileLimits.find(({ process }) => process === 'control')?.limit;
+  const needed = members + CONTROL_FILES;
+  if (limit === undefined || limit >= needed || (role === 'learner' && mayVote === false)) return [];
+  const finding = `The control process of node ${name} may open ${limit} files, and needs ${needed} as a voter.`;
+  const reason = `A voter connects to all ${members} members. A member that the leader cannot accept loses its lease.`;
+  return [error('file-limits', finding, reason, remedies.raiseFileLimit(name))];
+}

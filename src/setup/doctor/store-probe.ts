@@ -1,0 +1,150 @@
+/**
+ * The child process of `store-checks.ts`. If root starts it, it switches to the node's user, so that it has the same
+ * access to the store as the node.
+ */
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { checkFileStore, countsWarnings, findKeyring, RadosInspector } from '../../blocker/index.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import { nfsMountOf } from '../../daemon/nfs-mount.ts';
+import { radosLocation } from '../../daemon/open-store.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import { quoted } from '../../terminal/text.ts';
+import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
+import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
+import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
+import type { ProbeMessage, ProbeRequest } from './store-checks.ts';
+
+type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
+
+const send = (message: ProbeMessage) => void process.send?.(message);
+const report = (...findings: Finding[]) => send({ findings });
+
+process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+process.once('message', async ({ config, owner, nodeCount }: ProbeRequest) => {
+  const { store, clusterId } = config;
+  try {
+    // A process that has changed its user cannot open this file.
+    const isShared = store.kind === 'file' && store.sharedDirectory;
+    const mountStatistics = isShared ? await open('/proc/self/mountstats') : null;
+    if (process.getuid?.() === 0 && owner.uid !== 0) become(owner);
+    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid, mountStatistics, nodeCount);
+    await mountStatistics?.close();
+    if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
+  } catch (cause) {
+    const { message } = ArchipelagoError.from(cause, 'checking the store');
+    report(
+      unchecked(
+        store.kind === 'rados' ? 'ceph' : 'store',
+        'The store',
+        sentence(message),
+        "Run this command as root or as the node's user.",
+      ),
+    );
+  }
+  send({ done: true });
+});
+
+function become({ uid, gid }: ProbeRequest['owner']): void {
+  try {
+    // Node's types lack this function.
+    (process as unknown as { initgroups(user: number, group: number): void }).initgroups(uid, gid);
+  } catch {
+    // A user without a name has no supplementary groups.
+    process.setgroups?.([]);
+  }
+  process.setgid?.(gid);
+  process.setuid?.(uid);
+}
+
+/**
+ * Returns true if the node's user has the access. Throws if this process is another user and is denied, which proves
+ * nothing about the node.
+ */
+function hasAccess(path: string, mode: number, uid: number): boolean {
+  try {
+    accessSync(path, mode);
+    return true;
+  } catch (cause) {
+    if (isSystemError(cause, 'ENOENT')) return true;
+    if (process.getuid?.() !== uid) throw cause;
+    return false;
+  }
+}
+
+async function probeDirectory(
+  { directory, sharedDirectory }: FileStore,
+  clusterId: string,
+  uid: number,
+  mountStatistics: FileHandle | null,
+  nodeCount: number,
+): Promise<void> {
+  send({ waitingFor: `the store in ${directory}` });
+  const consequence = 'The node cannot use its store.';
+  if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
+    const remedy =
+      `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: ` +
+      `\`namei -l ${quoted(directory)}\`.`;
+    return report(
+      error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy),
+    );
+  }
+  try {
+    await checkFileStore(directory, clusterId);
+  } catch (thrown) {
+    const cause = thrown as ArchipelagoError;
+    return report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.')));
+  }
+  const nfs = await nfsMountOf(directory);
+  if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));
+  if (nfs !== null && sharedDirectory) report(...checkNfsNeighbors(nfs, nodeCount));
+  if (nfs !== null && mountStatistics !== null) report(...(await checkDelegations(nfs, directory, mountStatistics)));
+  if (sharedDirectory || !existsSync(directory) || countsWarnings(directory)) return;
+  report(
+    record(
+      'store',
+      `The store in ${directory} is not on ext4 with Linux 5.9 or later.`,
+      'If its disk fails a write and the whole node dies before the next flush, that loss can go unreported.',
+      'Put the store on ext4, or on a file system that no other program syncs.',
+    ),
+  );
+}
+
+async function probeCeph(location: RadosLocation, configFile: string, owner: ProbeRequest['owner']): Promise<void> {
+  send({ waitingFor: "Ceph's monitors" });
+  if (!probeCephFiles(location, owner)) return;
+  const onBlocklisted = () => undefined; // The operation fails with its own error.
+  try {
+    const ceph = await RadosInspector.connect({ ...location, onBlocklisted }, systemClock);
+    const osds = await ceph.osdCount();
+    for (const pool of await ceph.pools()) report(...checkPool(pool, pool.name === location.mapsPool, osds));
+    send({ waitingFor: "Ceph's OSDs" });
+    await ceph.checkAccess();
+  } catch (cause) {
+    report(...cephFailure(ArchipelagoError.from(cause, 'checking Ceph'), location, configFile));
+  }
+}
+
+/** Returns false if the node's user cannot read Ceph's configuration or keyring. librados reports a missing file. */
+function probeCephFiles({ confFile, user }: RadosLocation, owner: ProbeRequest['owner']): boolean {
+  const { uid, gid } = owner;
+  const isReadable = (file: string, remedy: string) => {
+    if (hasAccess(file, constants.R_OK, uid)) return true;
+    report(
+      error(
+        'keyring',
+        `The node's user (${uid}) cannot read ${file}.`,
+        'The node cannot connect to Ceph when it starts.',
+        remedy,
+      ),
+    );
+    return false;
+  };
+  if (!isReadable(confFile, `Give that user access to the file and its parents: \`namei -l ${quoted(confFile)}\`.`))
+    return false;
+  const keyring = statSync(confFile, { throwIfNoEntry: false }) === undefined ? null : findKeyring(confFile, user);
+  if (keyring === null) return true;
+  report(...checkKeyringMode(keyring, statSync(keyring), owner));
+  return isReadable(keyring, `Run \`${shareWith(gid, keyring)}\`.`);
+}

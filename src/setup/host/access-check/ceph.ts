@@ -1,0 +1,67 @@
+/** Checks connection, pools, capabilities and superblocks of a Ceph store without writing to it. */
+import { ArchipelagoError } from '../../../base/index.ts';
+import { findKeyring, RadosInspector } from '../../../blocker/index.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import type { NodeConfig } from '../../../daemon/config.ts';
+
+type RadosStore = Extract<NodeConfig['store'], { kind: 'rados' }>;
+
+export async function checkCeph(store: RadosStore, clusterId: string, isNewCluster: boolean): Promise<void> {
+  const { cephConf: confFile, client, mapsPool, blocksPool, namespace = clusterId } = store;
+  const user = client.replace(/^client\./, '');
+  const connection = { confFile, user, mapsPool, blocksPool, namespace, clusterId, onBlocklisted: () => undefined };
+  const inspector = await RadosInspector.connect(connection, systemClock).catch((error: unknown) =>
+    Promise.reject(connectFailure(error, store, user)),
+  );
+  const pool = (await inspector.pools()).find(({ lacksOverwrites }) => lacksOverwrites)?.name;
+  if (pool !== undefined) {
+    throw new ArchipelagoError('conflict', `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites`, {
+      hint: `ceph osd pool set ${pool} allow_ec_overwrites true`,
+    });
+  }
+  try {
+    await inspector.checkAccess();
+  } catch (error) {
+    const { code, message } = ArchipelagoError.from(error, 'checking the pools');
+    if (code === 'forbidden') throw new ArchipelagoError(code, message, { hint: capabilitiesHint(store, user) });
+    // A full pool does not prevent a node from starting.
+    if (code === 'no-space' && !isNewCluster) return;
+    if (!isNewCluster) throw error;
+    if (code === 'not-found') return;
+    if (code !== 'conflict') throw error;
+    throw new ArchipelagoError(code, `the namespace '${namespace}' already holds the store of a cluster`, {
+      hint:
+        'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or ' +
+        'use another --ceph-namespace',
+    });
+  }
+}
+
+/** Ceph reports a missing keyring, a wrong key and missing monitor capabilities with the same error number. */
+function connectFailure(error: unknown, store: RadosStore, user: string): unknown {
+  if (!(error instanceof ArchipelagoError)) return error;
+  const { code, message, hint } = error;
+  if (code !== 'forbidden')
+    return new ArchipelagoError(code, message, {
+      hint: hint ?? 'create the pools and the Ceph user as docs/guides/rados.md describes',
+    });
+  const keyring = findKeyring(store.cephConf, user);
+  if (keyring !== null) {
+    return new ArchipelagoError(code, message, {
+      hint:
+        `${keyring} must have the key that \`ceph auth get client.${user}\` prints; ` +
+        `${capabilitiesHint(store, user)}`,
+    });
+  }
+  return new ArchipelagoError('not-found', `there is no keyring for client.${user} on this host`, {
+    hint: `copy it to /etc/ceph/ceph.client.${user}.keyring; docs/guides/rados.md describes how to create one`,
+  });
+}
+
+function capabilitiesHint({ mapsPool, blocksPool, namespace }: RadosStore, user: string): string {
+  const osd = [mapsPool, blocksPool]
+    .map((pool) => `allow rw pool=${pool}${namespace === undefined ? '' : ` namespace=${namespace}`}`)
+    .join(', ');
+  const limited = namespace === undefined ? '; a user that is limited to a namespace needs --ceph-namespace' : '';
+  return `client.${user} needs the capabilities mon 'allow r' osd '${osd}'${limited}`;
+}

@@ -1,0 +1,196 @@
+/**
+ * `archipelago cluster init`: sets up the first node of a new cluster as a service. A run that is interrupted before
+ * node.toml exists leaves nothing of consequence. After that, the same command resumes from that file.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { stringify } from 'smol-toml';
+import { AdminClient } from '../../api/client.ts';
+import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem } from '../../base/index.ts';
+import { loadConfig, type NodeConfig, parseConfig } from '../../daemon/config.ts';
+import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../../daemon/layout.ts';
+import { lockDirectory } from '../../daemon/lock.ts';
+import { refuseRemoved } from '../../daemon/start-checks.ts';
+import { requireServiceHost } from '../../daemon/systemd.ts';
+import type { SystemUser } from '../../daemon/users.ts';
+import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
+import { loadOrCreateIdentity } from '../../net/index.ts';
+import { TRASH_LEVEL } from '../../registry/index.ts';
+import { checkSocketPath } from '../../sockets/unix-socket.ts';
+import { nextPort, parseListenAddress } from '../local/addresses.ts';
+import { cephTable, notForStore } from '../local/directory.ts';
+import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
+import { prepareStoreDirectory } from './new-store.ts';
+import {
+  checkHost,
+  checkStore,
+  chooseUser,
+  hostNodes,
+  type ServiceEnvironment,
+  serviceLine,
+  serviceResult,
+  startService,
+} from './service.ts';
+
+type InitOptions = Parameters<CliHandlers['init']>[0];
+
+/**
+ * A marker file that exists until the cluster is at the newest feature level. Without it, a repeated `init` would
+ * finish a later upgrade unintentionally.
+ */
+const UNFINISHED_FILE = 'init-unfinished';
+const TRASH_RETENTION_HOURS = 24;
+
+export async function initCommand(
+  options: InitOptions,
+  output: CliOutput,
+  environment: ServiceEnvironment,
+): Promise<void> {
+  const { name } = options;
+  refuseProblem(`the node name '${name}'`, nodeNameProblem(name));
+  const paths = nodePaths(HOST_DIRECTORY, name);
+  checkSocketPath(join(paths.directory, 'admin.sock'));
+  const newId = randomBytes(16).toString('hex');
+  const toml = (peerId: string) => nodeToml(options, newId, peerId);
+  const planned = parseConfig(toml('unknown'), paths.config);
+  refuseOverlap(planned);
+  requireServiceHost('cluster init', '`archipelago up` starts a cluster without systemd');
+  const unlock = await lockDirectory(HOST_DIRECTORY);
+  try {
+    const existing = existingNode(paths, planned);
+    const user = chooseUser(existing ?? planned, options.user);
+    await checkHost(existing ?? planned, user);
+    if (existing === null) await createNode(paths, planned, toml, user, environment);
+    else await checkStore(existing, user, !existsSync(existing.raftDirectory) || isUnfinished(paths), environment);
+    const config = loadConfig(paths.config);
+    await startService(config, user, options.timeoutMs, environment);
+    const created = isUnfinished(paths);
+    if (created) await finish(config, environment);
+    const { peerId } = config.bootstrap!.members.find((member) => member.name === name)!;
+    output.result(
+      { ...serviceResult(config, user), peerId, clusterId: config.clusterId, created },
+      describe(config, user, created),
+    );
+  } finally {
+    await unlock();
+  }
+}
+
+const isUnfinished = ({ directory }: NodePaths) => existsSync(join(directory, UNFINISHED_FILE));
+
+function nodeToml(options: InitOptions, clusterId: string, peerId: string): string {
+  const { name } = options;
+  const control = parseListenAddress(options.listen, '--listen');
+  const data =
+    options.dataListen === null ? nextPort(control) : parseListenAddress(options.dataListen, '--data-listen');
+  const content = {
+    name,
+    clusterId,
+    listen: control,
+    dataListen: data,
+    ...placementKeys(options),
+    store: storeTable(options),
+    ...objectsTable(options.objects),
+    bootstrap: { members: [{ name, peerId, control, data }] },
+  };
+  return (
+    '# Written by `archipelago cluster init`; ' +
+    `all keys are explained in docs/reference/configuration.md.\n\n${stringify(content)}`
+  );
+}
+
+function storeTable({ store, storeDirectory, ceph }: InitOptions): object {
+  if (store === 'rados') {
+    if (storeDirectory !== null) throw notForStore('--store-directory', store);
+    return cephTable({ ...ceph, conf: ceph.conf === null ? null : resolve(ceph.conf) });
+  }
+  if (storeDirectory === null || storeDirectory === '') {
+    throw new ArchipelagoError('invalid-argument', 'the cluster needs a store', {
+      hint: 'add --store-directory DIR for a directory that all hosts mount, or --store rados for Ceph',
+    });
+  }
+  if (Object.values(ceph).some((value) => value !== null)) throw notForStore('--ceph-… options', 'file');
+  return { kind: 'file', directory: resolve(storeDirectory), sharedDirectory: true };
+}
+
+function refuseOverlap({ store, dataDirectory }: NodeConfig): void {
+  if (store.kind !== 'file') return;
+  const contains = (outer: string, inner: string) => join(inner, '/').startsWith(join(outer, '/'));
+  if (!contains(store.directory, dataDirectory) && !contains(dataDirectory, store.directory)) return;
+  throw new ArchipelagoError(
+    'invalid-argument',
+    `the store ${store.directory} overlaps the node's directory ${dataDirectory}`,
+    {
+      hint: 'give the store a directory of its own',
+    },
+  );
+}
+
+/** Returns the node from an earlier `init` with the same settings, or null on a host without a node. */
+function existingNode(paths: NodePaths, planned: NodeConfig): NodeConfig | null {
+  const nodes = hostNodes();
+  const own = nodes.find(({ name, bootstrap }) => name === planned.name && bootstrap !== null);
+  const other = own === undefined ? nodes[0] : undefined;
+  if (other !== undefined || readDirectoryFile(HOST_DIRECTORY) !== null) {
+    const what =
+      other === undefined
+        ? `the cluster that \`archipelago up\` created in ${HOST_DIRECTORY}`
+        : `the node ${other.name}`;
+    throw new ArchipelagoError('exists', `this host already has ${what}`, {
+      hint:
+        `\`archipelago node enable ${other?.name ?? 'NODE'}\` runs it as a service; ` +
+        'other hosts join with `archipelago cluster join`',
+    });
+  }
+  refuseRemoved(planned);
+  if (own === undefined) refuseUsed(paths.directory, [UNFINISHED_FILE]);
+  else refuseOtherSettings(own, planned);
+  return own ?? null;
+}
+
+async function createNode(
+  paths: NodePaths,
+  planned: NodeConfig,
+  toml: (peerId: string) => string,
+  user: SystemUser,
+  environment: ServiceEnvironment,
+): Promise<void> {
+  const rollBack = planned.store.kind === 'file' ? prepareStoreDirectory(planned.store.directory, user) : null;
+  await checkStore(planned, user, true, environment).catch((error: unknown) => {
+    rollBack?.();
+    throw error;
+  });
+  mkdirSync(paths.directory, { recursive: true, mode: 0o750 });
+  const { peerId } = await loadOrCreateIdentity(paths.identity);
+  writeAtomically(join(paths.directory, UNFINISHED_FILE), '');
+  writeAtomically(paths.config, toml(peerId));
+}
+
+/** Completes the setup. The node raises the feature level by itself, unless it was restarted before it could. */
+async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnvironment): Promise<void> {
+  const client = new AdminClient(http.socket, clock);
+  const { level, latestLevel, nodes, trash } = await client.request('clusterStatus');
+  if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
+  const hasTrash = level >= TRASH_LEVEL || nodes.length === 1;
+  // An operator may have set another retention since an interrupted run.
+  if (hasTrash && trash === undefined)
+    await client.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_HOURS * 3_600_000 } });
+  rmSync(join(dataDirectory, UNFINISHED_FILE));
+}
+
+function describe(config: NodeConfig, user: SystemUser, created: boolean): string {
+  const isPackaged = installation().kind === 'deb';
+  return [
+    created ? `Created the cluster ${config.clusterId}.` : `This host already has the cluster ${config.clusterId}.`,
+    serviceLine(config, user),
+    '',
+    'On each further host:',
+    `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME ` +
+      `--listen ADDRESS${isPackaged ? '' : ` --data ${HOST_DIRECTORY}`}`,
+    ...(isPackaged ? [] : ['  archipelago node enable NAME']),
+    'A first volume, and the dashboard:',
+    '  archipelago volume create disk1 --size 10G',
+    '  archipelago dashboard',
+  ].join('\n');
+}
