@@ -68,7 +68,7 @@ if [ -n "$micromamba" ] && [ ! -d "$kubernetes" ]; then
   "${sudo[@]}" mv "$kubernetes.new" "$kubernetes"
 fi
 
-# The programs of test/e2e/s3-applications.test.ts. Debian's PostgreSQL would start a server, and Debian 12's pgBackRest
+# The programs of test/e2e/s3/applications.long.test.ts. Debian's PostgreSQL would start a server, and Debian 12's pgBackRest
 # supports no version after 15. These programs contain their prefix, so a file marks the complete installation.
 applications=/var/cache/archipelago-hosts/s3-applications
 if [ -n "$micromamba" ] && [ ! -e "$applications/complete" ]; then

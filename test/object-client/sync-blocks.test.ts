@@ -7,7 +7,7 @@ import { startObjectServer } from '../../src/gateway/object-http/server.ts';
 import { BLOCK_BYTES } from '../../src/object-client/hashmap.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { partialPathOf } from '../../src/object-client/sync/partial-file.ts';
-import { selfSignedCertificate } from '../gateway/sockets/certificate.ts';
+import { selfSignedCertificate } from '../sockets/certificate.ts';
 import { image, startGateway } from './support.ts';
 
 const DISK = 'object:/demo/box/disk';

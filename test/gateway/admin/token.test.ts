@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ROUTES } from '../../../src/gateway/admin/routes.ts';
-import { selfSignedCertificate } from '../sockets/certificate.ts';
+import { selfSignedCertificate } from '../../sockets/certificate.ts';
 import { ask, type Served, serve } from './serve.ts';
 
 const TOKEN = 'Secret-token';

@@ -9,7 +9,7 @@ import type { NodeConfig } from '../../../src/daemon/config.ts';
 import type { NbdServerOptions } from '../../../src/gateway/nbd/server.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
 import { checkNbdPort } from '../../../src/setup/doctor/nbd-checks.ts';
-import { createCertificate, revocationList } from '../sockets/certificate.ts';
+import { createCertificate, revocationList } from '../../sockets/certificate.ts';
 import { bitmap, blockStatus, contextRequest, createRecords, infoRequest, namesOf } from './records.ts';
 import { noise, optionHeader, RawClient, requestHeader, scratchDirectory, serve, until } from './support.ts';
 

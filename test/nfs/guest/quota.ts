@@ -1,4 +1,4 @@
-/** Directories at a disk quota, on the mount of the first host of `../store.test.ts`. */
+/** Directories at a disk quota, on the mount of the first host of `../store.long.test.ts`. */
 import { execSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { it, onTestFinished } from 'vitest';

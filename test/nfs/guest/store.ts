@@ -1,4 +1,4 @@
-/** The `file` store on the mounts of the hosts of `../store.test.ts`. */
+/** The `file` store on the mounts of the hosts of `../store.long.test.ts`. */
 import { execSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,0 +1,24 @@
+/** A few cases of the damage sweep on the `file` store. test/e2e/soak/damage.long.test.ts runs them all. */
+import { it } from 'vitest';
+import { SweptFiles } from '../../chaos/damage/file-store.ts';
+import { expectOutcomes } from './damage-outcomes.ts';
+
+/** Log 1 belongs to a volume, log 8 to the object index, and log b to the sealed volume. */
+it('gives correct data or an error while a metadata file is damaged, and loses nothing', () =>
+  expectOutcomes(() => new SweptFiles(), {
+    // Volume 1 has had a takeover, so the checkpoint before the GC cycle replaces its log. Volume 3 has not.
+    'running: volumes/1/3/header deleted': 'no effect',
+    'running: volumes/3/1/header deleted': 'error',
+    'running, then handed over: volumes/1/3/journal.4 cut by two frames': 'error',
+    'running, then written to and restarted: volumes/1/3/journal.4 deleted': 'no effect',
+    'running, then written to and restarted: volumes/3/1/journal.1 deleted': 'error',
+    'running, then written to and restarted: volumes/b/3/journal.4 cut in half': 'error',
+    'stopped: pages/1/1 deleted': 'error',
+    'stopped: superblock cut in half': 'error',
+    'killed: volumes/3/1/journal.1 cut by two frames': 'error',
+    'killed: volumes/b/3/header deleted': 'error',
+    'killed: volumes/1/3/owner deleted': 'no effect',
+    'killed right after a flush: volumes/8/3/journal.2 flipped at the end': 'error',
+    'killed right after a flush: volumes/8/3/journal.2 cut by a byte': 'torn journal end',
+    'without power right after a flush: volumes/1/3/settled deleted': 'error',
+  }));

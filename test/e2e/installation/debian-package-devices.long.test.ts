@@ -1,0 +1,46 @@
+/**
+ * docs/guides/devices.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node.
+ */
+import { copyFileSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { requireTools } from '../../support/tools.ts';
+import { buildPackage, PACKAGE_TOOLS } from '../support/debian-package.ts';
+import { HOST_TOOLS, Hosts } from '../support/hosts.ts';
+
+const GUIDE = readFileSync(join(import.meta.dirname, '../../../docs/guides/devices.md'), 'utf8');
+const firstCommandsOf = (heading: string) => GUIDE.split(`\n## ${heading}\n`)[1]!.split('```')[1]!;
+
+requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('a packaged host', () => {
+  it('mounts volumes and snapshots as the guide says, and serves disks to Ganeti', async () => {
+    const hosts = await Hosts.create();
+    const host = await hosts.add();
+    copyFileSync(await buildPackage(hosts.directory('package')), host.path('/tmp/archipelago.deb'));
+    await host.run(`
+      apt-get install --yes /tmp/archipelago.deb
+      archipelago cluster init --listen ${host.address} --store-directory /srv/store`);
+
+    expect(await host.run(firstCommandsOf('Mapping a volume'))).toContain('/srv/web');
+    await host.run('systemctl enable --now archipelago-map@web; echo synced | dd of=/srv/web/file conv=fsync');
+    await host.run(firstCommandsOf('Snapshots and read-only mounts'));
+    expect(await host.run('cat /mnt/monday/file')).toBe('synced');
+
+    await host.run('archipelago ganeti install');
+    // Ganeti's node daemon runs the scripts as root, with little else in the environment.
+    const provider = (script: string) =>
+      host.run(
+        'cd /; env -i PATH=/sbin:/bin:/usr/sbin:/usr/bin VOL_NAME=disk0 VOL_SIZE=16 ' +
+          `/usr/local/lib/ganeti/extstorage/archipelago/${script}`,
+      );
+    await provider('create');
+    const [device] = (await provider('attach')).split('\n');
+    await provider('open');
+    await host.run(`qemu-io -f raw -t none -c 'write -P 7 0 4k' ${device}; systemctl restart archipelago@n1`);
+    await host.run(
+      'qemu-io -f raw -c \'read -P 7 0 4k\' "$(archipelago volume uri disk0)"; ' +
+        `qemu-io -f raw -t none -c 'read -P 7 0 4k' ${device}`,
+    );
+    for (const script of ['close', 'detach', 'remove']) await provider(script);
+    expect(await host.run('archipelago volume ls --json; archipelago volume mapped --json')).not.toContain('disk0');
+  });
+});

@@ -1,0 +1,75 @@
+/**
+ * Installs the package with npm, from an archive and from a git URL, and runs the basic workflow outside any checkout.
+ */
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { requireTools } from '../../support/tools.ts';
+import { temporaryDirectory } from '../support/clients.ts';
+import { checkInstalledDashboard } from '../support/dashboard.ts';
+import { writeHereReadThere } from '../support/main-job.ts';
+import { atTestEnd, run } from '../support/processes.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+
+const suite = requireTools(['git', 'npm', 'qemu-io']);
+
+/** A user's PATH, without the directories that `npm` adds for this checkout. */
+const PATH = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('node_modules/.bin'));
+const NODES = { "the system's Node": PATH, 'Node 24': [dirname(process.execPath), ...PATH] };
+
+const ORIGINS = {
+  'the packed archive': async () => {
+    const folder = temporaryDirectory();
+    const [{ filename }] = JSON.parse(
+      await run('npm', ['pack', '--json', '--pack-destination', folder], { directory: ROOT }),
+    );
+    return join(folder, filename);
+  },
+  'a git address': () => `git+file://${ROOT}`,
+};
+
+function developmentPackages(): string[] {
+  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
+  return Object.keys(packages[''].devDependencies).filter((name) => packages[`node_modules/${name}`].dev);
+}
+
+/**
+ * Packages whose installed version is not a locked one. npm cannot pin those that the lock file nests below another
+ * package.
+ */
+function untestedPackages(installed: string): string[] {
+  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
+  const manifests = globSync('{[!@]*,@*/*}/package.json', { cwd: installed });
+  expect(manifests.length).toBeGreaterThan(100);
+  return manifests.flatMap((manifest) => {
+    const locked = packages[`node_modules/${dirname(manifest)}`];
+    const { version } = JSON.parse(readFileSync(join(installed, manifest), 'utf8'));
+    return locked?.dev || locked?.version === version.replace(/^v/, '') ? [] : [`${dirname(manifest)}@${version}`];
+  });
+}
+
+suite('npm install --global', () => {
+  it.each([
+    ['the packed archive', "the system's Node"],
+    ['a git address', 'Node 24'],
+  ] as const)('of %s, on %s', async (origin, node) => {
+    const [prefix, directory] = [temporaryDirectory(), temporaryDirectory()];
+    const environment = { PATH: [join(prefix, 'bin'), ...NODES[node]].join(delimiter), ARCHIPELAGO_SOCKET: '' };
+    const user = (program: string, ...args: string[]) => run(program, args, { directory, environment });
+
+    await user('npm', 'install', '--global', '--prefix', prefix, '--prefer-offline', await ORIGINS[origin]());
+    const packages = join(prefix, 'lib/node_modules/archipelago/node_modules');
+    expect(existsSync(join(packages, 'libp2p'))).toBe(true);
+    expect(developmentPackages()).toContain('vitest');
+    expect(developmentPackages().filter((name) => existsSync(join(packages, name)))).toEqual([]);
+    expect(untestedPackages(packages)).toEqual([]);
+
+    const archipelago = (...args: string[]) => user('archipelago', ...args);
+    atTestEnd(() => archipelago('down'));
+    await archipelago('up', '--detach');
+    await writeHereReadThere(archipelago);
+    await checkInstalledDashboard(atTestEnd, ['archipelago'], { cwd: directory, env: environment });
+    expect(await user('vlmc', 'list')).toBe('disk\nfirst\n');
+  });
+});

@@ -1,0 +1,141 @@
+/**
+ * Runs the recipes of docs/guides/security.md and docs/getting-started/from-rbd.md from those pages, with a guest that
+ * reports each write.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import {
+  bootSector,
+  problemsOfDisk,
+  problemsOfReports,
+  SECTOR_BYTES,
+  sectorOf,
+} from '../../../chaos/process/qemu/guest.ts';
+import { Machine } from '../../../chaos/process/qemu/machine.ts';
+import { filesBelow } from '../../../chaos/process/store-files.ts';
+import { requireTools } from '../../support/tools.ts';
+import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
+import { pipeline, qemuIo, temporaryDirectory } from '../support/clients.ts';
+import { type Cluster, startCluster } from '../support/cluster.ts';
+import { atTestEnd, run } from '../support/processes.ts';
+import { eventually } from '../support/wait.ts';
+
+const MIB = 2 ** 20;
+/** The guest writes one sector after the other, and stays below this. */
+const WRITTEN_MIB = 256;
+
+function blocksOf(page: string, language: string): string[] {
+  const text = readFileSync(join(import.meta.dirname, '../../../docs', page), 'utf8');
+  return Array.from(text.matchAll(new RegExp(`^ *\`\`\`${language}\n(.*?)^ *\`\`\`$`, 'gms')), ([, block]) => block!);
+}
+
+async function type(cluster: Cluster, directory: string, script: string): Promise<string> {
+  const ended = await pipeline(cluster, `set -e; cd "$1"\n${script}`, directory);
+  expect(ended).toMatchObject({ status: 0 });
+  return ended.stdout;
+}
+
+async function writesMore(machine: Machine): Promise<void> {
+  const until = machine.lines + 100;
+  await eventually('the guest writes 100 sectors', () => machine.lines >= until);
+}
+
+/** Stops the guest, and returns the number of its acknowledged writes. */
+async function stop(machine: Machine): Promise<number> {
+  await machine.execute('stop');
+  await machine.quit();
+  const serial = machine.serial.map(({ text }) => text).join('');
+  const lines = serial.split('\n').slice(0, -1);
+  expect(problemsOfReports(lines.map((text) => ({ text, atMs: 0 })))).toEqual([]);
+  return lines.length;
+}
+
+/** An image of 1 GiB with the guest, and a pattern at its end. */
+async function writeImage(image: string, format: string, directory: string): Promise<void> {
+  const boot = join(directory, 'boot');
+  writeFileSync(boot, bootSector());
+  await run('qemu-img', ['create', '-q', '-f', format, image, '1G']);
+  await run('qemu-io', [
+    '-f',
+    format,
+    '-c',
+    `write -s ${boot} 0 ${SECTOR_BYTES}`,
+    '-c',
+    'write -P 0x33 1023M 1M',
+    image,
+  ]);
+}
+
+async function expectWrites(image: string, writes: number, directory: string, ...options: string[]): Promise<void> {
+  const copy = join(directory, 'copy.raw');
+  await run('qemu-img', ['convert', ...options, '-O', 'raw', image, copy]);
+  await qemuIo(copy, 'read -P 0x33 1023M 1M');
+  await run('truncate', [`--size=${WRITTEN_MIB}M`, copy]);
+  expect(problemsOfDisk(readFileSync(copy), writes)).toEqual([]);
+}
+
+requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...CEPH_TOOLS])('the recipe', () => {
+  it('for LUKS leaves no plain text in the store, and a clone opens with the same key', async () => {
+    const [cluster, directory] = [await startCluster({ nodes: 1 }), temporaryDirectory()];
+    await writeImage(join(directory, 'image.qcow2'), 'qcow2', directory);
+    const [steps, options] = blocksOf('guides/security.md', 'sh');
+    const typed = await type(cluster, directory, `{\n${steps}} >&2\nprintf '%s\\n' ${options}`);
+    const key = join(directory, 'web.key');
+    const disk = { options: typed.trim().replace('web.key', key).split('\n') };
+    const machine = await Machine.start(atTestEnd, directory, 'guest', disk, null);
+    await writesMore(machine);
+    const writes = await stop(machine);
+
+    const store = filesBelow(join(cluster.directory, 'store'));
+    const filesWith = (text: Buffer) => store.filter((file) => readFileSync(file).includes(text));
+    expect(filesWith(Buffer.from('LUKS\xba\xbe', 'latin1'))).not.toEqual([]);
+    expect([sectorOf(1), Buffer.alloc(SECTOR_BYTES, 0x33)].flatMap(filesWith)).toEqual([]);
+    expect((await cluster.info('web')).allocatedBytes).toBeGreaterThanOrEqual(1024 * MIB);
+
+    await cluster.json('volume', 'snapshot', 'web', 'monday');
+    await cluster.json('volume', 'clone', 'monday', 'copy');
+    const { uri } = await cluster.json<{ uri: string }>('volume', 'uri', 'copy', '--format', 'qemu');
+    await expectWrites(
+      `json:{"driver": "luks", "key-secret": "key", "file": ${uri}}`,
+      writes,
+      directory,
+      '--object',
+      `secret,id=key,file=${key}`,
+    );
+  });
+
+  it('for RBD moves a guest that writes to a thin volume', async () => {
+    const [cluster, directory, ceph] = [await startCluster({ nodes: 1 }), temporaryDirectory(), await sharedCeph()];
+    const image = `rbd:${ceph.blocksPool}/web:conf=${ceph.confFile}`;
+    await writeImage(image, 'raw', directory);
+    const options = ['-blockdev', `driver=rbd,node-name=disk,pool=${ceph.blocksPool},image=web,conf=${ceph.confFile}`];
+    const machine = await Machine.start(atTestEnd, directory, 'guest', { options }, null);
+    await writesMore(machine);
+
+    const typed = await type(
+      cluster,
+      directory,
+      blocksOf('getting-started/from-rbd.md', 'sh').join('').replace('rbd:vms/web', image),
+    );
+    const volume = typed.trim().split('\n').at(-1)!;
+    const [start, complete, close] = blocksOf('getting-started/from-rbd.md', 'json');
+    const send = async (block: string) => {
+      for (const line of block.trim().split('\n')) {
+        const command = JSON.parse(line.replace('VOLUME', volume));
+        await machine.execute(command.execute, command.arguments);
+      }
+    };
+    await send(start!);
+    await machine.waitForEvent('BLOCK_JOB_READY');
+    await writesMore(machine);
+    await send(complete!);
+    await machine.waitForEvent('BLOCK_JOB_COMPLETED', ({ error }) => error === undefined);
+    await send(close!);
+    await run('rbd', ['--conf', ceph.confFile, 'rm', `${ceph.blocksPool}/web`]);
+    await writesMore(machine);
+
+    await expectWrites(cluster.uri('web', 'n1'), await stop(machine), directory);
+    expect((await cluster.info('web')).allocatedBytes).toBeLessThan((WRITTEN_MIB + 8) * MIB);
+  });
+});

@@ -1,0 +1,31 @@
+/** `archipelago doctor` on real daemons. The slower conditions are in doctor-faults and doctor-ceph. */
+import { chmodSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { startCluster } from '../support/cluster.ts';
+import { applyRemedy, finding, problems } from '../support/doctor.ts';
+import { run } from '../support/processes.ts';
+
+it('finds nothing in a healthy cluster, and then open sockets, a low file limit and nodes that are down', async () => {
+  const cluster = await startCluster({ store: 'file' });
+  expect(await problems(cluster)).toEqual([]);
+
+  chmodSync(cluster.node('n2').nbdSocket, 0o666);
+  await run('prlimit', ['--pid', String(cluster.dataPid('n3')), '--nofile=1024:1024']);
+  const found = await problems(cluster);
+  expect(found).toEqual([
+    finding('error', 'sockets', `${cluster.node('n2').nbdSocket} has the permissions 0666`),
+    finding('warning', 'file-limits', 'Node n3 has a low limit of open files: 1024 in the data process.'),
+  ]);
+  await applyRemedy(found[0]!, /^chmod/);
+
+  await cluster.kill('n3');
+  expect(await problems(cluster, '--node', 'n2')).toContainEqual(
+    finding('error', 'node', 'Node n3 is down or unreachable'),
+  );
+
+  await cluster.kill('n1', 'n2');
+  expect(await problems(cluster)).toEqual([
+    ...cluster.names.map((name) => finding('error', 'node', `Node ${name} is down`)),
+    finding('unchecked', 'node', 'Quorum, versions, clocks'),
+  ]);
+});

@@ -1,0 +1,162 @@
+/**
+ * The hypervisor's group has access to the disks but not to the cluster. libvirt runs a guest as a user of that group,
+ * and migrates it to another node. Two libvirt daemons represent two hosts.
+ */
+import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { LEAVE_DEVICES } from '../../../chaos/process/hosts.ts';
+import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../../../chaos/process/qemu/guest.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
+import { requireTools } from '../../support/tools.ts';
+import { temporaryDirectory } from '../support/clients.ts';
+import { type Cluster, startCluster } from '../support/cluster.ts';
+import { run, runBeside, runToEnd } from '../support/processes.ts';
+import { eventually } from '../support/wait.ts';
+
+/** Debian's id of the user `nobody` and its group. The two groups below have no members. */
+const NOBODY = 65_534;
+const [HYPERVISORS, OTHERS] = ['nogroup', 'games'];
+/** The number of writes that the guest completes on each host. */
+const STAY = 50;
+
+/** Returns setpriv arguments that run a command as an unprivileged user who is only in `group`. */
+function as(group: string, ...command: string[]): string[] {
+  return ['--reuid', `${NOBODY}`, '--regid', group, '--clear-groups', ...command];
+}
+
+async function sizeSeenBy(group: string, socket: string): Promise<string> {
+  const { status, stdout, stderr } = await runToEnd(
+    'setpriv',
+    as(group, 'nbdinfo', '--size', `nbd+unix:///disk?socket=${socket}`),
+  );
+  return status === 0 ? stdout.trim() : stderr;
+}
+
+/** Returns a function that appends lines to the node's original configuration, replacing those of earlier calls. */
+function configurer(cluster: Cluster, node: string): { file: string; configure: (lines: string) => void } {
+  const file = join(cluster.directory, node, 'node.toml');
+  const before = readFileSync(file, 'utf8');
+  return { file, configure: (lines) => writeFileSync(file, `${before}\n${lines}\n`) };
+}
+
+/** Starts an unprivileged libvirt daemon, whose guests end with it. Returns its URI and a function that runs virsh. */
+async function startLibvirt(directory: string, place: number) {
+  const home = join(directory, `host-${place}`);
+  mkdirSync(join(home, 'libvirt'), { recursive: true });
+  // Without distinct UUIDs, the two daemons would detect that they run on the same host.
+  writeFileSync(join(home, 'libvirt', 'libvirtd.conf'), `host_uuid = "6d0e9d5a-4f0c-4b7e-9a53-00000000000${place}"\n`);
+  for (const each of [home, join(home, 'libvirt')]) chownSync(each, NOBODY, NOBODY);
+  const environment = { HOME: home, XDG_RUNTIME_DIR: home, XDG_CONFIG_HOME: home, XDG_CACHE_HOME: home };
+  // The shell stays root, because a process that changes its user is no longer killed with its parent.
+  const daemon = ['sh', '-c', `${LEAVE_DEVICES}; setpriv "$@" & wait`, 'sh', ...as(HYPERVISORS, 'libvirtd')];
+  void runBeside('unshare', ['--pid', '--mount-proc', '--kill-child', '--fork', ...daemon], { environment });
+  const uri = `qemu:///session?socket=${join(home, 'libvirt', 'libvirt-sock')}`;
+  const virsh = (...command: string[]) => run('virsh', ['--connect', uri, ...command]);
+  await eventually(
+    `libvirt responds on host ${place}`,
+    async () => (await runToEnd('virsh', ['--connect', uri, 'list'])).status === 0,
+  );
+  return { uri, virsh };
+}
+
+/** Writes a domain definition with the disk element that `volume uri` prints for the node. */
+async function domain(cluster: Cluster, node: string, directory: string): Promise<{ file: string; serial: string }> {
+  const [file, serial] = [join(directory, `${node}.xml`), join(directory, `${node}.serial`)];
+  const { uri: disk } = await cluster.jsonVia<{ uri: string }>(
+    node,
+    'volume',
+    'uri',
+    'disk',
+    '--node',
+    node,
+    '--format',
+    'libvirt',
+  );
+  writeFileSync(
+    file,
+    `<domain type='qemu'>
+  <name>guest</name>
+  <uuid>6d0e9d5a-4f0c-4b7e-9a53-000000000009</uuid>
+  <memory unit='MiB'>16</memory>
+  <os><type arch='x86_64' machine='pc'>hvm</type></os>
+  <devices>
+    ${disk}
+    <serial type='file'><source path='${serial}'/></serial>
+  </devices>
+</domain>`,
+  );
+  return { file, serial };
+}
+
+const numbersIn = (...files: string[]) =>
+  files
+    .map((file) => (existsSync(file) ? readFileSync(file, 'latin1') : ''))
+    .join('')
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '');
+
+requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x86_64'])(
+  'a hypervisor on a node',
+  () => {
+    it('accesses disks through its group, and migrates a guest to another node', async () => {
+      const cluster = await startCluster({ nodes: 3 });
+      await cluster.json('volume', 'create', 'disk', '--size', '64M', '--block-size', '64K');
+      const client = await NbdClient.connect(cluster.uri('disk', 'n1'));
+      await client.write(0, bootSector(), { fua: true });
+      await client.close();
+      const directory = temporaryDirectory();
+      // Several users create files here.
+      chmodSync(directory, 0o777);
+      const socket = join(directory, 'run', 'nbd.sock');
+      const n1 = configurer(cluster, 'n1');
+      await cluster.terminate('n1');
+
+      n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "no-such-group"`);
+      expect(await cluster.cli(['node', 'start', '--config', n1.file])).toMatchObject({
+        error: { code: 'not-found', message: "there is no group 'no-such-group' on this host" },
+      });
+
+      // The front keeps running, and must still apply a change of the group.
+      await cluster.startFront('n1');
+      n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${OTHERS}"`);
+      await cluster.up();
+      expect(await sizeSeenBy(HYPERVISORS, socket)).toContain('Permission denied');
+      expect(await sizeSeenBy(OTHERS, socket)).toBe(`${64 * 2 ** 20}`);
+      await cluster.terminate('n1');
+      n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${HYPERVISORS}"\n[http]\ngroup = "${HYPERVISORS}"`);
+      await cluster.up();
+      expect(await sizeSeenBy(OTHERS, socket)).toContain('Permission denied');
+      // The group cannot enter the node's directory, and the node logs that.
+      const log = readFileSync(join(cluster.directory, 'n1', 'node.log'), 'utf8').split('\n');
+      expect(log.filter((line) => line.includes('cannot get to it'))).toEqual([expect.stringContaining('admin.sock')]);
+
+      // The other node keeps its default socket path, which is opened to all users.
+      const { nbdSocket } = cluster.node('n2');
+      for (let each = nbdSocket; each !== tmpdir(); each = dirname(each)) chmodSync(each, 0o777);
+      const [source, target] = await Promise.all([startLibvirt(directory, 1), startLibvirt(directory, 2)]);
+      const [here, there] = [await domain(cluster, 'n1', directory), await domain(cluster, 'n2', directory)];
+      await source.virsh('define', here.file);
+      await source.virsh('start', 'guest');
+      await eventually('the guest writes', () => numbersIn(here.serial).length > STAY);
+      const stream = `unix://${join(directory, 'migration.sock')}`;
+      await source.virsh('migrate', '--live', '--xml', there.file, '--migrateuri', stream, 'guest', target.uri);
+      const before = numbersIn(here.serial).length;
+      await eventually(
+        'the guest continues on the other host',
+        () => numbersIn(here.serial, there.serial).length > before + STAY,
+      );
+      await cluster.migrate('disk', 'n2');
+      await target.virsh('destroy', 'guest');
+      const reports = numbersIn(here.serial, there.serial).map((text) => ({ text, atMs: 0 }));
+      expect(problemsOfReports(reports)).toEqual([]);
+      const reader = await NbdClient.connect(cluster.uri('disk', 'n3'));
+      expect(
+        problemsOfDisk(Buffer.from(await reader.read(0, (reports.length + 64) * SECTOR_BYTES)), reports.length),
+      ).toEqual([]);
+      await reader.close();
+    });
+  },
+);

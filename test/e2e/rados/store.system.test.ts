@@ -1,0 +1,153 @@
+/** The driver `rados` against a real Ceph. */
+import { beforeAll, expect, it } from 'vitest';
+import { type CephCluster, createErasureCodedPool } from '../../../chaos/ceph/cluster.ts';
+import { type PoolReport, RadosInspector } from '../../../src/blocker/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { blockStoreContract } from '../../contract/block-store.ts';
+import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
+import { requireTools } from '../../support/tools.ts';
+import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from '../support/ceph.ts';
+import { atTestEnd, run } from '../support/processes.ts';
+import { newPlace, openAt } from '../support/rados.ts';
+
+requireTools(CEPH_TOOLS)('the rados store', () => {
+  let ceph: CephCluster;
+
+  beforeAll(async () => {
+    ceph = await sharedCeph();
+  });
+
+  /** Two nodes of one cluster, in a namespace of their own. */
+  async function open() {
+    const place = newPlace(ceph);
+    const [first, second] = await Promise.all([openAt(place), openAt(place)]);
+    const end = async () => {
+      await Promise.all([first.close(), second.close()]);
+    };
+    return { first, second, end };
+  }
+
+  blockStoreContract('rados', open, { guardsObjects: true, durableAtOnce: true, tellsUsage: false, randomRuns: 8 });
+
+  async function createObject() {
+    const { first, second, end } = await open();
+    atTestEnd(end);
+    const volume = await owner(first);
+    const object = volume.object(generationOf(1), 1);
+    await done((waiter) => object.create(0, new Uint8Array(1), waiter));
+    return { volume, object, second };
+  }
+
+  it('sends concurrent writes to an object as one operation', async () => {
+    const { object } = await createObject();
+    // Adjacent small and large extents, gaps, descending offsets, and a later write over an earlier one.
+    const extents = [
+      ...Array.from({ length: 16 }, (_, at) => [at * 4096, 4096] as const),
+      [65536, 65536],
+      [131072, 512],
+      [300_000, 7],
+      [200_000, 100],
+      [200_100, 100],
+      [4000, 200],
+    ] as const;
+    const expected = new Uint8Array(310_000);
+    for (const [offset, length] of extents) expected.set(pattern(offset, length), offset);
+    const before = await osdOperations(ceph);
+    await Promise.all(
+      extents.map(([offset, length]) => done((waiter) => object.write(offset, pattern(offset, length), waiter))),
+    );
+    expect((await osdOperations(ceph)) - before).toBe(1);
+    expectBytes(await readOf(object, 0, expected.byteLength), expected);
+  });
+
+  it('aligns the data of large writes for the OSD, and still compares their epochs', async () => {
+    const { volume, object, second } = await createObject();
+    const data = pattern(1, 4 << 20);
+    const copies = await osdAlignmentCopies(ceph, async () => {
+      await done((waiter) => object.write(0, data, waiter));
+      await done((waiter) => volume.object(generationOf(1), 2).create(0, data, waiter));
+    });
+    // Each of these writes would need 64 copies. The OSD's own database may need a few.
+    expect(copies).toBeLessThan(32);
+    const next = (await owner(second, 1, 256, false)).object(generationOf(1), 1);
+    await done((waiter) => next.write(0, data, waiter));
+    await done((waiter) => next.fence(waiter));
+    await expectCode(
+      done((waiter) => object.write(0, pattern(2, 1 << 20), waiter)),
+      'stale-epoch',
+    );
+    expectBytes(await readOf(next, 0, data.byteLength), data);
+  });
+
+  it('applies none of the joined writes of a stale owner, or to a missing object', async () => {
+    const { volume, object, second } = await createObject();
+    const fenced = (await owner(second, 1, 2, false)).object(generationOf(1), 1);
+    await done((waiter) => fenced.fence(waiter));
+    const missing = volume.object(generationOf(1), 2);
+    await Promise.all(
+      [0, 512, 4096].flatMap((offset) => [
+        expectCode(
+          done((waiter) => object.write(offset, pattern(1, 512), waiter)),
+          'stale-epoch',
+        ),
+        expectCode(
+          done((waiter) => missing.write(offset, pattern(1, 512), waiter)),
+          'not-found',
+        ),
+      ]),
+    );
+    expectBytes(await readOf(fenced, 0, 8192), new Uint8Array(8192));
+    await expectCode(readOf(missing, 0, 1), 'not-found');
+  });
+
+  it('completes the writes that wait for an object before it closes a volume', async () => {
+    const { volume, object } = await createObject();
+    const results: unknown[] = [];
+    for (let at = 0; at < 100; at++) object.write(at, pattern(1, 1), { storeDone: (error) => results.push(error) });
+    await volume.close();
+    expect(results).toEqual(new Array(100).fill(null));
+  });
+
+  it('refuses an erasure-coded pool without overwrites, before it writes to any pool', async () => {
+    // With one OSD this pool serves no I/O: a check that tried a write would never end.
+    await createErasureCodedPool(ceph.confFile, 'coded', { overwrites: false });
+    const place = newPlace(ceph);
+    for (const role of ['blocksPool', 'mapsPool']) {
+      await expect(openAt({ ...place, [role]: 'coded' })).rejects.toMatchObject({
+        code: 'conflict',
+        hint: 'run `ceph osd pool set coded allow_ec_overwrites true`',
+      });
+    }
+    await expect(openAt({ ...place, mustExist: true })).rejects.toThrow("there is no store in pool 'maps'");
+  });
+
+  it('inspects pools and access without a write', async () => {
+    const place = newPlace(ceph);
+    const inspect = async (namespace: string) => {
+      const inspector = await RadosInspector.connect(
+        { ...place, namespace, onBlocklisted: () => undefined },
+        systemClock,
+      );
+      atTestEnd(() => inspector.close());
+      return inspector;
+    };
+    await expect((await inspect('foreign')).checkAccess()).rejects.toMatchObject({ code: 'forbidden' });
+    const inspector = await inspect(place.namespace);
+    const replicated: Omit<PoolReport, 'name'> = {
+      size: 1,
+      isErasureCoded: false,
+      lacksOverwrites: false,
+      isFull: false,
+      quotas: [],
+    };
+    expect(await inspector.pools()).toEqual(['maps', 'blocks'].map((name) => ({ name, ...replicated })));
+    expect(await inspector.osdCount()).toBe(1);
+    await expect(inspector.checkAccess()).rejects.toMatchObject({ code: 'not-found' });
+    await (await openAt(place)).close();
+    await inspector.checkAccess();
+    for (const pool of ['maps', 'blocks'])
+      expect(await run('rados', ['--conf', ceph.confFile, '-p', pool, '-N', place.namespace, 'ls'])).toBe(
+        'superblock\n',
+      );
+  });
+});

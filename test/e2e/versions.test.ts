@@ -1,7 +1,0 @@
-/** The previous version and this one in one cluster. `older-versions.test.ts` has the versions before it. */
-import { it } from 'vitest';
-import { PREVIOUS_LEVEL } from '../support/released.ts';
-import { expectUpgradeAndRollback } from './support/mixed-versions.ts';
-
-it('nodes of the previous version interoperate with this one, and can roll back until the upgrade is finished', () =>
-  expectUpgradeAndRollback(PREVIOUS_LEVEL));

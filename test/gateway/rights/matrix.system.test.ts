@@ -1,0 +1,21 @@
+/** Each single Allow, and the most common Denies, against every route. `all-clients.long.test.ts` has the rest. */
+import { expect, it } from 'vitest';
+import { CLIENTS, runMatrix } from './matrix.ts';
+
+const TIMEOUT_MS = 300_000;
+
+it('gives a member the effect of one Allow, and no other', { timeout: TIMEOUT_MS }, async () => {
+  const { violations, unused } = await runMatrix(CLIENTS['a member with one Allow'], true);
+  expect(violations).toEqual([]);
+  // These work only together with a second permission.
+  expect(Object.keys(unused)).toEqual([
+    'BypassGovernanceRetention',
+    'GetObjectAttributes',
+    'GetObjectVersionAttributes',
+  ]);
+});
+
+it('takes the effect of one Deny from an owner', { timeout: TIMEOUT_MS }, async () => {
+  const common = ['GetObject', 'PutObject', 'DeleteObject', 'DeleteObjectVersion', 'PutObjectAcl', 'PutObjectTagging'];
+  expect((await runMatrix(CLIENTS['an owner with one Deny'], true, common)).violations).toEqual([]);
+});

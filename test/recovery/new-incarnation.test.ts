@@ -1,0 +1,144 @@
+/**
+ * A recovery that crashes at any step: the node does not start until the recovery is repeated, and then has all its
+ * state.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { type Epoch, silentLog, type VolumeId } from '../../src/base/index.ts';
+import { type NodeStore, openMemoryStore } from '../../src/blocker/index.ts';
+import { startFile } from '../../src/cluster/status-records/start-file.ts';
+import { statusRecordStore } from '../../src/cluster/status-records/status-record.ts';
+import { StatusRecorder } from '../../src/cluster/status-records/status-recorder.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { LevelStorage, Survivor } from '../../src/raft/index.ts';
+import { startIncarnation } from '../../src/recovery/new-incarnation.ts';
+import { readStatusRecords } from '../../src/recovery/other-nodes.ts';
+import { doubtOf, LATEST_LEVEL, LOG_IS_MISSING, Registry } from '../../src/registry/index.ts';
+import { versionOf } from '../../src/registry/levels.ts';
+import { RegistryHarness } from '../registry/harness.ts';
+
+const identity = (name: string) => ({
+  name,
+  peerId: `peer${name}`,
+  controlAddresses: [],
+  dataAddresses: [],
+  version: versionOf(LATEST_LEVEL),
+});
+
+async function recover(
+  raftDirectory: string,
+  store: NodeStore,
+  dies: (storage: LevelStorage) => void = () => undefined,
+): Promise<Registry> {
+  const storage = await LevelStorage.open({
+    id: 'n1',
+    directory: raftDirectory,
+    bootstrap: ['n1', 'n2'],
+    log: silentLog,
+  });
+  try {
+    const registry = new Registry();
+    const survivor = await Survivor.open(storage, registry);
+    const others = registry.removedNodes().length > 0 ? [] : [{ name: 'n2', peerId: 'peern2', controlAddresses: [] }];
+    dies(storage);
+    const statusRecords = await readStatusRecords(store, ['n1', 'n2']);
+    await startIncarnation({
+      config: { raftDirectory },
+      self: identity('n1'),
+      others,
+      statusRecords,
+      store,
+      registry,
+      survivor,
+      revoked: [],
+    });
+    return registry;
+  } finally {
+    await storage.close();
+  }
+}
+
+/** Runs the checks that a starting node makes before it participates. */
+async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
+  const statusRecords = new StatusRecorder({
+    node: 'n1',
+    record: startFile(raftDirectory),
+    raft: () => ({
+      durablePlace: () => ({ term: 99, votedFor: null, index: 9, indexTerm: 99 }),
+      hasCommitted: () => true,
+    }),
+    clock: systemClock,
+    log: silentLog,
+    drawRun: () => '0123456789abcdef',
+    onReplaced: (error) => {
+      throw error;
+    },
+  });
+  await statusRecords.use(statusRecordStore(store, 'n1'));
+  await statusRecords.end();
+}
+
+const fails = () => Promise.reject(new Error('the process dies here'));
+
+it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
+  ['before the store has the new incarnation', (store) => Object.assign(store, { beginIncarnation: fails })],
+  [
+    'before its own log has the single-member configuration',
+    (_store, storage) => Object.assign(storage, { write: fails }),
+  ],
+  ['before the store has its status record', (store) => Object.assign(store, { writeStatusRecord: fails })],
+])('%s', async (_when, die) => {
+  const root = mkdtempSync(join(tmpdir(), 'recovery-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const raftDirectory = join(root, 'raft');
+  const store = openMemoryStore();
+  const dying = Object.create(store) as NodeStore;
+  await expect(recover(raftDirectory, dying, (storage) => die(dying, storage))).rejects.toThrow(
+    'the process dies here',
+  );
+  await expect(admit(raftDirectory, store)).rejects.toMatchObject({
+    code: 'corrupt',
+    message: 'the recovery of node n1 was interrupted',
+  });
+  const registry = await recover(raftDirectory, store);
+  expect(registry.nodes().map(({ name }) => name)).toEqual(['n1']);
+  expect(registry.level, 'recovery needs level 3 and does not finish an upgrade').toBe(3);
+  await admit(raftDirectory, store);
+});
+
+it('seals a log that the registry lacks, but not for the owners of the new incarnation', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'recovery-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const store = openMemoryStore();
+  const takeOver = async (epoch: number) => (await store.takeOver(7 as VolumeId, epoch as Epoch, false)).store;
+  const paused = await takeOver(5);
+  await paused.writeHeader(new Uint8Array(8));
+  await recover(join(root, 'raft'), store);
+  expect(await paused.isUnsealed()).toBe(false);
+  expect(await (await takeOver(2 ** 32 + 1)).isUnsealed()).toBe(true);
+});
+
+it.each([3, 4])('marks the volumes whose log is missing, and no other, at level %i', async (level) => {
+  const root = mkdtempSync(join(tmpdir(), 'recovery-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const raftDirectory = join(root, 'raft');
+  const [harness, store] = [new RegistryHarness(), openMemoryStore()];
+  harness.do({ type: 'raiseLevel', level });
+  harness.startNode('n1');
+  harness.create('unused');
+  for (const name of ['lost', 'intact']) {
+    const { id, epoch } = harness.acquire(harness.create(name).id, 'n1').record;
+    if (level >= 4) harness.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
+    harness.do({ type: 'release', id, epoch });
+    if (name === 'intact') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
+  }
+  const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: [], log: silentLog });
+  await Survivor.plant(storage, 'n1', [...harness.registry.entries()], { index: 100, term: 1 }).finally(() =>
+    storage.close(),
+  );
+  const registry = await recover(raftDirectory, store);
+  const marks = Object.fromEntries(Array.from(registry.volumes(), (record) => [record.name, doubtOf(record)]));
+  expect(marks).toEqual({ unused: null, lost: LOG_IS_MISSING, intact: null });
+});

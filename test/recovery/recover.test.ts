@@ -1,0 +1,131 @@
+/**
+ * `node recover` with a real file store and Raft log, when the store's registry backup is newer or older than the
+ * node's log.
+ */
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { type Clock, silentLog } from '../../src/base/index.ts';
+import { parseConfig } from '../../src/daemon/config.ts';
+import { openStore } from '../../src/daemon/open-store.ts';
+import { LevelStorage, Survivor } from '../../src/raft/index.ts';
+import { recover } from '../../src/recovery/recover.ts';
+import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
+import { findBackups } from '../../src/recovery/registry-backup/reader.ts';
+import { setOf } from '../../src/recovery/registry-backup/sets.ts';
+import { readCopies } from '../../src/recovery/registry-backups.ts';
+import { LATEST_LEVEL, Registry } from '../../src/registry/index.ts';
+import { versionOf } from '../../src/registry/levels.ts';
+import { id, MIB, NOON, ownedDisk } from '../registry/harness.ts';
+import { tokenNamed } from '../registry/tokens.ts';
+
+const clusterId = 'a'.repeat(32);
+const DISK = id(1);
+const clock: Clock = {
+  nowMs: () => 0,
+  wallMs: () => 0,
+  setTimer(_delayMs, callback) {
+    const timer = setImmediate(callback);
+    return { cancel: () => clearImmediate(timer) };
+  },
+};
+
+/** Two states of the same history. */
+function history(wasRecovered: boolean) {
+  const harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 3 });
+  const addUser = (name: string) =>
+    harness.do({
+      type: 'addUser',
+      user: { account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 },
+      tokenSecret: 'f'.repeat(64),
+    });
+  for (const name of ['changed', 'kept', 'removed']) addUser(name);
+  harness.do({ type: 'label', id: DISK, labels: { dropped: 'yes', 'archipelago/account': 'old' } });
+  const early = harness.reload();
+  addUser('made');
+  harness.do({ type: 'removeUser', account: 'demo', name: 'removed' });
+  harness.do({ type: 'changeKey', account: 'demo', name: 'changed', keyHash: 'new', changedAtMs: 1 });
+  harness.do({ type: 'label', id: DISK, labels: { dropped: null, 'archipelago/account': 'demo' } });
+  harness.do({ type: 'revert', id: DISK, epoch: harness.release(DISK).epoch, snapshotId: id(2) });
+  harness.do({ type: 'rename', id: DISK, name: 'database' });
+  harness.resize(DISK, 8 * MIB, true);
+  harness.create('new');
+  if (wasRecovered) {
+    harness.startNode('z');
+    harness.do({ type: 'expireNode', node: 'a', livenessEpoch: harness.lifeOf('a'), term: 1 });
+    harness.do({ type: 'removeNode', name: 'a', peerId: 'peera', controlAddresses: [], force: true });
+    harness.do({ type: 'recover', incarnation: 1 });
+    harness.do({ type: 'endAdoption' });
+  }
+  return { early, late: harness.registry };
+}
+
+async function stoppedNode() {
+  const root = mkdtempSync(join(tmpdir(), 'arch-recover-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const addresses = 'listen = "/ip4/127.0.0.1/tcp/7001"\ndataListen = "/ip4/127.0.0.1/tcp/7002"';
+  const config = parseConfig(
+    `name = "a"\nclusterId = "${clusterId}"\n${addresses}\n[store]\nkind = "file"\ndirectory = "store"\n`,
+    join(root, 'node.toml'),
+  );
+  mkdirSync(join(root, 'store'));
+  const store = await openStore(config, false, silentLog);
+  onTestFinished(() => store.close());
+  const withLog = async (work: (storage: LevelStorage) => Promise<unknown>) => {
+    const storage = await LevelStorage.open({
+      id: 'a',
+      directory: config.raftDirectory,
+      bootstrap: [],
+      log: silentLog,
+    });
+    await work(storage).finally(() => storage.close());
+  };
+  return { config, store, withLog };
+}
+
+it.each([
+  ['a backup with a higher index', 'store', { index: 51, term: 3 }, 51],
+  ['a backup of a later term than its uncommitted entries', 'store', { index: 49, term: 4 }, 49],
+  ['a backup of a later incarnation, which has removed the node', 'store', { index: 20, term: 2, incarnation: 1 }, 20],
+  ['its own log, if the backup is older', 'node', { index: 49, term: 3 }, 50],
+])('the node starts with the volumes, sizes, labels and users of %s', async (_, newer, place, adoptedIndex) => {
+  const { config, store, withLog } = await stoppedNode();
+  const { early, late } = history('incarnation' in place);
+  if ('incarnation' in place) await store.beginIncarnation(1);
+  const [own, copied] = newer === 'store' ? [early, late] : [late, early];
+  await withLog((storage) => Survivor.plant(storage, 'a', [...own.entries()], { index: 50, term: 3 }));
+  await store.backups.writePart(
+    { set: setOf(0, 'b'), part: 0 },
+    await packBackup({ clusterId, incarnation: 0, savedAt: NOON, ...place }, copied.entries()),
+  );
+
+  expect(await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) })).toMatchObject({ source: newer });
+  const registry = new Registry();
+  await withLog((storage) => Survivor.open(storage, registry));
+  const facts = (of: Registry) => {
+    const volumes = Array.from(of.volumes(), ({ name, labels, reverted, sizeBytes }) => ({
+      name,
+      labels,
+      reverted,
+      sizeBytes,
+    }));
+    return { volumes, users: of.users(), level: of.level };
+  };
+  expect(registry.nodes().map(({ name }) => name)).toEqual(['a']);
+  expect(facts(registry)).toEqual(facts(late));
+  expect(findBackups(await readCopies(store.backups), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
+});
+
+it('revokes the tokens in its own log if the store has no backup, because it may have missed a revocation', async () => {
+  const { config, withLog } = await stoppedNode();
+  const harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'createToken', token: tokenNamed('anna') });
+  await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
+  const { tokens } = await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) });
+  const registry = new Registry();
+  await withLog((storage) => Survivor.open(storage, registry));
+  expect([tokens, registry.tokens()]).toEqual([{ kept: [], revoked: ['anna'] }, []]);
+});

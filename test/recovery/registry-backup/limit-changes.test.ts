@@ -1,0 +1,32 @@
+/** I/O limits in an adoption after a recovery. */
+import { expect, it } from 'vitest';
+import { Cluster } from '../../../chaos/sim/ownership/cluster.ts';
+import { limitChanges } from '../../../src/recovery/registry-backup/limit-changes.ts';
+import { withoutTransientFields } from '../../../src/recovery/registry-backup/update-known.ts';
+
+/** Returns a registry whose only volume has this IOPS limit, or one of the first feature level for null. */
+function limitedTo(iops: number | null) {
+  const cluster = new Cluster(['a']);
+  const { id } = cluster.create('v', 1);
+  if (iops !== null) {
+    cluster.raiseLevel();
+    cluster.apply({ type: 'limit', id, iops, bandwidth: null, burstSeconds: null });
+  }
+  return cluster.registry;
+}
+
+it.each([
+  ['sets a newer limit', 0, 5, 0, [5]],
+  ['removes a limit', 5, 0, 5, [0]],
+  ['keeps a limit that was set since the recovery', 0, 5, 7, []],
+  ['leaves an equal limit alone', 5, 5, 5, []],
+  ['sets no limit below its feature level', null, 5, null, []],
+])('%s', (_, base, newer, current, expected) => {
+  const changes = limitChanges({ base: limitedTo(base), newer: limitedTo(newer), current: limitedTo(current) });
+  expect(changes.map(({ iops }) => iops)).toEqual(expected);
+});
+
+it('an adopted volume keeps its limits, unless an older version must be able to read the record', () => {
+  const record = limitedTo(5).byName('v')!;
+  expect([3, 4].map((level) => withoutTransientFields(record, level).limits?.iops)).toEqual([undefined, 5]);
+});

@@ -1,0 +1,181 @@
+/**
+ * The admin handlers and the object gateway of one node, in this process: the real registry, object service and image
+ * unpacking over an in-memory store.
+ */
+
+import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
+import type { Input } from '../../../src/api/handlers.ts';
+import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../src/base/index.ts';
+import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
+import { Authentication } from '../../../src/objects/auth/authentication.ts';
+import { accountUsage } from '../../../src/objects/index/account-usage.ts';
+import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
+import { PieceMaps } from '../../../src/objects/index/piece-maps.ts';
+import { findDisk, storeDisk } from '../../../src/objects/index/stored-disks.ts';
+import type { IndexCaller } from '../../../src/objects/index.ts';
+import { decodeCommand } from '../../../src/registry/codec.ts';
+import { type Command, LATEST_LEVEL, propose, Registry } from '../../../src/registry/index.ts';
+import { versionOf } from '../../../src/registry/levels.ts';
+import { DiskLayouts } from '../../../src/services/disk-objects/disk-layouts.ts';
+import { type Request, type RequestHeaders, send } from '../../gateway/swift/client.ts';
+import { newWorld } from '../../gateway/swift/world.ts';
+import { Interceptor, settle, TestClock } from '../../objects/support.ts';
+
+const CREATED_AT = '2026-01-31T00:00:00.000Z';
+
+export type AccountCluster = Awaited<ReturnType<typeof newAccountCluster>>;
+
+async function newRegistry(level: number, calls: Interceptor) {
+  const registry = new Registry();
+  let index = 0;
+  const raft = {
+    propose: (command: Uint8Array) =>
+      calls.run(decodeCommand(command).type, () => registry.apply(command, ++index, 1).result),
+    readBarrier: async () => undefined,
+  };
+  const apply = <Type extends Command['type']>(command: Extract<Command, { type: Type }>) =>
+    propose<Type>(raft, command);
+  const addresses = { peerId: 'peer', controlAddresses: [], dataAddresses: [] };
+  const { livenessEpoch } = await apply<'startNode'>({
+    type: 'startNode',
+    name: 'n1',
+    ...addresses,
+    version: versionOf(level),
+  });
+  for (let next = 2; next <= level; next++) await apply({ type: 'raiseLevel', level: next });
+  const own = async (id: Parameters<Registry['byId']>[0]) => {
+    const { record } = await apply<'acquire'>({
+      type: 'acquire',
+      id,
+      node: 'n1',
+      livenessEpoch,
+      epoch: registry.byId(id)!.epoch,
+    });
+    return { id, epoch: record.epoch };
+  };
+  const table = await own((await apply<'createTable'>({ type: 'createTable', createdAt: CREATED_AT })).id);
+  const openGeneration = async () =>
+    (await apply<'openUploads'>({ type: 'openUploads', ...table, count: 1 }))[0] as Generation;
+  /** Takes the first snapshot of a volume. */
+  async function snapshot(volume: string, name: string): Promise<void> {
+    const owned = await own(registry.byName(volume)!.id);
+    const generation = await apply<'reserveGeneration'>({ type: 'reserveGeneration', ...owned });
+    await apply({ type: 'snapshot', ...owned, generation, name, root: null, createdAt: CREATED_AT });
+  }
+  return { registry, raft, openGeneration, snapshot };
+}
+
+export async function newAccountCluster(level: number = LATEST_LEVEL) {
+  const clock = new TestClock();
+  /** Registry commands by type, and requests to the object index by name. */
+  const calls = new Interceptor();
+  const { registry, raft, openGeneration, snapshot } = await newRegistry(level, calls);
+  const authentication = new Authentication(
+    {
+      user: async (account, name) => {
+        const user = registry.user(account, name);
+        return user && { user, tokenSecret: registry.tokenSecret!, s3Secret: registry.s3Secret };
+      },
+      hasUsers: async (account) => registry.users().some((user) => user.account === account),
+      tokenSecret: async () => registry.tokenSecret,
+    },
+    clock,
+  );
+  const names = { take: openGeneration, release: () => undefined };
+  const { swift, objects, table, blockStore, core } = newWorld(clock, {
+    authentication,
+    names,
+    isUpgraded: async () => registry.level >= 4,
+  });
+  const pages = (await blockStore.takeOver(0xffff as VolumeId, 1 as Epoch, true)).store;
+  const mapOptions = {
+    table: { store: pages, flush: () => pages.sync() },
+    generations: { takeForMap: openGeneration, keep: () => undefined, isOpen: () => true },
+  };
+  const diskMaps = new DiskMaps({ ...mapOptions, findDisk: (query) => findDisk(objects, query) });
+  const pieceMaps = new PieceMaps({ ...mapOptions, index: objects, clock });
+  const indexCalls = Object.assign(Object.create(objects), {
+    accountUsage: (request: { after: string }) => accountUsage(table, request),
+    keepGenerations: async () => null,
+    layOut: (request: Parameters<typeof storeDisk>[1]) => storeDisk(objects, request),
+    mapDisk: diskMaps.map.bind(diskMaps),
+    mapPieces: pieceMaps.add.bind(pieceMaps),
+  });
+  const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as IndexCaller;
+  const layouts = new DiskLayouts({ blockStore, core, files });
+  const access = fakeClusterAccess({
+    clock,
+    registry,
+    propose: raft.propose,
+    members: () => ['n1'],
+    methods: () => ({
+      stats: () => [],
+      storedBlocks: () => [],
+      async remove({ id }) {
+        await propose(raft, { type: 'remove', id, epoch: registry.byId(id)!.epoch });
+        return { blocks: 0 } as never;
+      },
+    }),
+  });
+  const handlers = adminHandlers(access, {
+    config: { objects: null, nbd: { socket: '/run/nbd.sock' } },
+    files,
+    layOut: layouts.layOut.bind(layouts),
+  } as unknown as AdminOptions);
+  const admin = localAdmin(handlers);
+
+  /** Adds `ACCOUNT:USER`, and returns the header with its token. */
+  async function addUser(fullName: string, fields: Partial<Input<'addUser'>['body']> = {}): Promise<RequestHeaders> {
+    const [account = '', user = ''] = fullName.split(':');
+    const { key } = await admin.request('addUser', {
+      body: {
+        account,
+        user,
+        operator: false,
+        member: false,
+        key: null,
+        reuse: false,
+        ...fields,
+      },
+    });
+    const issued = await authentication.authenticate(account, user, key);
+    if (issued === null || issued === 'busy')
+      throw new ArchipelagoError('forbidden', `${fullName} could not authenticate`);
+    return { 'x-auth-token': issued.token };
+  }
+
+  /** Advances the clock until `work` has ended. */
+  async function finish<Result>(work: Promise<Result>): Promise<Result> {
+    let hasEnded = false;
+    void Promise.allSettled([work]).then(() => (hasEnded = true));
+    for (await settle(); !hasEnded; await settle()) clock.advance(500);
+    return work;
+  }
+
+  const request = (each: Request, credentials?: RequestHeaders) => send(swift, each, credentials);
+  /** Sends requests that must succeed. */
+  async function store(credentials: RequestHeaders, ...requests: Request[]): Promise<void> {
+    for (const each of requests) {
+      const { status } = await request(each, credentials);
+      if (status >= 300) throw new Error(`${each.method} ${each.path} failed with ${status}`);
+    }
+  }
+  return {
+    admin,
+    handlers,
+    registry,
+    raft,
+    authentication,
+    clock,
+    calls,
+    swift,
+    table,
+    objects,
+    blockStore,
+    snapshot,
+    addUser,
+    finish,
+    request,
+    store,
+  };
+}

@@ -1,0 +1,258 @@
+/** When GC cycles start, and on which node: the schedule with a fake data process and a manual clock. */
+
+import { expect, it } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
+import type { GcResult, RemovalsResult } from '../../../src/cluster/protocol.ts';
+import { JobTable } from '../../../src/gateway/admin/job-table.ts';
+import type { Command, CommandValues } from '../../../src/registry/index.ts';
+import { GcSchedule } from '../../../src/services/gc/worker.ts';
+import { epoch, RegistryHarness } from '../../registry/harness.ts';
+
+const INTERVAL_MS = 60_000;
+
+class ScheduledNode {
+  readonly clock = new ManualClock();
+  readonly story = new RegistryHarness();
+  readonly schedule: GcSchedule;
+  /** The cycles of the data process. The test ends each one. */
+  readonly cycles: { resolve: (collected: RemovalsResult) => void; reject: (error: Error) => void }[] = [];
+  readonly jobs = new JobTable({ node: 'a', runId: '00000000', clock: this.clock, log: silentLog });
+  readonly methods: string[] = [];
+  stops = 0;
+  availableBytes = 1000;
+  checkpoints: () => Promise<void> = async () => undefined;
+  private alive = true;
+
+  constructor(intervalMs = INTERVAL_MS) {
+    this.story.startNode('a');
+    this.schedule = new GcSchedule({
+      node: 'a',
+      config: { intervalMs, maxOperationsPerSecond: 1000, memoryBytes: 1 << 20 },
+      registry: this.story.registry,
+      livenessEpoch: () => (this.alive ? (1 as LivenessEpoch) : null),
+      request: (method) => this.request(method) as Promise<never>,
+      links: () => ({ call: () => this.checkpoints() as Promise<never> }),
+      propose: <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => this.propose<Type>(command),
+      jobs: this.jobs,
+      clock: this.clock,
+      log: silentLog,
+    });
+    this.story.registry.onChange(({ kind }) => {
+      if (kind === 'collection') this.schedule.changed();
+    });
+  }
+
+  private request(method: string): Promise<unknown> {
+    if (method === 'collection') return Promise.resolve({ phase: 'marking', volumesRead: 2, volumes: 5 });
+    if (method === 'storeStatus') return Promise.resolve({ usedBytes: 1000, availableBytes: this.availableBytes });
+    if (method === 'scopeOwners') return Promise.resolve([]);
+    if (method === 'stopCollecting' || method === 'stopRemovals') {
+      this.stops++;
+      return Promise.resolve(null);
+    }
+    this.methods.push(method);
+    return new Promise((resolve, reject) => this.cycles.push({ resolve, reject }));
+  }
+
+  private async propose<Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ): Promise<CommandValues[Type]> {
+    return this.story.do<Type>(command);
+  }
+
+  /** Advances the clock, and returns the total number of cycles that were started. */
+  async pass(ms: number): Promise<number> {
+    this.clock.advance(ms);
+    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+    return this.cycles.length;
+  }
+
+  async end(freedObjects: number, error: GcResult['error'] = null): Promise<void> {
+    this.cycles
+      .at(-1)
+      ?.resolve({ freedObjects, freedBytes: 512 * freedObjects, seen: 2 * freedObjects, error, isComplete: true });
+    await this.pass(0);
+  }
+
+  remove(): void {
+    const { id: volume } = this.story.create(`v${this.clock.nowMs()}`);
+    this.story.do({ type: 'remove', id: volume, epoch: epoch(0) });
+  }
+
+  get record() {
+    return this.story.registry.collection();
+  }
+}
+
+it('a leader runs GC periodically, and soon after a removal', async () => {
+  const node = new ScheduledNode();
+  expect(await node.pass(3 * INTERVAL_MS)).toBe(0);
+  node.schedule.leaderChanged(true);
+  expect(await node.pass(INTERVAL_MS - 1)).toBe(0);
+  expect(await node.pass(1)).toBe(1);
+  await node.end(7);
+  expect(node.record).toMatchObject({
+    running: null,
+    last: { cycle: 1, freedObjects: 7, error: null },
+    totals: { cycles: 1, freedBytes: 3584 },
+  });
+  expect(node.schedule.seen).toBe(14);
+  node.remove();
+  expect(await node.pass(4000)).toBe(2);
+  // A removal during a cycle is left for the next cycle.
+  node.remove();
+  expect(await node.pass(INTERVAL_MS)).toBe(2);
+  await node.end(0);
+  expect(await node.pass(4000)).toBe(3);
+  await node.end(0);
+  expect(await node.pass(INTERVAL_MS - 1)).toBe(3);
+  expect(await node.pass(1)).toBe(4);
+});
+
+it('with an interval of 0, GC runs only on request, and then immediately', async () => {
+  const node = new ScheduledNode(0);
+  node.schedule.leaderChanged(true);
+  node.remove();
+  expect(await node.pass(10 * INTERVAL_MS)).toBe(0);
+  node.story.do({ type: 'requestCollection' });
+  node.schedule.collectNow();
+  expect(await node.pass(1)).toBe(1);
+  // A request during a cycle needs another one: the running cycle may have started too early.
+  node.schedule.collectNow();
+  await node.end(1);
+  expect(await node.pass(1)).toBe(2);
+  await node.end(1);
+  expect(await node.pass(10 * INTERVAL_MS)).toBe(2);
+});
+
+it('only the leader accepts a request', () => {
+  const node = new ScheduledNode();
+  expect(() => node.schedule.collectNow()).toThrow(ArchipelagoError);
+});
+
+it('a deposed leader stops its cycle without recording its end, and the next leader starts another', async () => {
+  const node = new ScheduledNode();
+  node.schedule.leaderChanged(true);
+  await node.pass(INTERVAL_MS);
+  node.schedule.leaderChanged(false);
+  expect(node.stops).toBe(1);
+  await node.end(3, { code: 'unavailable', message: 'stopped', hint: null });
+  expect(node.record).toMatchObject({ running: { cycle: 1 }, last: null });
+  expect(await node.pass(INTERVAL_MS)).toBe(1);
+  node.schedule.leaderChanged(true);
+  expect(await node.pass(4000)).toBe(2);
+  await node.end(3);
+  expect(node.record).toMatchObject({ running: null, last: { cycle: 2, freedObjects: 3 } });
+});
+
+it('a cycle whose data process has died is retried soon', async () => {
+  const node = new ScheduledNode();
+  node.schedule.leaderChanged(true);
+  await node.pass(INTERVAL_MS);
+  node.cycles[0]?.reject(new ArchipelagoError('timeout', 'the other process has ended'));
+  await node.pass(0);
+  expect(node.record.last).toBeNull();
+  expect(await node.pass(4000)).toBe(2);
+});
+
+it('records why a cycle ended early', async () => {
+  const node = new ScheduledNode();
+  node.schedule.leaderChanged(true);
+  await node.pass(INTERVAL_MS);
+  await node.end(2, { code: 'corrupt', message: 'a map cannot be read', hint: null });
+  expect(node.record.last).toMatchObject({ freedObjects: 2, error: { code: 'corrupt' } });
+});
+
+it('a cycle waits for the checkpoints of the owners, and also runs if they fail', async () => {
+  const node = new ScheduledNode();
+  const { promise, reject } = Promise.withResolvers<void>();
+  node.checkpoints = () => promise;
+  node.schedule.leaderChanged(true);
+  expect(await node.pass(INTERVAL_MS)).toBe(0);
+  reject(new ArchipelagoError('timeout', 'the node does not respond'));
+  expect(await node.pass(0)).toBe(1);
+});
+
+it.each([
+  [3, 'conflict'],
+  [4, 'cancelled'],
+])('at level %d, a cancelled job stops its cycle, which is recorded as %s and not retried', async (level, code) => {
+  const node = new ScheduledNode();
+  while (node.story.registry.level < level) node.story.do({ type: 'raiseLevel', level: node.story.registry.level + 1 });
+  node.schedule.leaderChanged(true);
+  await node.pass(INTERVAL_MS);
+  await node.pass(250);
+  const [job] = node.jobs.list(1);
+  expect(job).toMatchObject({ kind: 'gc', progress: { done: 2, total: 5, phase: 'marking' } });
+  const cancelled = node.jobs.cancel(job!.id, 'anna');
+  expect(node.stops).toBe(1);
+  await node.end(3, { code: 'unavailable', message: 'stopped', hint: null });
+  expect((await cancelled).state).toBe('cancelled');
+  const error = { code, message: expect.stringContaining('cancelled by anna') };
+  expect(node.record).toMatchObject({ running: null, last: { freedObjects: 3, error } });
+  expect([await node.pass(INTERVAL_MS - 1), await node.pass(1)]).toEqual([1, 2]);
+  const late = node.jobs.cancel(node.jobs.list(1)[0]!.id, 'anna');
+  await node.end(1);
+  expect([(await late).state, node.record.last?.error]).toEqual(['done', null]);
+});
+
+function leaderAtLevel4(intervalMs = INTERVAL_MS): ScheduledNode {
+  const node = new ScheduledNode(intervalMs);
+  for (const level of [2, 3, 4]) node.story.do({ type: 'raiseLevel', level });
+  node.schedule.leaderChanged(true);
+  return node;
+}
+
+it('at level 4 a removal starts a scoped cycle, which neither delays a full scan nor waits for one', async () => {
+  const node = leaderAtLevel4();
+  node.remove();
+  await node.pass(4000);
+  await node.end(2);
+  expect(node.record.last).toMatchObject({ cycle: 1, removals: 1, freedObjects: 2 });
+  await node.pass(INTERVAL_MS - 4000);
+  node.remove();
+  await node.pass(4000);
+  await node.end(3);
+  expect(node.methods).toEqual(['collectRemovals', 'collect', 'collectRemovals']);
+  // A client that waits for cycle 2 must not take the scoped cycle for it.
+  expect(node.record).toMatchObject({ running: { cycle: 2 }, last: { cycle: 1 }, totals: { freedObjects: 5 } });
+});
+
+it('a removal passes to a full scan if its scoped cycle keeps ending the process', async () => {
+  const node = leaderAtLevel4();
+  node.remove();
+  for (const _ of [1, 2, 3]) {
+    await node.pass(4000);
+    node.cycles.at(-1)?.reject(new ArchipelagoError('unavailable', 'the index process has exited'));
+    await node.pass(0);
+  }
+  await node.pass(4000);
+  expect(node.methods).toEqual(['collectRemovals', 'collectRemovals', 'collectRemovals', 'collect']);
+});
+
+it('a removal outlives a leader, and passes to a full scan if its scoped cycle fails', async () => {
+  const node = leaderAtLevel4();
+  node.remove();
+  await node.pass(4000);
+  node.schedule.leaderChanged(false);
+  await node.end(0, { code: 'unavailable', message: 'stopped', hint: null });
+  node.schedule.leaderChanged(true);
+  await node.pass(4000);
+  await node.end(0, { code: 'corrupt', message: 'a map cannot be read', hint: null });
+  await node.pass(4000);
+  expect([node.stops, node.methods]).toEqual([1, ['collectRemovals', 'collectRemovals', 'collect']]);
+});
+
+it.each([
+  [10 * INTERVAL_MS, ['collectRemovals', 'collect']],
+  [0, []],
+])('with an interval of %d, a removal and low space start %j', async (intervalMs, methods) => {
+  const node = leaderAtLevel4(intervalMs);
+  node.remove();
+  for (const _ of [1, 2]) await node.pass(30_000);
+  expect(node.methods).not.toContain('collect');
+  node.availableBytes = 10;
+  for (const _ of [1, 2]) await node.pass(30_000);
+  expect(node.methods).toEqual(methods);
+});

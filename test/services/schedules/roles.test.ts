@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { SOCKET_CLIENT } from '../../../src/api/roles.ts';
+import { Registry, SCHEDULE_LEVEL } from '../../../src/registry/index.ts';
+import { type ScheduleOptions, scheduleHandlers } from '../../../src/services/schedules/handlers.ts';
+import { definition } from '../../registry/harness.ts';
+
+it('an operator manages snapshot schedules, but no backup schedules', async () => {
+  const registry = new Registry();
+  const propose = async (command: Uint8Array) => registry.apply(command, 1, 1).result;
+  const cluster = fakeClusterAccess({
+    clock: new ManualClock(),
+    registry,
+    propose,
+    members: () => [],
+    methods: () => ({}),
+  });
+  await cluster.propose({ type: 'raiseLevel', level: SCHEDULE_LEVEL });
+  await cluster.propose({
+    type: 'createSchedule',
+    schedule: definition('backups', { target: { location: '/b', id: '1' } }),
+  });
+  const handlers = scheduleHandlers(cluster, {} as ScheduleOptions);
+  const principal = { ...SOCKET_CLIENT, role: 'operator' } as const;
+  const context = { principal, signal: new AbortController().signal, requestId: '1' };
+  const changesOf = (name: string, target: string | null) => [
+    () => handlers.createSchedule({ body: { name, labels: { a: 'b' }, cron: '@daily', keep: 1, target } }, context),
+    () => handlers.updateSchedule({ name, body: { keep: 2 } }, context),
+    () => handlers.runSchedule({ name }, context),
+    () => handlers.removeSchedule({ name }, context),
+  ];
+  for (const change of changesOf('snapshots', null)) await change();
+  for (const change of changesOf('backups', '/b')) await expect(change()).rejects.toMatchObject({ code: 'forbidden' });
+});

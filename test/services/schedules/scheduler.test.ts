@@ -1,0 +1,178 @@
+/** Snapshot schedules on simulated nodes, which run the production scheduler, handlers and volumes. */
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
+import { nextTurn } from '../../../chaos/sim/turns.ts';
+import type { AdminRequest } from '../../../src/api/client.ts';
+import { DOUBT_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
+
+const labels = { tier: 'gold' };
+const SCHEDULE = { name: 's', labels, cron: '* * * * *', keep: 2 };
+const nameAt = (minute: number, volume = 'a') => `${volume}@s-19700101T000${minute}00Z`;
+
+async function setUp({ volumes = ['a'], keep = 2 } = {}) {
+  const cluster = new Cluster({ collectsByItself: false });
+  const { time } = cluster;
+  onTestFinished(() => {
+    for (const name of cluster.names) cluster.kill(name);
+  });
+  for (const name of ['n1', 'n2']) await time.until(cluster.start(name));
+  const node = cluster.nodes.get('n2')!;
+  const api = ((...call: unknown[]) => time.until(Reflect.apply(node.admin.request, null, call))) as AdminRequest;
+  await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
+  for (const name of volumes) await api('createVolume', { body: { name, size: 1 << 20, labels } });
+  await api('createSchedule', { body: { ...SCHEDULE, keep } });
+  const { registry } = cluster.log;
+  const isRunning = () => [...registry.schedules.values()].some(({ runningSince }) => runningSince !== null);
+  const finish = async () => {
+    while (isRunning()) await time.pass(1);
+    return api('scheduleInfo', { name: 's' });
+  };
+  /** Returns the schedule after the run of that minute. */
+  const passTo = async (minute: number) => {
+    for (let next = Math.floor(time.scheduler.nowMs / 60_000) + 1; next <= minute; next++) {
+      await time.pass(next * 60_000 - time.scheduler.nowMs);
+      await finish();
+    }
+    return finish();
+  };
+  const snapshots = () => [...registry.records()].filter(({ kind }) => kind === 'snapshot').map(({ name }) => name);
+  return { cluster, node, api, isRunning, finish, passTo, snapshots };
+}
+
+it('keeps the newest snapshots of each volume with the label, and puts none into the trash', async () => {
+  const { api, passTo, snapshots } = await setUp({ volumes: ['a', 'b'] });
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  await api('createVolume', { body: { name: 'c', size: 512, labels: { tier: 'silver' } } });
+  expect(await passTo(3)).toMatchObject({
+    lastRun: { ok: true, succeeded: 2, pruned: 2 },
+    nextRunAt: '1970-01-01T00:04:00.000Z',
+    overdue: false,
+  });
+  expect(snapshots()).toEqual([nameAt(2), nameAt(3), nameAt(2, 'b'), nameAt(3, 'b')]);
+  await api('updateSchedule', { name: 's', body: { keep: 1, cron: '*/5 * * * *' } });
+  expect((await passTo(6)).lastRun?.pruned).toBe(4);
+  expect(snapshots()).toEqual([nameAt(5), nameAt(5, 'b')]);
+});
+
+it('requires all labels of a schedule', async () => {
+  const { api } = await setUp({ volumes: ['a', 'b'] });
+  await api('labelVolume', { name: 'b', body: { site: 'x' } });
+  await api('createVolume', { body: { name: 'c', size: 512, labels: { site: 'x' } } });
+  const body = { ...SCHEDULE, name: 't', labels: { ...labels, site: 'x' } };
+  expect((await api('createSchedule', { body })).volumes).toBe(1);
+});
+
+it("prunes neither a user's lookalike nor a snapshot of an earlier schedule of the same name", async () => {
+  const { api, passTo, snapshots } = await setUp({ keep: 1 });
+  await api('snapshotVolume', { name: 'a', body: { name: nameAt(0) } });
+  await passTo(1);
+  const copied = (await api('volumeInfo', { name: nameAt(1) })).labels;
+  await api('labelVolume', { name: nameAt(0), body: { ...copied, ...labels } });
+  await api('removeSchedule', { name: 's' });
+  await api('createSchedule', { body: { ...SCHEDULE, keep: 1 } });
+  await passTo(3);
+  expect(snapshots()).toEqual([nameAt(0), nameAt(1), nameAt(3)]);
+});
+
+it('spares snapshots while they are protected, attached or renamed', async () => {
+  const { cluster, node, api, passTo, snapshots } = await setUp({ keep: 1 });
+  await passTo(1);
+  await api('protectVolume', { name: nameAt(1) });
+  await passTo(2);
+  const device = await cluster.time.until(node.data.services.volumes.attach(nameAt(2)));
+  await passTo(3);
+  await api('renameVolume', { name: nameAt(3), body: { name: 'mine' } });
+  expect((await passTo(4)).lastRun).toMatchObject({ ok: true, pruned: 0 });
+  expect(snapshots()).toEqual([nameAt(1), nameAt(2), nameAt(4), 'mine']);
+  await api('unprotectVolume', { name: nameAt(1) });
+  await device.close();
+  await passTo(5);
+  expect(snapshots()).toEqual([nameAt(5), 'mine']);
+});
+
+it('continues after a volume has failed, and prunes nothing of that volume', async () => {
+  const { api, passTo, snapshots } = await setUp({ volumes: ['a', 'b', 'c'] });
+  const { lastSuccessAt } = await passTo(2);
+  await api('updateSchedule', { name: 's', body: { keep: 1 } });
+  await api('labelVolume', { name: 'a', body: { [DOUBT_LABEL]: 'its log is missing' } });
+  await api('snapshotVolume', { name: 'b', body: { name: nameAt(3, 'b') } });
+  const failures = [{ volume: 'a' }, { volume: 'b', error: { code: 'exists' } }];
+  const lastRun = { ok: false, succeeded: 1, failed: 2, failures };
+  expect(await passTo(3)).toMatchObject({ lastRun, lastSuccessAt, overdue: false });
+  expect(snapshots()).toEqual([nameAt(1), nameAt(2), ...[1, 2, 3].map((at) => nameAt(at, 'b')), nameAt(3, 'c')]);
+  expect(await passTo(5)).toMatchObject({ lastSuccessAt, overdue: true });
+});
+
+it('runs once while two nodes act as the leader', async () => {
+  const { node, passTo, snapshots } = await setUp({ keep: 9 });
+  node.scheduler.leaderChanged(true);
+  expect((await passTo(2)).lastRun).toMatchObject({ ok: true, succeeded: 1 });
+  expect(snapshots()).toEqual([nameAt(1), nameAt(2)]);
+});
+
+it('succeeds if the request of a previous leader reaches the owner first', async () => {
+  const { cluster, passTo, snapshots } = await setUp();
+  const { volumes } = cluster.nodes.get('n1')!.data.services;
+  const take = volumes.snapshot.bind(volumes);
+  vi.spyOn(volumes, 'snapshot').mockImplementation((...request) => take(...request).then(() => take(...request)));
+  expect((await passTo(1)).lastRun).toMatchObject({ ok: true, succeeded: 1 });
+  expect(snapshots()).toEqual([nameAt(1)]);
+});
+
+it('finishes the run of a leader that has crashed', async () => {
+  const volumes = [...'abcdef'];
+  const { cluster, api, isRunning, finish, snapshots } = await setUp({ volumes });
+  await api('runSchedule', { name: 's' });
+  while (snapshots().length === 0) await nextTurn();
+  cluster.kill('n1');
+  expect(isRunning() && snapshots().length < volumes.length).toBe(true);
+  cluster.elect('n2');
+  await cluster.time.until(cluster.start('n1'));
+  expect((await finish()).lastRun).toMatchObject({ ok: true, succeeded: 6 });
+  expect(snapshots()).toEqual(volumes.map((volume) => nameAt(0, volume)));
+});
+
+it('makes up for missed runs with one', async () => {
+  const { cluster, passTo, snapshots } = await setUp({ keep: 9 });
+  cluster.nodes.get('n1')!.scheduler.leaderChanged(false);
+  await passTo(4);
+  cluster.elect('n2');
+  await passTo(5);
+  expect(snapshots()).toEqual([nameAt(4), nameAt(5)]);
+});
+
+it('does not run between a recovery and the adoption', async () => {
+  const { node, passTo, snapshots } = await setUp();
+  await node.propose({ type: 'recover', incarnation: 1 });
+  expect((await passTo(1)).lastRun?.failures).toMatchObject([{ error: { hint: 'run `archipelago gc adopt`' } }]);
+  expect(snapshots()).toEqual([]);
+});
+
+it('takes snapshots after a recovery, but prunes none until its retention is set again', async () => {
+  const { node, api, passTo, snapshots } = await setUp({ volumes: ['a', 'b'], keep: 1 });
+  await node.propose({ type: 'recover', incarnation: 1 });
+  await node.propose({ type: 'endAdoption' });
+  expect(await passTo(1)).toMatchObject({ pruningSuspended: true, lastRun: { ok: true } });
+  await api('updateSchedule', { name: 's', body: { cron: SCHEDULE.cron } });
+  const failures = [{ error: { hint: expect.stringContaining('schedule update s --keep 1') } }];
+  expect((await passTo(2)).lastRun).toMatchObject({ ok: false, succeeded: 2, pruned: 0, failures });
+  await api('updateSchedule', { name: 's', body: { keep: 1 } });
+  expect(await passTo(3)).toMatchObject({ pruningSuspended: false, lastRun: { ok: true, pruned: 4 } });
+  expect(snapshots()).toEqual([nameAt(3), nameAt(3, 'b')]);
+});
+
+it('never prunes a snapshot that was restored from the trash', async () => {
+  const { api, passTo, snapshots } = await setUp({ keep: 1 });
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  await passTo(1);
+  await api('removeVolume', { name: nameAt(1) });
+  await api('restoreFromTrash', { name: nameAt(1) });
+  await passTo(3);
+  expect(snapshots()).toEqual([nameAt(1), nameAt(3)]);
+});
+
+it('cuts long volume names at a character, and keeps them distinct', async () => {
+  const { passTo, snapshots } = await setUp({ volumes: ['a', 'b'].map((end) => '🌊'.repeat(63) + end) });
+  await passTo(1);
+  expect(snapshots()).toEqual([1, 2].map((id) => nameAt(1, `${'🌊'.repeat(58)}~${id}`)));
+});

@@ -1,0 +1,99 @@
+/** No lost response and no long outage leaves the temporary record of an import or an export behind. */
+import { beforeEach, expect, it } from 'vitest';
+import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
+import { decodeCommand } from '../../../src/registry/codec.ts';
+import { LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
+import { ExportSnapshots } from '../../../src/services/volumes/export-snapshots.ts';
+import { Imports } from '../../../src/services/volumes/imports.ts';
+import { settle, TestClock } from '../../objects/support.ts';
+import { NOON, ownedDisk, type RegistryHarness } from '../../registry/harness.ts';
+
+let harness: RegistryHarness;
+let clock: TestClock;
+let cluster: ClusterAccess;
+let hasQuorum: boolean;
+/** The command or method that takes effect, but times out. */
+let lost: string | null;
+
+type Request = Pick<VolumeRecord, 'id' | 'epoch' | 'name'> & { exporter: string };
+
+const METHODS: Record<string, (request: Request) => unknown> = {
+  remove: ({ id }) => harness.do({ type: 'remove', id, epoch: harness.volume(id).epoch }),
+  snapshot({ id, epoch, name, exporter }) {
+    const generation = harness.reserve(id);
+    return harness.do({ type: 'exportSnapshot', id, epoch, generation, name, root: null, createdAt: NOON, exporter });
+  },
+};
+
+async function respond<Result>(name: string, execute: () => Result): Promise<Result> {
+  if (!hasQuorum) throw new ArchipelagoError('unavailable', 'no quorum');
+  const result = execute();
+  if (name === lost) throw new ArchipelagoError('timeout', 'the response was lost');
+  return result;
+}
+
+beforeEach(() => {
+  [harness, clock, hasQuorum, lost] = [ownedDisk(), new TestClock(), true, null];
+  for (let level = 2; level <= LATEST_LEVEL; level++) harness.do({ type: 'raiseLevel', level });
+  const { registry } = harness;
+  const raft = {
+    propose: (bytes: Uint8Array) => respond(decodeCommand(bytes).type, () => registry.apply(bytes, 1000, 1).result),
+    readBarrier: () => respond('barrier', () => undefined),
+  };
+  const call = (_: string, method: string, request: Request) => respond(method, () => METHODS[method]?.(request) ?? []);
+  const links = { call: call as never, memberNames: () => ['a'] };
+  cluster = new ClusterAccess({ node: 'a', clock, raft, registry, links, livenessEpoch: () => harness.lifeOf('a') });
+});
+
+async function passMinutes(minutes: number): Promise<void> {
+  await settle();
+  for (let minute = 0; minute < minutes; minute++) {
+    clock.advance(60_000);
+    await settle();
+  }
+}
+
+const newImports = () => new Imports(cluster, { nbd: { socket: '/run/nbd.sock' } } as never);
+const beginExport = () =>
+  new ExportSnapshots(cluster).begin({ volume: 'disk', name: 'temporary' }, new AbortController().signal);
+const JOBS = [
+  { kind: 'import', creation: 'create', begin: () => newImports().begin({ name: 'temporary', size: 512 }) },
+  { kind: 'export', creation: 'snapshot', begin: beginExport },
+];
+
+it.each(JOBS)('cleans up after an $kind whose creation has timed out', async ({ creation, begin }) => {
+  lost = creation;
+  await expect(begin()).rejects.toMatchObject({ code: 'timeout' });
+  await passMinutes(1);
+  expect(harness.registry.isTaken('temporary')).toBe(false);
+});
+
+it.each(JOBS)('cleans up after an $kind that has ended during a long outage', async ({ begin }) => {
+  const { job } = await begin();
+  const ended = Promise.allSettled([job.result]);
+  hasQuorum = false;
+  job.cancel();
+  await passMinutes(20);
+  await ended;
+  hasQuorum = true;
+  await passMinutes(1);
+  expect(harness.registry.isTaken('temporary')).toBe(false);
+});
+
+it('keeps the other imports when one fails', async () => {
+  const imports = newImports();
+  await imports.begin({ name: 'open', size: 512 });
+  await Promise.allSettled(['disk', 'starting'].map((name) => imports.begin({ name, size: 512 })));
+  await passMinutes(1);
+  for (const name of ['open', 'starting', 'disk']) expect(harness.registry.isTaken(name)).toBe(true);
+});
+
+it('keeps a renamed export snapshot across a restart', async () => {
+  const { job } = await beginExport();
+  harness.do({ type: 'rename', id: harness.registry.byName('temporary')!.id, name: 'kept' });
+  job.cancel();
+  await Promise.allSettled([job.result]);
+  await new ExportSnapshots(cluster).removeLeftovers();
+  expect(harness.registry.isTaken('kept')).toBe(true);
+});
