@@ -26,6 +26,8 @@ export interface FileBackendOptions {
   readonly losesWrites?: boolean;
   /** The disk is on a file server, and each process runs on its own host. */
   readonly isShared?: boolean;
+  /** The file server is NFS, where fences use links. */
+  readonly isNfs?: boolean;
   /**
    * Delays the rename that completes a fence, so that it can still be in flight when the next owner has fenced the same
    * object.
@@ -69,7 +71,7 @@ export class FileBackend implements StorageBackend {
   }
 
   open(seed: number): SteppedStore {
-    const { isShared = false, plant } = this.options;
+    const { isShared = false, isNfs = false, plant } = this.options;
     const pid = ++this.lastPid;
     this.living.add(pid);
     const calls = new FileCalls(this.disk, seed, isShared ? `host ${pid}` : undefined);
@@ -99,7 +101,8 @@ export class FileBackend implements StorageBackend {
       ...(prng.chance(CLOSES_UNSYNCED) && { closesUnsynced: true, maxUnsynced: 4 + prng.below(24) }),
       ...this.options.bounds,
     };
-    const store: SteppedStore = Object.assign(storeIn({ ...options, ...bounds }, { bootId, files, process, isDead }), {
+    const host = { bootId, files, isNfs, process, isDead };
+    const store: SteppedStore = Object.assign(storeIn({ ...options, ...bounds, allowsLinkFences: () => true }, host), {
       faults: calls.faults,
       atOnce: 0.3,
       // One store operation takes several calls.

@@ -150,6 +150,12 @@ export class FileCalls implements FileSystem {
     return this.place(path);
   }
 
+  linkSync(existing: string, path: string): void {
+    const place = this.place(path);
+    if (place.directory.entries.has(place.name)) throw failure('EEXIST', path);
+    this.disk.rename({ ...place, to: this.find(existing) });
+  }
+
   renameSync(from: string, to: string): void {
     const node = this.find(from);
     const [before, after] = [this.place(from), this.place(to)];
@@ -413,12 +419,7 @@ export class FileCalls implements FileSystem {
       this.promise(() => {
         throw failure('ENOTSUP', from);
       }),
-    link: (existing, path) =>
-      this.promise(() => {
-        const place = this.place(path);
-        if (place.directory.entries.has(place.name)) throw failure('EEXIST', path);
-        this.disk.rename({ ...place, to: this.find(existing) });
-      }),
+    link: (existing, path) => this.promise(() => this.linkSync(existing, path)),
     mkdir: (path, options) => this.promise(() => this.mkdirSync(path, options)),
     mkdtemp: (prefix) =>
       this.promise(() => this.mkdirSync(`${prefix}${++this.made}-${this.prng.next32()}`, {}) as string),

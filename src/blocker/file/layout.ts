@@ -18,6 +18,7 @@
  *       lost                             an owner's writes that failed write-back, until they have been copied
  *       unsealed/                        exists until the log is sealed, see `seal.ts`
  *       claims/<generation>.<index>      copies that are about to replace objects, see `fence.ts`
+ *       claims/<same>.<attempt>[.copy]   on NFS, displaced objects and their copies, see `link-fence.ts`
  *       claims/question                  in a shared directory, exists until a takeover, see `shared-fence.ts`
  *     volumes/<id>/<epoch>.tmp/          an unfinished takeover
  *     syncs/                             markers of syncfs calls, see `syncfs.ts` and `ext4-warnings.ts`
@@ -69,6 +70,11 @@ export function fenceCopyPath(logDirectory: string, generation: number, index: n
 /** Returns the path of the object that a file in `claims` is a copy of, or null. */
 export function fencedPathOf(directory: string, name: string): string | null {
   return /^[0-9a-f]{16}\.[0-9a-f]{8,16}$/.test(name) ? `${directory}/${BLOCKS}/${name.replace('.', '/')}` : null;
+}
+
+/** Returns the path that a displaced object in `claims` came from, or null for any other file. */
+export function displacedFrom(directory: string, name: string): string | null {
+  return fencedPathOf(directory, name.slice(0, Math.max(0, name.lastIndexOf('.'))));
 }
 
 export function pagePath(directory: string, generation: number, sequence: number): string {

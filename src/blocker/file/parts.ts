@@ -61,6 +61,8 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly backoff: StallBackoff;
   /** The scheduler of this process's takeovers. */
   readonly takeovers: Turns;
+  /** True if fences use `link-fence.ts`. */
+  readonly fencesByLink: () => boolean;
   /** File system features. Each is assumed to work until a call shows otherwise. */
   readonly features: { sharesExtents: boolean };
 }

@@ -96,7 +96,7 @@ export interface FileStoreOptions {
   readonly errorDescriptor?: number | undefined;
   /** The scheduler of this process's takeovers. */
   readonly takeovers?: Turns;
-  /** Starts the thread of `log-thread.ts` even without `takeovers`. With `files` there is never one. */
+  /** Starts the thread of `log/thread.ts` even without `takeovers`. With `files` there is never one. */
   readonly usesLogThread?: boolean;
   /** The number of files that a volume syncs concurrently. The default follows the size of libuv's thread pool. */
   readonly syncParallelism?: number;
@@ -115,6 +115,8 @@ export interface FileStoreOptions {
   readonly reserve?: 'maintain' | 'use';
   /** False for a process that no guest waits for, and that may therefore block briefly. */
   readonly servesGuests?: boolean;
+  /** Returns true once every node can take over after a fence of `link-fence.ts`. Only shared NFS needs those. */
+  readonly allowsLinkFences?: () => boolean;
   /** The default uses only Node. See `openSmallReads`. */
   readonly smallReads?: SmallReads;
   /** Overrides for tests. */
@@ -128,6 +130,7 @@ export interface StoreHost {
   readonly files: FileSystem;
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
+  readonly isNfs?: boolean;
   readonly space?: SpaceParts;
   readonly warnings?: Ext4Warnings | undefined;
 }
@@ -159,7 +162,7 @@ export async function openFileStore(
     options.closesUnsynced ??
     (options.takeovers !== undefined && syncfsReportsErrors(mount) && (await canSyncfsByDescriptor()));
   const warnings = sharedDirectory ? undefined : new Ext4Warnings(files, `${directory}/${SYNCS}`, bootId, mount);
-  const host: StoreHost = { bootId, files, space, warnings, process, isDead: (owner) => isDead(owner, process) };
+  const host: StoreHost = { bootId, files, isNfs, space, warnings, process, isDead: (owner) => isDead(owner, process) };
   const parts = assembleParts({ ...options, closesUnsynced }, host, thread);
   await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
     parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');
@@ -206,6 +209,7 @@ function assembleParts(
     syncSlots: new SyncSlots(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
     takeovers: options.takeovers ?? new Turns(),
+    fencesByLink: () => isShared && host.isNfs === true && options.allowsLinkFences?.() === true,
     features: { sharesExtents: true },
   };
 }

@@ -1,7 +1,8 @@
 /** The `file` store on the mounts of the hosts of `../store.long.test.ts`. */
 import { execSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, globSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { objectPath } from '../../../src/blocker/file/layout.ts';
 import { changeProbeFiles, type NodeStore, startCoherenceProbe } from '../../../src/blocker/index.ts';
 import { openFiles } from '../../blocker/support.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
@@ -25,15 +26,16 @@ const rpcCount = () => Number(/^rpc (\d+)/m.exec(readFileSync('/proc/net/rpc/nfs
 let stores = 0;
 
 /** Opens a new store on a host and on the next one. */
-async function open(host = 1) {
+async function open(host = 1, hasLinkFences = true) {
   const name = `store-${process.pid}-${++stores}`;
-  const at = (each: number) => openFiles(`${mountOf(each)}/${name}`, { bootId: `host${each}`, sharedDirectory: true });
+  const options = { sharedDirectory: true, allowsLinkFences: () => hasLinkFences };
+  const at = (each: number) => openFiles(`${mountOf(each)}/${name}`, { ...options, bootId: `host${each}` });
   const [first, second] = await Promise.all([at(host), at(host + 1)]);
   return { name, first, second, end: async () => void (await Promise.all([first.close(), second.close()])) };
 }
 
-async function openForTest(host = 1) {
-  const opened = await open(host);
+async function openForTest(host = 1, hasLinkFences = true) {
+  const opened = await open(host, hasLinkFences);
   onTestFinished(opened.end);
   return opened;
 }
@@ -73,6 +75,25 @@ it('needs few RPCs for the first read of a block', async () => {
   const count = rpcCount() - before;
   console.log(`first read: ${count} RPCs`);
   expect(count).toBeLessThan(30);
+});
+
+it.each([
+  { host: 1, hasLinkFences: false, renamedIn: /^blocks\// },
+  { host: 1, hasLinkFences: true, renamedIn: /\/claims\// },
+  { host: 3, hasLinkFences: true, renamedIn: /\/claims\// },
+])('fences an object that another program has open: %o', async ({ host, hasLinkFences, renamedIn }) => {
+  const { first, second, name } = await openForTest(host, hasLinkFences);
+  const { object } = await busyOwner(first);
+  const fd = openSync(objectPath(`${mountOf(host)}/${name}`, GENERATION, 0), 'r');
+  onTestFinished(() => closeSync(fd));
+  const before = rpcCount();
+  await done((waiter) => object.fence(waiter));
+  console.log(`fence: ${rpcCount() - before} RPCs`);
+  // A takeover can cancel the client's own rename only if that is in `claims`.
+  const renamed = globSync(['blocks/*/.nfs*', 'volumes/*/*/claims/.nfs*'], { cwd: `${EXPORT}/${name}` });
+  expect(renamed).toEqual([expect.stringMatching(renamedIn)]);
+  await done((waiter) => object.write(4096, PAGE, waiter));
+  expectBytes(await readOf((await owner(second, 1, 3, false)).object(GENERATION, 0), 4096, 4096), PAGE);
 });
 
 it('acknowledges none of the concurrent writes that exceed a quota', async () => {

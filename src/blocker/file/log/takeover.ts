@@ -19,7 +19,7 @@
  * after a power failure, and the writes since the takeover are lost.
  *
  * The calls are synchronous: there are about twenty short ones, and each would otherwise queue behind flushes in
- * libuv's thread pool. A node runs them in a worker thread (`log-thread.ts`). A log is small, because its owner bounds
+ * libuv's thread pool. A node runs them in a worker thread (`thread.ts`). A log is small, because its owner bounds
  * the journal that must be replayed.
  */
 import { constants } from 'node:fs';
@@ -27,6 +27,7 @@ import { ArchipelagoError, type Epoch, hex16, isSystemError, type VolumeId } fro
 import { superseded, volumeText } from '../../errors.ts';
 import {
   BOOT,
+  displacedFrom,
   epochOf,
   FAILURES,
   FENCE_COPIES,
@@ -47,6 +48,7 @@ import type { FileSystem } from '../system/file-system.ts';
 import { completeRename } from '../system/nfs-rename.ts';
 import { type OwnerProcess, parseOwner } from '../system/owner-process.ts';
 import { writeWholeSync } from '../system/transfer.ts';
+import { restoreDisplaced } from './displaced.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { sealLogsSync } from './seal.ts';
 import type { UnsettledLog } from './settling.ts';
@@ -221,11 +223,7 @@ function cancelFences(parts: LogParts, directory: string, drained: boolean): voi
     try {
       const names = files.readdirSync(directory);
       if (drained && names.length === 0) return;
-      for (const name of names) {
-        const object = parts.isShared ? fencedPathOf(parts.directory, name) : null;
-        if (object !== null) completeRename(files, `${directory}/${name}`, object);
-        unlinkIfPresent(files, `${directory}/${name}`);
-      }
+      for (const name of names) cancelFence(parts, directory, name);
       files.rmdirSync(directory);
       return;
     } catch (error) {
@@ -235,6 +233,18 @@ function cancelFences(parts: LogParts, directory: string, drained: boolean): voi
     }
   }
   throw new ArchipelagoError('unavailable', `cannot empty ${directory}: a previous owner is still fencing objects`);
+}
+
+function cancelFence(parts: LogParts, directory: string, name: string): void {
+  const path = `${directory}/${name}`;
+  const origin = displacedFrom(parts.directory, name);
+  if (origin !== null) {
+    restoreDisplaced(parts, path, origin);
+    return;
+  }
+  const object = parts.isShared ? fencedPathOf(parts.directory, name) : null;
+  if (object !== null) completeRename(parts.files, path, object);
+  unlinkIfPresent(parts.files, path);
 }
 
 /** Throws `stale-epoch` if the names in a volume's directory include the log of a later owner. */

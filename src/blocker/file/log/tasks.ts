@@ -1,10 +1,11 @@
 /**
  * The work that consists of many synchronous calls. Arguments and results are plain data, so that a task can run in a
- * worker thread (`log-thread.ts`). In a shared directory all of them do, because any call can wait for the server.
+ * worker thread (`thread.ts`). In a shared directory all of them do, because any call can wait for the server.
  */
 
 import type { LogParts } from '../parts.ts';
 import { measurePaths, peekLog } from '../space-meter.ts';
+import { restoreDisplaced } from './displaced.ts';
 import { removeLogs } from './removal.ts';
 import { sealLogsSync } from './seal.ts';
 import { findNewestLog, isWrittenBack, readNewestHeader, readNewestLog } from './stored-logs.ts';
@@ -21,6 +22,7 @@ const TASKS = {
   recordCache,
   recordOwner,
   removeLogs,
+  restoreDisplaced,
   sealLogsSync,
   takeLogOver,
   takeoverBytes,

@@ -68,7 +68,7 @@ export async function replaceByCopy(
   }
 }
 
-async function openCopy(parts: FileStoreParts, path: string, temporary: string): Promise<number> {
+export async function openCopy(parts: FileStoreParts, path: string, temporary: string): Promise<number> {
   const { fenceFiles: files } = parts;
   if (parts.features.sharesExtents) {
     try {

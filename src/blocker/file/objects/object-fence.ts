@@ -3,7 +3,9 @@ import { ArchipelagoError, assert, isSystemError } from '../../../base/index.ts'
 import { objectMissing } from '../../errors.ts';
 import { fenceCopyPath } from '../layout.ts';
 import { type Copy, replaceByCopy } from './fence.ts';
+import { replaceByLink } from './link-fence.ts';
 import type { ObjectFile } from './object-file.ts';
+import { openOnServer } from './object-open.ts';
 
 /** Replaces the file with a private copy. The file must have no operation in flight. */
 export function fenceFile(file: ObjectFile): Promise<Copy> {
@@ -12,7 +14,11 @@ export function fenceFile(file: ObjectFile): Promise<Copy> {
   // On NFS, a rename over a file that this host has open is not atomic.
   if (parts.isShared) file.detach();
   const temporary = fenceCopyPath(logDirectory, file.generation, file.index);
-  const copy = () => replaceByCopy(parts, file.path, temporary, () => mayBeReplaced(file));
+  const copy = async (): Promise<Copy> => {
+    if (!parts.fencesByLink()) return replaceByCopy(parts, file.path, temporary, () => mayBeReplaced(file));
+    await replaceByLink(parts, file.path, temporary, () => mayBeReplaced(file));
+    return openOnServer(file);
+  };
   return parts.reserve?.fencing(copy) ?? copy();
 }
 

@@ -36,7 +36,10 @@ export async function createOnServer({ owner, path }: ObjectFile): Promise<numbe
 /** Opens the file, and then checks for a later owner. */
 export async function openOnServer({ owner, path }: ObjectFile): Promise<{ fd: number; sizeBytes: number }> {
   const { files } = owner.parts;
-  const fd = await openFile(files, path, owner.openFlags);
+  const fd = await openFile(files, path, owner.openFlags).catch(async (error: unknown) => {
+    // The name may be missing while a later owner fences the object.
+    throw (isSystemError(error, 'ENOENT') && (await owner.superseded())) || error;
+  });
   try {
     const [size] = await Promise.allSettled([sizeOf(files, fd)]);
     // A later owner's fence also explains a failure to read the size.

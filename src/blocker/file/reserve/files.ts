@@ -54,6 +54,7 @@ export function usingReserve(
     writeSync: retrySync(files.writeSync),
     mkdirSync: retrySync(files.mkdirSync),
     writeFileSync: retrySync(files.writeFileSync),
+    linkSync: retrySync(files.linkSync),
     renameSync: retrySync(files.renameSync),
     open: (path, flags, mode, done) => retryCallback((ended) => files.open(path, flags, mode, ended), done),
     write: (fd, data, offset, length, position, done) =>

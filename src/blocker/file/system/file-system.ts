@@ -34,6 +34,7 @@ export interface FileSystem {
   readdirSync(path: string): string[];
   readFileSync(path: string): Buffer;
   writeFileSync(path: string, data: string | Uint8Array, options: WriteOptions): void;
+  linkSync(existing: string, path: string): void;
   renameSync(from: string, to: string): void;
   rmSync(path: string, options: RemoveOptions): void;
   rmdirSync(path: string): void;
@@ -98,6 +99,7 @@ export const systemFiles: FileSystem = {
   readFileSync: fs.readFileSync,
   // Node also accepts numeric flags here, although its types omit them.
   writeFileSync: fs.writeFileSync as unknown as FileSystem['writeFileSync'],
+  linkSync: fs.linkSync,
   renameSync: fs.renameSync,
   rmSync: fs.rmSync,
   rmdirSync: fs.rmdirSync,

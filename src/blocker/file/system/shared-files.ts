@@ -48,7 +48,7 @@ export function onServer(files: FileSystem): FileSystem {
   };
 }
 
-function syncNow(files: FileSystem, path: string): void {
+export function syncNow(files: FileSystem, path: string): void {
   const fd = files.openSync(path, O_RDONLY);
   try {
     files.fdatasyncSync(fd);

@@ -1,0 +1,113 @@
+/** Fences on NFS, interrupted at each step. `test/nfs` has the delayed requests of a real client. */
+import { globSync, rmdirSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { objectPath } from '../../../src/blocker/file/layout.ts';
+import { openFileStore } from '../../../src/blocker/file/store.ts';
+import { systemFiles } from '../../../src/blocker/file/system/file-system.ts';
+import { onServer } from '../../../src/blocker/file/system/shared-files.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
+import { systemError } from '../../support/system-errors.ts';
+import { freshDirectory, removeDirectory } from '../support.ts';
+
+const [GENERATION, OLD, NEW] = [generationOf(1), pattern(1, 4096), pattern(2, 4096)];
+const STEPS = ['rename', 'link', 'unlink'] as const;
+
+async function setUp(isAllowed = true) {
+  const directory = freshDirectory();
+  onTestFinished(() => removeDirectory(directory));
+  const takeOver = async (epoch: number) => {
+    const { promises } = systemFiles;
+    const calls = { rename: vi.fn(promises.rename), link: vi.fn(promises.link), unlink: vi.fn(promises.unlink) };
+    const files = onServer({ ...systemFiles, promises: { ...promises, ...calls } });
+    const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
+    const store = await openFileStore(
+      { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
+      null,
+      true,
+    );
+    onTestFinished(() => store.close());
+    if (epoch === 1) await store.writeBlock(GENERATION, 0, OLD);
+    const volume = await owner(store, 1, epoch, false);
+    await volume.sync();
+    const object = volume.object(GENERATION, 0);
+    return {
+      calls,
+      fence: () => done((waiter) => object.fence(waiter)),
+      write: () => done((waiter) => object.write(0, NEW, waiter)),
+      read: () => readOf(object, 0, 4096),
+      /** Replaces the next call of a step. */
+      at: (step: (typeof STEPS)[number], instead: (call: () => Promise<void>) => Promise<unknown>) =>
+        calls[step].mockImplementationOnce(async (from: string, to?: string) => {
+          await instead(() => promises[step](from, to!));
+        }),
+    };
+  };
+  const staged = () => globSync(`${directory}/volumes/*/*/claims/0*`);
+  return { first: await takeOver(1), takeOver, staged, path: objectPath(directory, GENERATION, 0) };
+}
+
+it.each([true, false])('renames over the object only below the feature level (allowed: %s)', async (isAllowed) => {
+  const { first, path, staged } = await setUp(isAllowed);
+  const { ino } = statSync(path);
+  await first.fence();
+  expect(first.calls.rename.mock.calls.some(([, to]) => to === path)).toBe(!isAllowed);
+  expect(statSync(path).ino).not.toBe(ino);
+  expectBytes(await first.read(), OLD);
+  expect(staged()).toEqual([]);
+});
+
+describe.each(STEPS)('the %s of a fence', (step) => {
+  it('changes nothing if it arrives after a takeover', async () => {
+    const { first, takeOver } = await setUp();
+    let found: Uint8Array = new Uint8Array();
+    first.at(step, async (call) => {
+      const second = await takeOver(2);
+      await second.fence();
+      found = await second.read();
+      await second.write();
+      await call();
+    });
+    await expectCode(first.fence(), 'stale-epoch');
+    expectBytes(found, OLD);
+    expectBytes(await (await takeOver(3)).read(), NEW);
+  });
+
+  it('may be sent twice', async () => {
+    const { first, staged } = await setUp();
+    first.at(step, (call) => call().then(call));
+    await first.fence();
+    expectBytes(await first.read(), OLD);
+    expect(staged()).toEqual([]);
+  });
+
+  it.each(['the same', 'the next'])('may fail at a quota, and %s owner repeats the fence', async (who) => {
+    const { first, takeOver, staged } = await setUp();
+    first.at(step, () => Promise.reject(systemError('EDQUOT')));
+    await expectCode(first.fence(), 'no-space');
+    const next = who === 'the same' ? first : await takeOver(2);
+    await next.fence();
+    expectBytes(await next.read(), OLD);
+    expect(staged()).toEqual([]);
+  });
+});
+
+it('survives that GC removes the directory while it is empty', async () => {
+  const { first, path } = await setUp();
+  first.at('link', (call) => {
+    rmdirSync(dirname(path));
+    return call();
+  });
+  await first.fence();
+  expectBytes(await first.read(), OLD);
+});
+
+it('never reports a displaced object as missing', async () => {
+  const { first, takeOver } = await setUp();
+  const second = await takeOver(2);
+  second.calls.link.mockRejectedValue(systemError('ENOENT'));
+  await expectCode(second.fence(), 'io-error');
+  await expectCode(first.read(), 'stale-epoch');
+  expectBytes(await (await takeOver(3)).read(), OLD);
+});
