@@ -15,6 +15,7 @@ export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
 export { batchesOf, CoalescedRuns, forEachBounded, SerialQueue, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
+export { FEATURES, type FeatureAtLevelOf, levelTooLow, requireFeature, supports } from './features.ts';
 export {
   frontUnitOf,
   HOST_DIRECTORY,

@@ -2,9 +2,11 @@
  * Chooses the control links that stand: those with a voter or the leader at one end. Each node decides from its own
  * view of the cluster. Views may differ, because a link stays open while either end wants it.
  */
+
+import { supports } from '../base/index.ts';
 import type { LinkPolicy } from '../net/index.ts';
 import type { RaftNode } from '../raft/index.ts';
-import { LARGE_CLUSTER_LEVEL, type Registry, SMALL_CLUSTER_NODES } from '../registry/index.ts';
+import { type Registry, SMALL_CLUSTER_NODES } from '../registry/index.ts';
 
 /** A node whose Raft log names no voter yet treats this many members as voters. */
 const GUESSED_VOTERS = 7;
@@ -38,7 +40,7 @@ export function topologyOf(
 export function planLinks(self: string, members: readonly string[], topology: Topology): (peer: string) => LinkChoice {
   const { level, voters, leader } = topology;
   // A node that is still catching up has an old level, but only a large cluster has this many members.
-  if (level < LARGE_CLUSTER_LEVEL && members.length <= SMALL_CLUSTER_NODES)
+  if (!supports(level, 'largeClusters') && members.length <= SMALL_CLUSTER_NODES)
     return () => ({ policy: 'mutual', keepAliveFactor: 1 });
   const hubs = new Set(voters.length > 0 ? voters : members.slice(0, GUESSED_VOTERS));
   if (leader !== null) hubs.add(leader);

@@ -5,7 +5,14 @@
 
 import type { AuditView, ClusterView, MembersView, NodeView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
-import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
+import {
+  type Epoch,
+  type ErrorBody,
+  FEATURES,
+  type LivenessEpoch,
+  type PageRef,
+  type VolumeId,
+} from '../base/index.ts';
 import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
@@ -188,13 +195,17 @@ const VOLUME_METHODS = {
   >(OPERATION),
   handOver: method<Bound & { to: string }, HandOverResult>(OPERATION),
   /** The credit is small, because all volumes of a group may have one owner. */
-  groupStep: method<GroupRequest, GroupPoint | null>({ ...OPERATION, replyBytes: 1 << 10, level: 4 }),
+  groupStep: method<GroupRequest, GroupPoint | null>({
+    ...OPERATION,
+    replyBytes: 1 << 10,
+    level: FEATURES.groupSnapshots,
+  }),
   /** Acquires the volume if it has no owner. */
   own: method<Bound, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
   resize: method<Bound & Resize, VolumeRecord>(OPERATION),
   remove: method<Bound & RemovalOptions, RemovedVolume>(OPERATION),
   /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
-  release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true, level: 3 }),
+  release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true, level: FEATURES.release }),
   check: method<ById & TaskName, CheckResult>(SCAN),
   /** Returns the root of the volume's current map. */
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
@@ -203,9 +214,13 @@ const VOLUME_METHODS = {
   checkIndex: method<{ record: VolumeRecord; roles?: UserRoles } & TaskName, IndexReport>({
     ...SCAN,
     replyBytes: 16 << 20,
-    level: 4,
+    level: FEATURES.indexRepair,
   }),
-  repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({ ...SCAN, replyBytes: 16 << 20, level: 4 }),
+  repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({
+    ...SCAN,
+    replyBytes: 16 << 20,
+    level: FEATURES.indexRepair,
+  }),
 };
 
 /** Methods for the store, which any data process can serve. */
@@ -274,23 +289,23 @@ const PROCESS_METHODS = {
 export const FORWARDED_METHODS = {
   ...VOLUME_METHODS,
   // For the store:
-  sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: 4 }),
+  sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: FEATURES.seals }),
   storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
   /** Changes the files in the store's directory that the caller has read with `lookAtShared`. */
-  changeShared: method<{ id: string }>({ timeoutMs: 5000, level: 3 }),
+  changeShared: method<{ id: string }>({ timeoutMs: 5000, level: FEATURES.sharedDirectory }),
   // For every data process:
   /** Covers open volumes only. Older nodes ignore `ids`. */
   stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
   /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
-  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
+  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: FEATURES.clientLists }),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
-  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: 4 }),
-  indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
+  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: FEATURES.jobs }),
+  indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: FEATURES.indexRepair }),
   /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
   checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }>({
     ...SMALL_QUERY,
     timeoutMs: 10_000,
-    level: 4,
+    level: FEATURES.gcRelease,
   }),
   /** Returns the progress of the GC cycle on this node, or null if none runs. */
   collection: method<None, CycleProgress | null>(QUERY),
@@ -301,9 +316,18 @@ export const FORWARDED_METHODS = {
  * second, and each call that a stalled data process left pending would hold link credit.
  */
 const LOAD_METHODS = {
-  load: method<LoadQuery, LoadReport | LoadPending>({ ...QUERY, timeoutMs: 1000, replyBytes: 256 << 10, level: 4 }),
+  load: method<LoadQuery, LoadReport | LoadPending>({
+    ...QUERY,
+    timeoutMs: 1000,
+    replyBytes: 256 << 10,
+    level: FEATURES.diagnostics,
+  }),
   /** The same for one volume, with less credit. */
-  volumeLoad: method<LoadQuery, LoadReport | LoadPending>({ ...SMALL_QUERY, timeoutMs: 1000, level: 4 }),
+  volumeLoad: method<LoadQuery, LoadReport | LoadPending>({
+    ...SMALL_QUERY,
+    timeoutMs: 1000,
+    level: FEATURES.diagnostics,
+  }),
 };
 
 /** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
@@ -318,15 +342,19 @@ export const NODE_METHODS = {
     ...OPERATION,
     idempotent: true,
   }),
-  drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: 4 }),
+  drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: FEATURES.jobs }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
-  measure: method<None, NodeMeasurements & { wallMs: number }>({ ...SMALL_QUERY, timeoutMs: 3000, level: 4 }),
+  measure: method<None, NodeMeasurements & { wallMs: number }>({
+    ...SMALL_QUERY,
+    timeoutMs: 3000,
+    level: FEATURES.diagnostics,
+  }),
   /** Also called at level 3, where a node that lacks the method only cannot help. */
-  eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: 4 }),
+  eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: FEATURES.diagnostics }),
   /** Returns true if this node is connected to `node`. */
   reaches: method<{ node: string }, boolean>({ ...QUERY, timeoutMs: 1500 }),
   /** Called by `node` while it has no leader. Also called at level 3, where an older node only cannot help. */
-  findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: 4 }),
+  findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: FEATURES.placement }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
   removeNode: method<{ node: string; force: boolean } & Addressed, MembersView>({
     timeoutMs: 75_000,
@@ -336,15 +364,15 @@ export const NODE_METHODS = {
   checkBackupTarget: method<{ location: string; id: string }, ErrorBody | null>({
     ...SMALL_QUERY,
     timeoutMs: 30_000,
-    level: 4,
+    level: FEATURES.schedules,
   }),
   collectNow: method<None>(QUERY),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
-  releaseGenerations: method<None>({ ...SMALL_QUERY, level: 4 }),
+  releaseGenerations: method<None>({ ...SMALL_QUERY, level: FEATURES.gcRelease }),
   /** Returns the latest `limit` entries of each kind in the node's audit log. */
-  audit: method<{ limit: number }, Omit<AuditView, 'missing'>>({ ...QUERY, level: 4 }),
+  audit: method<{ limit: number }, Omit<AuditView, 'missing'>>({ ...QUERY, level: FEATURES.tokens }),
   /** Returns true once the leader's registry backup has everything committed before the call; false on a follower. */
-  saveBackup: method<None, boolean>({ ...QUERY, level: 4 }),
+  saveBackup: method<None, boolean>({ ...QUERY, level: FEATURES.tokens }),
   /** Responds once the data process has applied everything that was committed before the call. */
   settle: method<None>(SMALL_QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */

@@ -1,7 +1,7 @@
 /** Seals logs for the commands that treat an expired ownership as ended (ADR 32). */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, supports } from '../base/index.ts';
 import type { Registry, VolumeRecord } from '../registry/index.ts';
-import { SEAL_LEVEL, type Seal, sealOfAllOwners, sealOfPreviousOwners } from '../volume/index.ts';
+import { type Seal, sealOfAllOwners, sealOfPreviousOwners } from '../volume/index.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 
 const SEALS_PER_CALL = 256;
@@ -14,7 +14,7 @@ export interface SealingNode {
 
 /** Seals through this node's data process. Below the seal's feature level, an owner stops with its lease. */
 export async function seal({ node, registry, atNode }: SealingNode, seals: readonly Seal[]): Promise<void> {
-  if (registry.level < SEAL_LEVEL) return;
+  if (!supports(registry.level, 'seals')) return;
   for (let at = 0; at < seals.length; at += SEALS_PER_CALL)
     await atNode(node, 'sealLogs', { seals: seals.slice(at, at + SEALS_PER_CALL) });
 }

@@ -3,8 +3,8 @@
  * registry records them. Below it, each node derives them in memory from the expiries and disconnects that it applies,
  * and from the leader's reports.
  */
-import type { VolumeId } from '../base/index.ts';
-import { CLIENT_NODES_LEVEL, type Registry, type RegistryChange, type VolumeRecord } from '../registry/index.ts';
+import { supports, type VolumeId } from '../base/index.ts';
+import type { Registry, RegistryChange, VolumeRecord } from '../registry/index.ts';
 import type { Fanout } from './fanout/fanout.ts';
 
 export class StrandedClients {
@@ -31,7 +31,7 @@ export class StrandedClients {
   async findAmong(nodes: readonly string[], id: VolumeId): Promise<string | undefined> {
     const recorded = nodes.find((node) => this.mayBeAt(node, id));
     const unknown = nodes.filter((node) => !this.cleared.get(node)?.has(id));
-    if (recorded !== undefined || unknown.length === 0 || this.registry.level >= CLIENT_NODES_LEVEL) return recorded;
+    if (recorded !== undefined || unknown.length === 0 || supports(this.registry.level, 'clientNodes')) return recorded;
     const reported = await this.fanout?.lastReportedClients([id]);
     return unknown.find((node) => this.registry.node(node) !== null && reported?.get(node)?.length !== 0);
   }
@@ -76,7 +76,7 @@ export class StrandedClients {
   }
 
   private add(node: string, ids: readonly VolumeId[]): void {
-    if (this.registry.level >= CLIENT_NODES_LEVEL || this.registry.node(node)?.alive !== false) return;
+    if (supports(this.registry.level, 'clientNodes') || this.registry.node(node)?.alive !== false) return;
     const lost = this.lost.get(node) ?? new Set();
     for (const id of ids) lost.add(id);
     this.lost.set(node, lost);

@@ -394,9 +394,6 @@ export interface ObjectCalls
   }): Promise<(Refused | null)[]>;
 }
 
-/** The first feature level with request ids, receipts and the index clock. */
-export const RECEIPTS_LEVEL = 4;
-
 /** The calls that change what clients see. Below feature level 4, only the idempotent ones may be retried. */
 export const CHANGES = {
   changeAccount: { idempotent: true },

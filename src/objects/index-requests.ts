@@ -27,12 +27,12 @@ export interface IndexRequest {
   readonly mayRetry: boolean;
 }
 
-/** Returns a function that reports whether the cluster has reached feature level 4, which it never leaves. */
-export function upgradeCheck(ask: IndexCaller): () => Promise<boolean> {
-  let isUpgraded = false;
+/** A stamp proves that the cluster has the level of receipts, which it never leaves. It proves no later level. */
+export function featureCheck(ask: IndexCaller): () => Promise<boolean> {
+  let hasStamp = false;
   return async () => {
-    if (!isUpgraded && (await ask('stamp', {})) !== null) isUpgraded = true;
-    return isUpgraded;
+    if (!hasStamp && (await ask('stamp', {})) !== null) hasStamp = true;
+    return hasStamp;
   };
 }
 

@@ -19,7 +19,7 @@ export type {
   Removed,
   StatResult,
 } from './calls.ts';
-export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
+export { LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from './calls.ts';
 export type { AttributeChange, ObjectAttributes, Retention, Tag } from './core/attributes.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
@@ -61,12 +61,11 @@ export { GatewayGenerations } from './data/gateway-generations.ts';
 export { HashmapPages, type HashmapPagesOptions } from './data/hashmaps.ts';
 export { mapRanges } from './data/map-ranges.ts';
 export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
-export { ACCOUNT_USAGE_LEVEL } from './index/account-usage.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export type { ObjectRange } from './index/piece-maps.ts';
-export { type IndexRequest, IndexRequests, upgradeCheck } from './index-requests.ts';
+export { featureCheck, type IndexRequest, IndexRequests } from './index-requests.ts';
 export {
   currentExpiry,
   DAY_MS,
@@ -98,7 +97,7 @@ export {
   openOther,
   openRequest,
   type RequestContext,
-  requireUpgrade,
+  requireObjectFeature,
   whileAuthorized,
   withConditionValues,
 } from './operations/context.ts';
@@ -161,5 +160,5 @@ export { IndexRepairs } from './repair/index-repairs.ts';
 export type { UserRoles } from './repair/manifests.ts';
 export type { IndexProgress } from './repair/survey.ts';
 export { Scrub } from './scrub/scrub.ts';
-export { SHARING_LEVEL, type Sharer, type SharingChange } from './sharing/calls.ts';
+export type { Sharer, SharingChange } from './sharing/calls.ts';
 export { GROUP_HEADER, normalizeGroup, parseGrants, SHARING_LIMITS } from './sharing/grants.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { AdoptionView } from '../api/admin.ts';
-import { type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../base/index.ts';
+import { type Clock, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../base/index.ts';
 import type { DataMethods } from '../cluster/protocol.ts';
 import {
   type Command,
@@ -16,8 +16,6 @@ import {
   logOf,
   propose,
   Registry,
-  ROTATION_LEVEL,
-  S3_LEVEL,
   type Token,
   type VolumeRecord,
 } from '../registry/index.ts';
@@ -110,7 +108,7 @@ export class AdoptionDraft {
 
   /** The recovered secret must not stay in use, because it may have been replaced after a leak. */
   async rotateSecret(tokenSecret: string): Promise<void> {
-    if (this.registry.level < ROTATION_LEVEL) {
+    if (!supports(this.registry.level, 'secretRotation')) {
       return this.risk(
         'the token signing secret was rotated after the recovered state, but the old one stays in use unless you ' +
           'run `archipelago cluster upgrade --finish` first',
@@ -122,7 +120,7 @@ export class AdoptionDraft {
 
   /** The S3 keys that users have were derived from this secret. */
   async setS3Secret(secret: string): Promise<void> {
-    if (this.registry.level < S3_LEVEL) {
+    if (!supports(this.registry.level, 's3')) {
       return this.risk(
         'S3 keys were issued after the recovered state, and become invalid unless you run ' +
           '`archipelago cluster upgrade --finish` first',

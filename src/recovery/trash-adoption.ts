@@ -2,12 +2,13 @@
  * The part of `gc adopt` that decides what is in the trash. A volume leaves the trash on any evidence that it was used
  * after its removal.
  */
+
+import { supports } from '../base/index.ts';
 import {
   incarnationOf,
   isTrashed,
   logOf,
   type Registry,
-  TRASH_LEVEL,
   type TrashedRecord,
   type VolumeRecord,
   wasOpenedSinceRecovery,
@@ -43,7 +44,7 @@ export class TrashAdoption {
     for (const record of plan.backedUp)
       backedUp.push(isTrashed(record) && (await this.mustRestore(record, bases)) ? restored(record) : record);
     const storable = (records: readonly VolumeRecord[]) =>
-      this.draft.registry.level < TRASH_LEVEL ? records.map(({ protected: _, ...record }) => record) : records;
+      !supports(this.draft.registry.level, 'trash') ? records.map(({ protected: _, ...record }) => record) : records;
     return { ...plan, backedUp: storable(backedUp), missedReverts: storable(plan.missedReverts.map(restored)) };
   }
 
@@ -66,7 +67,7 @@ export class TrashAdoption {
     const { draft } = this;
     const { retentionMs } = newer.trash();
     const [before, now] = [base.trash().retentionMs, current.trash().retentionMs];
-    if (current.level < TRASH_LEVEL) {
+    if (!supports(current.level, 'trash')) {
       if (retentionMs > 0 || newer.sortedRecords().some((record) => record.protected))
         draft.risk(
           'the trash or volume protection was turned on after the recovered state, and stays off unless you run ' +
@@ -84,7 +85,7 @@ export class TrashAdoption {
 
   private async mustRestore(record: TrashedRecord, bases: readonly Registry[]): Promise<boolean> {
     const { registry } = this.draft;
-    if (registry.level < TRASH_LEVEL) return true;
+    if (!supports(registry.level, 'trash')) return true;
     const live = registry.byId(record.id);
     if (live !== null) {
       const before = bases.map((base) => base.byId(record.id)).find((each) => each !== null);

@@ -2,7 +2,7 @@
  * Adoption: re-registering, from a registry backup, the volumes that an earlier incarnation of the cluster left in the
  * store. Volume ids are kept because they name objects in the store. They cannot collide with ids of this incarnation.
  */
-import type { Epoch } from '../base/index.ts';
+import { type Epoch, FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime } from './names.ts';
@@ -14,9 +14,6 @@ import type { State } from './state.ts';
 import { cancelExpiries, intoTrash } from './trash.ts';
 import { trashProblem } from './trash-records.ts';
 import { checkFree } from './volumes.ts';
-
-/** The feature level that introduces these commands. */
-const LEVEL = 3;
 
 export const adoptionCommands = {
   /**
@@ -66,7 +63,7 @@ export const adoptionCommands = {
       };
       return state.putVolume({ record: { ...volume, ...unused, epoch, clean: isSnapshot }, acquired: null });
     },
-    LEVEL,
+    FEATURES.recovery,
   ),
 
   /** Ends adoption and resumes GC. */
@@ -80,7 +77,7 @@ export const adoptionCommands = {
       suspendPruning(state);
       return state.putGc({ ...collection, wanted: collection.cycle + 1 });
     },
-    LEVEL,
+    FEATURES.recovery,
   ),
 };
 

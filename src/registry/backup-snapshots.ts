@@ -5,7 +5,6 @@
 import { MAX_VOLUME_NAME_BYTES } from '../base/index.ts';
 import type { VolumeRecord } from './records.ts';
 
-export const BACKUP_LEVEL = 4;
 /** Marks the snapshot of a running backup. The value is `NODE/LIVENESS_EPOCH`. */
 export const BACKUP_SESSION_LABEL = 'archipelago/backup-session';
 /** Followed by the key of a target, this label marks a base. The value is the id of its backup. */

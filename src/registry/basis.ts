@@ -9,8 +9,6 @@ import { quote } from './names.ts';
 import { type Frozen, livenessEpoch, node, type Revisions, revisions, type VolumeRecord } from './records.ts';
 import type { State } from './state.ts';
 
-export const BASIS_LEVEL = 5;
-
 export const basis = z.strictObject({
   revisions,
   /** The sender and the executor of the request. A stall that costs either of them its lease voids the request. */

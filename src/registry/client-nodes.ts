@@ -3,13 +3,11 @@
  * stands in for a node that does not (ADR 36).
  */
 import { z } from 'zod';
-import type { VolumeId } from '../base/index.ts';
+import { FEATURES, supports, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { liveNode } from './lookup.ts';
 import { livenessEpoch, node, volumeId } from './records.ts';
 import type { State } from './state.ts';
-
-export const CLIENT_NODES_LEVEL = 5;
 
 export const clientNodeCommands = {
   /** Records the volumes that have gained their first client at a node, and those that have lost their last. */
@@ -22,14 +20,14 @@ export const clientNodeCommands = {
       for (const id of detached) setClientNode(state, id, node, false);
       return null;
     },
-    CLIENT_NODES_LEVEL,
+    FEATURES.clientNodes,
   ),
 };
 
 /** Ignores a volume that was removed. */
 export function setClientNode(state: State, id: VolumeId, node: string, hasClients: boolean): void {
   const before = state.clientNodesOf(id);
-  if (state.level < CLIENT_NODES_LEVEL || before.includes(node) === hasClients) return;
+  if (!supports(state.level, 'clientNodes') || before.includes(node) === hasClients) return;
   state.annotateVolume(id, { clientNodes: hasClients ? [...before, node] : before.filter((each) => each !== node) });
 }
 

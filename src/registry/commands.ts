@@ -3,10 +3,10 @@
  * feature level that introduces it.
  */
 import type { z } from 'zod';
-import type { ErrorBody } from '../base/index.ts';
+import { type ErrorBody, FEATURES } from '../base/index.ts';
 import { accessCommands } from './access.ts';
 import { adoptionCommands } from './adoption.ts';
-import { BASIS_LEVEL, type Basis, type BoundType, hasBasis } from './basis.ts';
+import { type Basis, type BoundType, hasBasis } from './basis.ts';
 import { clientNodeCommands } from './client-nodes.ts';
 import { damageCommands } from './damage.ts';
 import { exportSnapshotCommands } from './export-snapshots.ts';
@@ -72,6 +72,6 @@ export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
-  if (hasBasis(command)) return BASIS_LEVEL;
+  if (hasBasis(command)) return FEATURES.basis;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

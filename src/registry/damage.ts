@@ -3,14 +3,12 @@
  * evict a healed block from its caches, however late it applies the change. An entry keeps no block from GC.
  */
 import { z } from 'zod';
-import { hex16 } from '../base/index.ts';
+import { FEATURES, hex16 } from '../base/index.ts';
 import { command } from './command.ts';
 import { counter, type Frozen, generation } from './records.ts';
 import type { ScrubRecord } from './scrub.ts';
 import type { State } from './state.ts';
 
-/** The feature level that introduces these commands. */
-export const DAMAGE_LEVEL = 5;
 /** At this limit, a new entry replaces one of a healed block. If there is none, the block is not recorded. */
 export const MAX_DAMAGE_ENTRIES = 10_000;
 /** An entry keeps its latest samples, which are those of at least two healings. */
@@ -70,7 +68,7 @@ export const damageCommands = {
         });
         return before?.isHealed === false ? [] : [entry];
       }),
-    DAMAGE_LEVEL,
+    FEATURES.damageRecord,
   ),
 
   /** A scrub has found the blocks in a map. Unlike `recordDamage`, this cannot undo a concurrent healing. */
@@ -84,7 +82,7 @@ export const damageCommands = {
       }
       return [];
     },
-    DAMAGE_LEVEL,
+    FEATURES.damageRecord,
   ),
 
   /** The store has the right content again. Nodes evict each block, even one for which the record has no space. */
@@ -100,7 +98,7 @@ export const damageCommands = {
         if (!fits) state.dropDamage(entry);
         return before?.isHealed ? [] : [entry];
       }),
-    DAMAGE_LEVEL,
+    FEATURES.damageRecord,
   ),
 };
 

@@ -1,11 +1,12 @@
 /** The temporary snapshots of exports. */
+
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { node, volumeRecord } from './records.ts';
 import { volumeCommands } from './volumes.ts';
 
 /** The value is the node that must remove the snapshot. */
 export const EXPORT_LABEL = 'archipelago/export';
-export const EXPORT_SNAPSHOT_LEVEL = 5;
 
 export const exportSnapshotCommands = {
   /** Like `snapshot`. The same command sets the label, so no crash leaves a temporary snapshot without it. */
@@ -18,6 +19,6 @@ export const exportSnapshotCommands = {
       const labels = { ...record.labels, [EXPORT_LABEL]: exporter };
       return state.putVolume({ record: { ...record, labels }, acquired: null });
     },
-    EXPORT_SNAPSHOT_LEVEL,
+    FEATURES.exportSnapshots,
   ),
 };

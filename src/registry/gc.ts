@@ -1,7 +1,6 @@
 /** Commands for garbage collection (GC) of unreferenced objects. */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
-import { GC_SCOPE_LEVEL } from './gc-scopes.ts';
 import { pendingReservation } from './generations.ts';
 import { ownedVolume, update } from './lookup.ts';
 import { checkTime, quote } from './names.ts';
@@ -21,9 +20,6 @@ import {
   volumeRecord,
 } from './records.ts';
 import { dropRemovalsBefore } from './removals.ts';
-
-/** The feature level of the commands with which an owner prepares a volume for a cycle. */
-export const GC_PREPARATION_LEVEL = 5;
 
 export function gcSuspendedError(): ArchipelagoError {
   return new ArchipelagoError(
@@ -50,7 +46,7 @@ export const gcCommands = {
       if (place <= 0 || pendingReservation(record) !== null) return record;
       return update(state, volume, { openGenerations: record.openGenerations.slice(place) });
     },
-    GC_PREPARATION_LEVEL,
+    FEATURES.gcPreparation,
   ),
 
   /** Returns the number of the next cycle. A running cycle may already have passed the caller's garbage. */
@@ -94,7 +90,7 @@ export const gcCommands = {
       const { running } = before;
       return running?.cycle === cycle ? state.putGc({ ...before, running: { ...running, position } }) : before;
     },
-    GC_SCOPE_LEVEL,
+    FEATURES.gcScopes,
   ),
 
   finishCollection: command(

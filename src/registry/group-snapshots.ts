@@ -1,11 +1,11 @@
 /** The command that publishes the snapshots of several volumes, all or none. */
 import { z } from 'zod';
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal, update, volumeOf } from './lookup.ts';
 import { epoch, type Frozen, generation, pageRef, time, volumeId, volumeRecord } from './records.ts';
 import { checkSnapshot, volumeCommands } from './volumes.ts';
 
-export const GROUP_LEVEL = 4;
 /** Marks the snapshots of one group. The value is the id of the first. */
 export const GROUP_LABEL = 'archipelago/group';
 
@@ -29,6 +29,6 @@ export const groupSnapshotCommands = {
         return update(state, volumeOf(state, id), { labels: { ...labels, [GROUP_LABEL]: group } });
       });
     },
-    GROUP_LEVEL,
+    FEATURES.groupSnapshots,
   ),
 };

@@ -1,6 +1,6 @@
 /** Commands for open modes and locks. A hold records which nodes have a volume open, and in which mode. */
 import { z } from 'zod';
-import type { LivenessEpoch, VolumeId } from '../base/index.ts';
+import { FEATURES, type LivenessEpoch, type VolumeId } from '../base/index.ts';
 import { clearClientNodes } from './client-nodes.ts';
 import { command } from './command.ts';
 import { liveNode, mutableVolume, refusal, update, volumeOf } from './lookup.ts';
@@ -30,7 +30,7 @@ export const holdCommands = {
     { id: volumeId, node, livenessEpoch, shared: z.boolean(), sticky: z.boolean(), force: z.boolean() },
     volumeRecord,
     (state, command) => openVolume(state, { ...command, counted: true }),
-    3,
+    FEATURES.firmLocks,
   ),
 
   close: command({ id: volumeId, node }, volumeRecord, (state, { id, node }) => {
@@ -101,7 +101,7 @@ export const holdCommands = {
       if (client === null) clearClientNodes(state, id);
       return update(state, volume, { disconnected, ...sealingAllOwners(state, volume.record) });
     },
-    3,
+    FEATURES.firmLocks,
   ),
 };
 

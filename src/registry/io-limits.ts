@@ -1,10 +1,10 @@
 /** The command that sets the I/O limits of a volume. */
+
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal, volumeOf } from './lookup.ts';
 import { quote } from './names.ts';
 import { counter, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
-
-export const IO_LIMITS_LEVEL = 4;
 
 export type IoLimits = NonNullable<VolumeRecord['limits']>;
 
@@ -29,6 +29,6 @@ export const ioLimitCommands = {
         );
       return state.putVolume({ ...volume, record: isLimited ? { ...record, limits } : record });
     },
-    IO_LIMITS_LEVEL,
+    FEATURES.ioLimits,
   ),
 };

@@ -3,14 +3,13 @@
  * that never existed, or a truncated journal from a shorter one. Owners therefore record how far their log is durable,
  * and a log that ends earlier is corrupt.
  */
+
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { doubtOf, LOG_IS_MISSING } from './doubt.ts';
 import { mutableVolume, ownedVolume, refusal, staleEpoch, update } from './lookup.ts';
 import { epoch, type LogEnd, logEnd, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
 import { INCARNATION_RANGE, incarnationOf } from './recovery.ts';
-
-/** The feature level from which owners record the end of their log. */
-export const LOG_END_LEVEL = 4;
 
 /** The minimum that a log must contain: everything up to a position, a checkpoint, or any record at all. */
 export type ExpectedLog = LogEnd | 'checkpoint' | 'anything';
@@ -21,7 +20,7 @@ export const logCommands = {
     { id: volumeId, epoch, end: logEnd },
     volumeRecord,
     (state, { id, epoch, end }) => update(state, ownedVolume(state, id, epoch), { logEnd: end }),
-    LOG_END_LEVEL,
+    FEATURES.logEnds,
   ),
 
   /**
@@ -38,7 +37,7 @@ export const logCommands = {
       if (epoch !== volume.record.epoch) throw staleEpoch(volume.record, epoch);
       return update(state, volume, { logEnd: null });
     },
-    LOG_END_LEVEL,
+    FEATURES.logEnds,
   ),
 };
 

@@ -2,12 +2,11 @@
  * Commands that record lost writes. The store that failed cannot hold this record, and the volume's clients may be on
  * any node, so the registry keeps it until a flush has reported the error.
  */
+
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { mutableVolume, ownedVolume, refusal, update } from './lookup.ts';
 import { epoch, time, volumeId, volumeRecord } from './records.ts';
-
-/** The feature level that introduces these commands. */
-const LEVEL = 3;
 
 export const lostWriteCommands = {
   /** Records that writes from `lostEpoch` or earlier may be lost. Does nothing if that is already recorded. */
@@ -24,7 +23,7 @@ export const lostWriteCommands = {
         lostWrites: { epoch: command.lostEpoch, noticedAt: command.noticedAt, told: false },
       });
     },
-    LEVEL,
+    FEATURES.lostWrites,
   ),
 
   /** Records that a client's flush has reported the loss. Clients that were attached earlier still get the error. */
@@ -37,6 +36,6 @@ export const lostWriteCommands = {
       if (known?.epoch !== command.lostEpoch || known.told) return volume.record;
       return update(state, volume, { lostWrites: { ...known, told: true } });
     },
-    LEVEL,
+    FEATURES.lostWrites,
   ),
 };

@@ -3,7 +3,7 @@
  * `src/cluster/membership/membership.ts`.
  */
 import { z } from 'zod';
-import { type LivenessEpoch, refuseProblem, zoneProblem } from '../base/index.ts';
+import { FEATURES, type LivenessEpoch, refuseProblem, supports, zoneProblem } from '../base/index.ts';
 import { command } from './command.ts';
 import { dropStickyHolds } from './holds.ts';
 import { FIRST_LEVEL, supportsLevel, versionOf } from './levels.ts';
@@ -16,13 +16,9 @@ import type { State } from './state.ts';
 
 /** Maximum number of open invitations. Each gives non-member peers access to the join protocol. */
 const MAX_INVITATIONS = 32;
-/** From this feature level on, only voters keep links to all members, which allows a large cluster. */
-export const LARGE_CLUSTER_LEVEL = 4;
-/** Maximum number of voters and learners together, below that level and from it on. */
+/** Maximum number of voters and learners together, without and with the feature `largeClusters`. */
 export const SMALL_CLUSTER_NODES = 64;
 const LARGE_CLUSTER_NODES = 1024;
-/** The feature level from which node records have `zone` and `voter`. */
-export const PLACEMENT_LEVEL = 4;
 const HEX_256 = /^[0-9a-f]{64}$/;
 const INVITATION_ID = /^[A-Za-z0-9_-]{1,64}$/;
 const NEVER_STARTED = 0 as LivenessEpoch;
@@ -63,7 +59,7 @@ export const membershipCommands = {
       if (oldZone === zone && oldVoter === voter) return known;
       return state.putNode({ ...rest, ...(zone !== null && { zone }), ...(!voter && { voter }) });
     },
-    PLACEMENT_LEVEL,
+    FEATURES.placement,
   ),
 
   invite: command({ invitation, nowMs: counter }, invitation, (state, { invitation, nowMs }) => {
@@ -103,7 +99,7 @@ export const membershipCommands = {
       state.removeInvitation(id);
       return found;
     },
-    3,
+    FEATURES.invitationRevocation,
   ),
 
   /** Adds a node that presents an invitation. Idempotent for the same node until its first start. */
@@ -138,7 +134,7 @@ export const membershipCommands = {
       if (found.expiresAtMs <= command.nowMs) {
         throw refusal('forbidden', 'the invitation has expired', 'make another one with `archipelago cluster invite`');
       }
-      const maxNodes = state.level < LARGE_CLUSTER_LEVEL ? SMALL_CLUSTER_NODES : LARGE_CLUSTER_NODES;
+      const maxNodes = supports(state.level, 'largeClusters') ? LARGE_CLUSTER_NODES : SMALL_CLUSTER_NODES;
       if (state.allNodes().length >= maxNodes)
         throw refusal('conflict', `a cluster has at most ${maxNodes} nodes`, 'remove one first');
       state.removeInvitation(found.id);

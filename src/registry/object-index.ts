@@ -4,19 +4,15 @@
  * those generations, and closes them once no upload in them can still be committed.
  */
 import { z } from 'zod';
-import { type Epoch, MIN_BLOCK_BYTES, type VolumeId } from '../base/index.ts';
+import { type Epoch, FEATURES, MIN_BLOCK_BYTES, supports, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { scopeOfObjectClone, scopeOfSnapshot } from './gc-scopes.ts';
 import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, quote } from './names.ts';
 import { counter, epoch, generation, pageRef, type StoredVolume, time, volumeId, volumeRecord } from './records.ts';
 import type { State } from './state.ts';
-import { ACCOUNT_LABEL, addVolume, checkNew, LINEAGE_LEVEL } from './volumes.ts';
+import { ACCOUNT_LABEL, addVolume, checkNew } from './volumes.ts';
 
-/** The feature level that introduces these commands. */
-const LEVEL = 3;
-/** From this level on, `cloneFile` with an empty account sets no label. */
-const NO_ACCOUNT_LEVEL = 4;
 /** Not a valid volume name, so it cannot collide with one. */
 export const OBJECT_INDEX_NAME = '/files';
 /** Maximum number of generations opened by one command. */
@@ -44,7 +40,7 @@ export const objectIndexCommands = {
       };
       return addVolume(state, { name: OBJECT_INDEX_NAME, kind: 'table', createdAt, ...nothing });
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /** Opens generations for uploads. Each is used by one upload at a time. */
@@ -59,7 +55,7 @@ export const objectIndexCommands = {
       update(state, table, { uploads: [...(table.record.uploads ?? []), ...opened] });
       return opened;
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /**
@@ -86,7 +82,7 @@ export const objectIndexCommands = {
       checkSize(sizeBytes, blockSizeBytes);
       checkTime(createdAt);
       checkNew(state, name);
-      const labels = account === '' && state.level >= NO_ACCOUNT_LEVEL ? {} : { [ACCOUNT_LABEL]: account };
+      const labels = account === '' && supports(state.level, 'accountClones') ? {} : { [ACCOUNT_LABEL]: account };
       checkLabels(labels);
       return addVolume(state, {
         name,
@@ -101,7 +97,7 @@ export const objectIndexCommands = {
         ...scopeOfObjectClone(state, generation, root),
       });
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /** Creates a hidden copy of a snapshot to back one stored object. It outlives the original snapshot. */
@@ -128,7 +124,7 @@ export const objectIndexCommands = {
         ...scopeOfSnapshot(record),
       });
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /** Removes hidden snapshots whose objects were deleted. */
@@ -141,7 +137,7 @@ export const objectIndexCommands = {
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /**
@@ -164,7 +160,7 @@ export const objectIndexCommands = {
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /**
@@ -183,7 +179,7 @@ export const objectIndexCommands = {
         uploads: uploads.filter(isOpen),
       });
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 };
 
@@ -196,7 +192,7 @@ export const imageCommands = {
       const { id } = objectIndexCommands.cloneFile.execute(state, clone, term);
       return update(state, volumeOf(state, id), { image });
     },
-    LINEAGE_LEVEL,
+    FEATURES.lineage,
   ),
 };
 

@@ -3,10 +3,9 @@
  * store, the volume is unclean and the next owner must fence.
  */
 import { z } from 'zod';
-import type { LivenessEpoch } from '../base/index.ts';
+import { FEATURES, type LivenessEpoch } from '../base/index.ts';
 import { setClientNode } from './client-nodes.ts';
 import { command } from './command.ts';
-import { GC_PREPARATION_LEVEL } from './gc.ts';
 import { withOpen } from './generations.ts';
 import { checkLock } from './holds.ts';
 import { liveNode, nextEpoch, ownableVolume, ownedVolume, refusal, staleEpoch } from './lookup.ts';
@@ -34,7 +33,7 @@ export const ownershipCommands = {
   acquire: acquisition(true),
 
   /** Like `acquire`, even if another node holds the lock. The owner still refuses the writes that the lock excludes. */
-  acquireForGc: acquisition(false, GC_PREPARATION_LEVEL),
+  acquireForGc: acquisition(false, FEATURES.gcPreparation),
 
   handOver: command(
     { id: volumeId, epoch, to: node, toLivenessEpoch: livenessEpoch },

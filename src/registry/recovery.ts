@@ -3,7 +3,7 @@
  * volumes that this registry lacks, and later epochs of those that it has. Each incarnation of a cluster therefore
  * allocates from its own range of numbers.
  */
-import type { Epoch } from '../base/index.ts';
+import { type Epoch, FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { INCARNATION_RANGE, incarnationOf } from './incarnations.ts';
 import { refusal } from './lookup.ts';
@@ -13,8 +13,6 @@ import { dropRemovalsBefore } from './removals.ts';
 
 export { INCARNATION_RANGE, incarnationOf };
 
-/** The feature level that introduces this command. */
-const LEVEL = 3;
 /** Keeps all numbers within the safe integer range. */
 const LAST_INCARNATION = Number.MAX_SAFE_INTEGER / INCARNATION_RANGE - 1;
 
@@ -58,6 +56,6 @@ export const recoveryCommands = {
       dropRemovalsBefore(state, Number.POSITIVE_INFINITY);
       return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
-    LEVEL,
+    FEATURES.recovery,
   ),
 };

@@ -2,13 +2,21 @@
  * The state machine that Raft replicates: volumes, snapshots, nodes and ownership. The same entries in the same order
  * produce byte-identical state on every node. Nothing here uses a clock or randomness.
  */
-import { ArchipelagoError, assert, type Generation, type VolumeId, volumeIdIn } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Generation,
+  levelTooLow,
+  supports,
+  type VolumeId,
+  volumeIdIn,
+} from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
 import { type AppliedCommand, previousRecords } from './applied.ts';
 import { advanceRevision, checkBasis, hasBasis } from './basis.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
-import { DAMAGE_LEVEL, type DamageEntry, isDamageInUse } from './damage.ts';
+import { type DamageEntry, isDamageInUse } from './damage.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
@@ -85,13 +93,7 @@ export class Registry implements StateMachine {
   private checkLevel(command: Command): void {
     const needed = levelOf(command);
     if (needed <= this.state.level || command.type === 'raiseLevel') return;
-    throw new ArchipelagoError(
-      'conflict',
-      `'${command.type}' needs feature level ${needed}, and the cluster is at ${this.state.level}`,
-      {
-        hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
-      },
-    );
+    throw levelTooLow(this.state.level, needed, `'${command.type}'`);
   }
 
   /** The cluster's feature level; see `levels.ts`. */
@@ -262,7 +264,7 @@ export class Registry implements StateMachine {
 
   /** Returns the whole damage record, or null at a feature level that has none. */
   damageEntries(): DamageEntry[] | null {
-    if (this.level < DAMAGE_LEVEL) return null;
+    if (!supports(this.level, 'damageRecord')) return null;
     return [...this.state.damage.values()].sort((a, b) => a.generation - b.generation || a.index - b.index);
   }
 

@@ -1,7 +1,7 @@
 /** Removal records: the maps that were removed, and whose garbage a scoped GC cycle has yet to delete. */
 import { z } from 'zod';
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
-import { GC_SCOPE_LEVEL } from './gc-scopes.ts';
 import { logEpochOf, logOf } from './generations.ts';
 import { incarnationOf } from './incarnations.ts';
 import { checkTime } from './names.ts';
@@ -78,6 +78,6 @@ export const removalCommands = {
         ...(hasLeftovers && outcome !== 'cancelled' && { hasLeftovers: true as const }),
       });
     },
-    GC_SCOPE_LEVEL,
+    FEATURES.gcScopes,
   ),
 };

@@ -3,7 +3,7 @@
  * that a run starts once, takes one snapshot of each volume, and prunes only snapshots of its own schedule.
  */
 import { z } from 'zod';
-import type { VolumeId } from '../base/index.ts';
+import { FEATURES, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { doubtOf } from './doubt.ts';
 import { refusal, update, volumeOf } from './lookup.ts';
@@ -20,7 +20,6 @@ import {
 import type { State } from './state.ts';
 import { volumeCommands } from './volumes.ts';
 
-export const SCHEDULE_LEVEL = 4;
 /** It is a rule of the command, so a change needs a feature level. */
 const MAX_SCHEDULES = 256;
 const SCHEDULE_ID = /^[0-9a-f]{16}$/;
@@ -49,7 +48,7 @@ export const scheduleCommands = {
       }
       return state.putSchedule({ ...schedule, runningSince: null, last: null, lastSuccessAt: null });
     },
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 
   /** Null leaves a setting unchanged. The schedule keeps its id, so it still prunes what it has made. */
@@ -61,14 +60,14 @@ export const scheduleCommands = {
       const { pruningSuspended: _, ...confirmed } = schedule;
       return state.putSchedule({ ...(keep === null ? schedule : { ...confirmed, keep }), cron: cron ?? schedule.cron });
     },
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 
   removeSchedule: command(
     { scheduleId },
     scheduleRecord,
     (state, { scheduleId }) => state.removeSchedule(scheduleOf(state, scheduleId)),
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 
   /** `after` is the latest start in the proposer's registry, so only one of two leaders starts a run that is due. */
@@ -84,7 +83,7 @@ export const scheduleCommands = {
       }
       return state.putSchedule({ ...schedule, runningSince: run.startedAt });
     },
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 
   finishRun: command(
@@ -100,7 +99,7 @@ export const scheduleCommands = {
         lastSuccessAt: outcome.failures.length === 0 ? finishedAt : schedule.lastSuccessAt,
       });
     },
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 
   /** Like `snapshot`. The same command records the run, so no crash leaves a snapshot without its schedule. */
@@ -114,7 +113,7 @@ export const scheduleCommands = {
       const { id, name } = volumeCommands.snapshot.execute(state, fields, term);
       return update(state, volumeOf(state, id), { scheduled: { ...run, name } });
     },
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 
   /** Removes a snapshot permanently. Returns null if it has not expired, for example because it is protected now. */
@@ -128,7 +127,7 @@ export const scheduleCommands = {
       const expired = originId == null ? [] : expiredSnapshots(snapshotsOf(state, originId), run, keep);
       return expired.some((snapshot) => snapshot.id === id) ? state.removeVolume(id) : null;
     },
-    SCHEDULE_LEVEL,
+    FEATURES.schedules,
   ),
 };
 

@@ -1,14 +1,12 @@
 /** The state of the scrub, which verifies stored data. It is in the registry so that any leader can continue a run. */
 import { z } from 'zod';
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { dropUnusedDamage } from './damage.ts';
 import { refusal } from './lookup.ts';
 import { checkTime } from './names.ts';
 import { counter, errorBody, type Frozen, generation, time } from './records.ts';
 import type { State } from './state.ts';
-
-/** The feature level that introduces these commands. */
-export const SCRUB_LEVEL = 4;
 
 const damage = z.strictObject({
   /** `version` is an older version of an object. */
@@ -86,7 +84,7 @@ export const scrubCommands = {
       const started = { startedAt, isPeriodic, progress: SCRUB_START, error: null };
       return state.putScrub({ ...before, run: before.run + 1, running: started, canceledAt: null }).run;
     },
-    SCRUB_LEVEL,
+    FEATURES.scrub,
   ),
 
   /** The progress is absolute, so a late command of a previous leader only makes the run repeat some work. */
@@ -95,7 +93,7 @@ export const scrubCommands = {
     counter,
     (state, { run, progress, error }) =>
       state.putScrub({ ...state.scrub(), running: { ...runningScrub(state, run), progress, error } }).run,
-    SCRUB_LEVEL,
+    FEATURES.scrub,
   ),
 
   finishScrub: command(
@@ -107,7 +105,7 @@ export const scrubCommands = {
       dropUnusedDamage(state);
       return state.putScrub({ ...state.scrub(), running: null, last }).run;
     },
-    SCRUB_LEVEL,
+    FEATURES.scrub,
   ),
 
   cancelScrub: command(
@@ -118,7 +116,7 @@ export const scrubCommands = {
       runningScrub(state, run);
       return state.putScrub({ ...state.scrub(), running: null, canceledAt }).run;
     },
-    SCRUB_LEVEL,
+    FEATURES.scrub,
   ),
 };
 

@@ -2,17 +2,16 @@
  * An isolated owner serves until its log is sealed (ADR 32). A command that must stop it records a seal request in the
  * same entry, so that the leader can seal the log if the command's node dies.
  */
+
+import { supports } from '../base/index.ts';
 import { nextEpoch, update } from './lookup.ts';
 import type { VolumeRecord } from './records.ts';
 import type { State } from './state.ts';
 
-/** The feature level from which all commands seal, so that an owner may rely on the seal. */
-export const SEAL_LEVEL = 4;
-
 type SealFields = Pick<VolumeRecord, 'sealBelow' | 'expiredOwners'>;
 
 function mayServeWithoutLease(state: State, { kind, clean }: VolumeRecord): boolean {
-  return state.level >= SEAL_LEVEL && kind === 'volume' && !clean;
+  return supports(state.level, 'seals') && kind === 'volume' && !clean;
 }
 
 /** Requests a seal for the current owner and all previous ones. */

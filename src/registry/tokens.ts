@@ -1,11 +1,11 @@
 /** The tokens of the admin API, and their commands. */
 import { z } from 'zod';
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal } from './lookup.ts';
 import { quote } from './names.ts';
 import { counter, type Frozen } from './records.ts';
 
-export const TOKEN_LEVEL = 4;
 /** Includes expired tokens. It is a rule of the command, so a change needs a feature level. */
 const MAX_TOKENS = 1000;
 const TOKEN_ID = /^[0-9a-f]{16}$/;
@@ -51,7 +51,7 @@ export const tokenCommands = {
       }
       return state.putToken(token);
     },
-    TOKEN_LEVEL,
+    FEATURES.tokens,
   ),
 
   /** Names the token by its id, so an entry that commits late never revokes a later token of the same name. */
@@ -63,6 +63,6 @@ export const tokenCommands = {
       if (token === undefined) throw refusal('not-found', 'the token has been removed already');
       return state.removeToken(token);
     },
-    TOKEN_LEVEL,
+    FEATURES.tokens,
   ),
 };

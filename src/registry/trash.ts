@@ -7,6 +7,7 @@
  * therefore cannot empty the trash, and downtime does not count.
  */
 import { z } from 'zod';
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal, removableVolume, storedVolumeOf, update, volumeOf } from './lookup.ts';
 import { checkTime, isHidden, quote } from './names.ts';
@@ -16,9 +17,6 @@ import { withOwnersStopped } from './seal-requests.ts';
 import type { State } from './state.ts';
 import { nameInTrash, type TrashedRecord, trashRecord } from './trash-records.ts';
 import { checkNew } from './volumes.ts';
-
-/** The feature level of the trash and of protection. */
-export const TRASH_LEVEL = 4;
 
 /** These labels describe a removal in progress and a hold, which both end in the trash. */
 const TRANSIENT_LABELS = ['archipelago/removing', 'archipelago/mounted'];
@@ -49,7 +47,7 @@ export const trashCommands = {
           : record;
       return state.putVolume(withoutOwner(intoTrash(released, trashed)));
     },
-    TRASH_LEVEL,
+    FEATURES.trash,
   ),
 
   restoreFromTrash: command(
@@ -62,7 +60,7 @@ export const trashCommands = {
       checkNew(state, name);
       return state.putVolume({ ...volume, record: { ...record, name } });
     },
-    TRASH_LEVEL,
+    FEATURES.trash,
   ),
 
   /**
@@ -79,7 +77,7 @@ export const trashCommands = {
         .flatMap(({ id, removedAt }) =>
           state.volume(id)?.record.trashed?.removedAt === removedAt ? state.removeVolume(id).id : [],
         ),
-    TRASH_LEVEL,
+    FEATURES.trash,
   ),
 
   /** Applies to later removals only. */
@@ -88,7 +86,7 @@ export const trashCommands = {
     trashRecord,
     (state, { retentionMs }) =>
       retentionMs === state.trash().retentionMs ? state.trash() : state.putTrash({ ...state.trash(), retentionMs }),
-    TRASH_LEVEL,
+    FEATURES.trash,
   ),
 
   advanceTrashClock: command(
@@ -96,7 +94,7 @@ export const trashCommands = {
     trashRecord,
     (state, { clockMs }) =>
       clockMs <= state.trash().clockMs ? state.trash() : state.putTrash({ ...state.trash(), clockMs }),
-    TRASH_LEVEL,
+    FEATURES.trash,
   ),
 
   protect: command(
@@ -109,7 +107,7 @@ export const trashCommands = {
       if (isProtected === wasProtected) return volume.record;
       return state.putVolume({ ...volume, record: isProtected ? { ...record, protected: true } : record });
     },
-    TRASH_LEVEL,
+    FEATURES.trash,
   ),
 };
 

@@ -1,5 +1,6 @@
 /** Commands for the object gateway's users, each of which belongs to an account, and for cloning into an account. */
 import { z } from 'zod';
+import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal, update, volumeOf } from './lookup.ts';
 import { checkUserName, quote } from './names.ts';
@@ -7,10 +8,6 @@ import { counter, type User, userRecord, volumeRecord } from './records.ts';
 import type { State } from './state.ts';
 import { ACCOUNT_LABEL, volumeCommands } from './volumes.ts';
 
-/** The feature level that introduces these commands. */
-const LEVEL = 3;
-export const ROTATION_LEVEL = 4;
-export const S3_LEVEL = 4;
 const KEY_HASH = /^[!-~]{1,255}$/;
 const HEX_256 = /^[0-9a-f]{64}$/;
 
@@ -36,7 +33,7 @@ export const userCommands = {
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
       return state.putUser(user);
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
   /** Changes a user's key. Tokens issued before `changedAtMs` become invalid. */
@@ -47,10 +44,10 @@ export const userCommands = {
       checkKeyHash(keyHash);
       return state.putUser({ ...userOf(state, { account, name }), keyHash, changedAtMs });
     },
-    LEVEL,
+    FEATURES.objects,
   ),
 
-  removeUser: command(identity, userRecord, (state, user) => state.removeUser(userOf(state, user)), LEVEL),
+  removeUser: command(identity, userRecord, (state, user) => state.removeUser(userOf(state, user)), FEATURES.objects),
 
   /** Invalidates all tokens. A cluster that never had a user has no secret, and gets none. */
   rotateSecret: command(
@@ -62,7 +59,7 @@ export const userCommands = {
       if (rotated) state.putTokenSecret(tokenSecret);
       return { rotated };
     },
-    ROTATION_LEVEL,
+    FEATURES.secretRotation,
   ),
 
   /**
@@ -79,7 +76,7 @@ export const userCommands = {
       state.putS3Secret(secret);
       return { secret, rotated: previous !== null };
     },
-    S3_LEVEL,
+    FEATURES.s3,
   ),
 
   /** Like `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */
@@ -91,7 +88,7 @@ export const userCommands = {
       const { id, labels } = volumeCommands.clone.execute(state, clone, term);
       return update(state, volumeOf(state, id), { labels: { ...labels, [ACCOUNT_LABEL]: account } });
     },
-    4,
+    FEATURES.accountClones,
   ),
 };
 

@@ -3,7 +3,7 @@
  * reuses its name.
  */
 import { z } from 'zod';
-import { type ArchipelagoError, type Epoch, type Generation, volumeIdIn } from '../base/index.ts';
+import { type ArchipelagoError, type Epoch, FEATURES, type Generation, supports, volumeIdIn } from '../base/index.ts';
 import { command } from './command.ts';
 import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from './gc-scopes.ts';
 import { pendingReservation, withOpen } from './generations.ts';
@@ -41,10 +41,6 @@ import type { State } from './state.ts';
 const FIRST_EPOCH = 0 as Epoch;
 /** The account whose `snapshots` container shows a snapshot as an object. */
 export const ACCOUNT_LABEL = 'archipelago/account';
-const ACCOUNT_LEVEL = 3;
-/** From this level on, a record has its `image` and `ancestorIds`. */
-export const LINEAGE_LEVEL = 4;
-const RENAME_SEAL_LEVEL = 5;
 const MAX_ANCESTOR_IDS = 7;
 const name = z.string();
 /** Any number passes the schema. Valid sizes are a registry rule, so an invalid one gives an error result. */
@@ -274,7 +270,7 @@ export const volumeCommands = {
       retireMap(state, record);
       return state.putVolume({ record: reverted, acquired: null });
     },
-    3,
+    FEATURES.revert,
   ),
 
   rename: command({ id: volumeId, name }, volumeRecord, (state, { id, name }) => {
@@ -285,7 +281,7 @@ export const volumeCommands = {
     // An isolated owner would serve new clients under the old name.
     return update(state, volume, {
       name,
-      ...(state.level >= RENAME_SEAL_LEVEL && sealingExpiredOwners(volume.record)),
+      ...(supports(state.level, 'renameSeals') && sealingExpiredOwners(volume.record)),
     });
   }),
 
@@ -366,15 +362,15 @@ function refuseObjectIndex({ kind, name }: VolumeRecord): void {
   if (kind === 'table') throw refusal('invalid-argument', `${quote(name)} has the names of files, and is no volume`);
 }
 
-/** Returns the labels that a clone or snapshot inherits: only the account, and none below `ACCOUNT_LEVEL`. */
+/** Returns the labels that a clone or snapshot inherits: only the account, and none without the feature `accountLabels`. */
 function inheritedLabels(state: State, { labels }: VolumeRecord): Record<string, string> {
-  const account = state.level < ACCOUNT_LEVEL ? undefined : labels[ACCOUNT_LABEL];
+  const account = supports(state.level, 'accountLabels') ? labels[ACCOUNT_LABEL] : undefined;
   return account === undefined ? {} : { [ACCOUNT_LABEL]: account };
 }
 
 /** Returns the lineage of a clone or snapshot of the given parent. */
 function inheritedLineage(state: State, { image, originId, ancestorIds = [] }: VolumeRecord): Lineage {
-  if (state.level < LINEAGE_LEVEL) return {};
+  if (!supports(state.level, 'lineage')) return {};
   return {
     ...(image !== undefined && { image }),
     ...(originId !== null && { ancestorIds: [originId, ...ancestorIds].slice(0, MAX_ANCESTOR_IDS) }),
@@ -388,7 +384,7 @@ function sorted(labels: Readonly<Record<string, string>>): Record<string, string
 
 /** Checks the name for a new volume. The form `id:42` is reserved for referring to a volume by id. */
 export function checkNew(state: State, name: string): void {
-  if (state.level >= 3 && volumeIdIn(name) !== null) {
+  if (supports(state.level, 'volumeIds') && volumeIdIn(name) !== null) {
     throw refusal(
       'invalid-argument',
       `the name ${quote(name)} is kept for the volume with that id`,

@@ -3,8 +3,7 @@
  * journal refers to, so an overwritten or discarded block would otherwise stay until the journal has grown long.
  * GC also skips open generations, so those in which the volume no longer creates objects are closed.
  */
-import { AssertionFailure, forEachBounded, pause } from '../base/index.ts';
-import { GC_PREPARATION_LEVEL } from '../registry/index.ts';
+import { AssertionFailure, forEachBounded, pause, supports } from '../base/index.ts';
 import type { VolumeContext } from './context.ts';
 import type { Volume } from './volume.ts';
 
@@ -63,7 +62,7 @@ export class GcCheckpoints {
   }
 
   private hasEarlierGenerations({ served, record }: Volume): boolean {
-    if (served === null || this.context.level() < GC_PREPARATION_LEVEL) return false;
+    if (served === null || !supports(this.context.level(), 'gcPreparation')) return false;
     return record.openGenerations.indexOf(served.map.naming) > 0;
   }
 }

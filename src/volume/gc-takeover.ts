@@ -1,6 +1,5 @@
 /** GC trusts a log only once the volume's latest epoch has taken it over. A recovery or crash leaves that undone. */
-import { ArchipelagoError } from '../base/index.ts';
-import { GC_PREPARATION_LEVEL } from '../registry/index.ts';
+import { ArchipelagoError, supports } from '../base/index.ts';
 import type { VolumeContext } from './context.ts';
 import { releaseVolume } from './operations.ts';
 import type { Volume } from './volume.ts';
@@ -12,7 +11,7 @@ export async function takeOverForGc(context: VolumeContext, volume: Volume): Pro
   const { name, hold } = volume.record;
   const holder = hold?.mode === 'locked' ? hold.holders[0]!.node : context.node;
   const isLocked = holder !== context.node;
-  if (isLocked && context.level() < GC_PREPARATION_LEVEL) {
+  if (isLocked && !supports(context.level(), 'gcPreparation')) {
     throw new ArchipelagoError('in-use', `GC must open volume '${name}', which node ${holder} has locked`, {
       hint: 'run `archipelago cluster upgrade --finish`, or break the lock with `archipelago volume unlock --force`',
     });

@@ -32,7 +32,7 @@ export { refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';
 export type { RemovalOptions, RemovedVolume } from './removal.ts';
 export type { Resize } from './resize.ts';
-export { requestedSeal, SEAL_LEVEL, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';
+export { requestedSeal, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';
 export { BlockBudget } from './serving/block-budget.ts';
 export { FencePacer } from './serving/fence-pacer.ts';
 export { ClockedMergeRateLimiter } from './serving/merge-rate-limiter.ts';

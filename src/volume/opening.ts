@@ -1,5 +1,5 @@
 /** Opens a volume's map after an acquisition or a handover, and closes it when the ownership ends. */
-import { ArchipelagoError, assert, type Epoch, type Log } from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, supports } from '../base/index.ts';
 import { OpenMap } from '../mapper/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
@@ -7,8 +7,6 @@ import type { HandOverState, VolumeContext } from './context.ts';
 import { openOwnedLog } from './owned-log.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 
-/** The feature level from which a log may have regions. */
-const REGIONS_LEVEL = 4;
 /** How long the map of an ended ownership may stay open while guests wait for the next owner. */
 export const CLOSE_WITHIN_MS = 1000;
 /** How long it stays open once their I/O is forwarded: closing its files would delay the requests that were held. */
@@ -40,7 +38,7 @@ export async function openMap(
           ? { nextPageSequence: beginning.nextPageSequence }
           : { generation: beginning.generation },
       bootId: context.bootId,
-      allowsRegions: () => context.level() >= REGIONS_LEVEL,
+      allowsRegions: () => supports(context.level(), 'logRegions'),
       cache: context.pageCache,
       log,
     });

@@ -2,10 +2,10 @@
  * Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log up to
  * date.
  */
-import { ArchipelagoError, type Generation } from '../base/index.ts';
+import { ArchipelagoError, type Generation, supports } from '../base/index.ts';
 import type { BlockStore, Takeover } from '../blocker/index.ts';
 import { mayHaveGaps, type OpenLogOptions, type OpenMap } from '../mapper/index.ts';
-import { type ExpectedLog, expectedLog, LOG_END_LEVEL, ownersOfLog, type VolumeRecord } from '../registry/index.ts';
+import { type ExpectedLog, expectedLog, ownersOfLog, type VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 
 type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'recordEnd' | 'close'>;
@@ -22,7 +22,7 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
 ): Promise<Opened> {
   const { takeover, epoch } = options;
   const ends = {
-    isEnabled: () => level() >= LOG_END_LEVEL,
+    isEnabled: () => supports(level(), 'logEnds'),
     record: (end: NonNullable<VolumeRecord['logEnd']>) =>
       registry.propose<'noteLog'>({ type: 'noteLog', id: record.id, epoch, end }),
     clock: record.kind === 'volume' ? clock : null,

@@ -1,10 +1,10 @@
 /** The owner's part of a removal. */
-import { ArchipelagoError, type Epoch } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, supports } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import { mapOf, ownFor, refuseClients, waitForDetach } from './operations.ts';
-import { SEAL_LEVEL, sealLogs, sealOfPreviousOwners } from './seals.ts';
+import { sealLogs, sealOfPreviousOwners } from './seals.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
 
@@ -48,7 +48,7 @@ export function removeVolume(
         const { record } = volume;
         context.refuseLate?.();
         // The failed takeover may not have sealed the log.
-        if (context.level() >= SEAL_LEVEL) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
+        if (supports(context.level(), 'seals')) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
         await propose(record.epoch);
       });
     } else await volume.whileStopped(served, () => propose(served.epoch));

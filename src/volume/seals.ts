@@ -6,8 +6,6 @@ import { type Epoch, forEachBounded, type VolumeId } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { logOf, type VolumeRecord } from '../registry/index.ts';
 
-export { SEAL_LEVEL } from '../registry/index.ts';
-
 const PARALLEL_SEALS = 8;
 
 /** Seals `log` for all owners with an epoch below `below`. */

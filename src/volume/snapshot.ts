@@ -1,6 +1,6 @@
 /** The owner's part of a snapshot. */
-import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
-import { EXPORT_SNAPSHOT_LEVEL, type ScheduleRun, type VolumeRecord } from '../registry/index.ts';
+import { ArchipelagoError, type Epoch, type Generation, supports, type VolumeId } from '../base/index.ts';
+import type { ScheduleRun, VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import { mapOf, ownFor } from './operations.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
@@ -83,7 +83,8 @@ function snapshotFenced(
 
 function selectCommand({ level }: VolumeContext, run?: ScheduleRun, exporter?: string) {
   if (run !== undefined) return { type: 'scheduledSnapshot', run } as const;
-  if (exporter !== undefined && level() >= EXPORT_SNAPSHOT_LEVEL) return { type: 'exportSnapshot', exporter } as const;
+  if (exporter !== undefined && supports(level(), 'exportSnapshots'))
+    return { type: 'exportSnapshot', exporter } as const;
   return { type: 'snapshot' } as const;
 }
 

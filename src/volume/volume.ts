@@ -3,7 +3,16 @@
  * I/O in between. Events (a new registry record, a client, an ended session) only flag a change. One step at a time
  * then reconciles this process with the record, so that no two transitions interleave.
  */
-import { ArchipelagoError, assert, type Epoch, type Log, type PageRef, pause, SerialQueue } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Epoch,
+  type Log,
+  type PageRef,
+  pause,
+  SerialQueue,
+  supports,
+} from '../base/index.ts';
 import type { ObjectName, VolumeStore } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
@@ -21,7 +30,6 @@ import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
 import { type AttemptMessage, type Preparation, Preparations } from './preparation.ts';
-import { SEAL_LEVEL } from './seals.ts';
 import { SealedOwnerships } from './serving/sealed-ownerships.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { ShrinkFinisher } from './shrink.ts';
@@ -423,7 +431,7 @@ export class Volume {
     // Commands seal only after the lease has expired. A takeover that outlasted the lease may have created its log
     // after their seal.
     const isAllowed = () =>
-      level() >= SEAL_LEVEL && lease.deadline > takenOverMs && this.owns(epoch) && !this.record.revoked;
+      supports(level(), 'seals') && lease.deadline > takenOverMs && this.owns(epoch) && !this.record.revoked;
     return { isAllowed, isUnsealed: () => store.isUnsealed(), clock, timeoutMs: ioTimeoutMs };
   }
 

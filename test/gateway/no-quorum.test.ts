@@ -1,9 +1,9 @@
 /** Without a quorum, client I/O stops below feature level 4. Status, `doctor` and the dashboard must all say so. */
 import { expect, it } from 'vitest';
 import type { ClusterView } from '../../src/api/admin.ts';
+import { FEATURES } from '../../src/base/index.ts';
 import { healthLines } from '../../src/gateway/cli/health.ts';
 import { assessHealth } from '../../src/gateway/dashboard/web/health.ts';
-import { SEAL_LEVEL } from '../../src/registry/index.ts';
 import { checkQuorum } from '../../src/setup/doctor/cluster-checks.ts';
 import type { Remedies } from '../../src/setup/doctor/remedies.ts';
 
@@ -29,6 +29,6 @@ function reports(level: number, upCount: number): string[] {
 }
 
 it.each([1, 3])('with %d of 3 voters up and no leader, client I/O counts as blocked only below level 4', (upCount) => {
-  for (const report of reports(SEAL_LEVEL - 1, upCount)) expect(report).toMatch(/client I\/O/i);
-  for (const report of reports(SEAL_LEVEL, upCount)) expect(report).not.toMatch(/client I\/O/i);
+  for (const report of reports(FEATURES.seals - 1, upCount)) expect(report).toMatch(/client I\/O/i);
+  for (const report of reports(FEATURES.seals, upCount)) expect(report).not.toMatch(/client I\/O/i);
 });

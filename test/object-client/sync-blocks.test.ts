@@ -158,7 +158,7 @@ describe('a session', () => {
   });
 
   it('names the upgrade below feature level 4', async () => {
-    const { sync, write, names } = await startGateway({ isUpgraded: async () => false });
+    const { sync, write, names } = await startGateway({ supports: async () => false });
     write({ disk: image('a', 'b') });
     const error = await sync('disk', DISK).catch((thrown) => thrown);
     expect([error.code, await names()]).toEqual(['unsupported-version', []]);

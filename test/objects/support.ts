@@ -65,5 +65,5 @@ export class Interceptor {
 }
 
 /** The options of an `ObjectData` at feature level 3, which sends none of the calls for pieces. */
-export const LEVEL_3 = { index: {} as ObjectCalls, isUpgraded: async () => false };
+export const LEVEL_3 = { index: {} as ObjectCalls, supports: async () => false };
 export const TARGET = { account: 'demo', tenant: 'demo', isDeduplicated: true };

@@ -1,6 +1,7 @@
 /** The rules that make the late and repeated commands of a previous leader harmless. */
 import { expect, it } from 'vitest';
-import { latestStartOf, SCHEDULE_LEVEL, type ScheduleRun } from '../../src/registry/index.ts';
+import { FEATURES } from '../../src/base/index.ts';
+import { latestStartOf, type ScheduleRun } from '../../src/registry/index.ts';
 import { definition, epoch, id, NOON, ownedDisk, snapshotOf } from './harness.ts';
 
 const schedule = definition('s');
@@ -11,7 +12,7 @@ const outcome = { succeeded: 1, failed: 0, pruned: 0, failures: [] };
 function setUp() {
   const harness = ownedDisk();
   harness.refuse({ type: 'createSchedule', schedule }, 'conflict', /needs feature level 4/);
-  harness.do({ type: 'raiseLevel', level: SCHEDULE_LEVEL });
+  harness.do({ type: 'raiseLevel', level: FEATURES.schedules });
   harness.do({ type: 'createSchedule', schedule });
   const begin = (run: ScheduleRun) =>
     harness.do({ type: 'beginRun', run, after: latestStartOf(harness.registry.schedules.get(scheduleId)!) });

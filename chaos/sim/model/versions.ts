@@ -1,5 +1,5 @@
 /** The versions of one name in a container of its own: the rules that they follow, and their comparison. */
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, supports } from '../../../src/base/index.ts';
 import { CELL_BYTES, type Cells, cellsWithin, offsetOf, valueIn } from './cells.ts';
 import type { Gateway } from './cluster/gateway.ts';
 import { FAILED, type Property, type Run } from './run.ts';
@@ -36,7 +36,7 @@ export function written(history: History, content: VersionContent | null, isEnab
 export async function checkVersions(run: Run, property: Property = 'correct-or-error'): Promise<boolean> {
   const { versions } = run.model;
   // A recovery can take the cluster back to an earlier level.
-  if (versions.isEnabled === null || run.registry.level < 4) return false;
+  if (versions.isEnabled === null || !supports(run.registry.level, 'versioning')) return false;
   const mayFail = run.mayFail('read', run.registry.table()?.id);
   const found = await run.attempt(readHistory(run.anyNode().gateway), mayFail, 'nothing-removed', 'reading versions');
   if (found === FAILED) return false;

@@ -2,8 +2,8 @@
  * Requests on their way to the owner of the object index. From feature level 4, responses get lost and attempts arrive
  * late.
  */
-import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
-import { type IndexCaller, type IndexCalls, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
+import { ArchipelagoError, type Prng, supports } from '../../../src/base/index.ts';
+import type { IndexCaller, IndexCalls } from '../../../src/objects/calls.ts';
 import { IndexRequests } from '../../../src/objects/index-requests.ts';
 import { ManualClock } from '../manual-clock.ts';
 
@@ -69,7 +69,7 @@ export class SimRequests {
 
   private async send(name: keyof IndexCalls, request: never): Promise<unknown> {
     const { level, prng, deliver, guard } = this.options;
-    if (name === 'stamp' && level < RECEIPTS_LEVEL) return null;
+    if (name === 'stamp' && !supports(level, 'receipts')) return null;
     if (name !== 'once' || prng.chance(0.8)) return deliver(name, request);
     if (prng.chance(0.5)) guard(this.deliverLate(request));
     else {

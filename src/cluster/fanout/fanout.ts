@@ -1,7 +1,7 @@
 /** This node's part in requests that concern many members: as their origin, as a relay, and as the leader. */
-import type { VolumeId } from '../../base/index.ts';
+import { supports, type VolumeId } from '../../base/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
-import { FANOUT_LEVEL, type FANOUT_METHODS, type MemberStatus } from './methods.ts';
+import type { FANOUT_METHODS, MemberStatus } from './methods.ts';
 import { Relay, type RelayOptions } from './relay.ts';
 import { NodeReports, type NodeReportsOptions } from './reports.ts';
 
@@ -49,7 +49,7 @@ export class Fanout {
     const { node, registry, raft, links } = this.options;
     const { leader, term } = raft().status();
     const isReachable = leader !== null && (leader === node || links().isConnected(leader));
-    if (registry.level < FANOUT_LEVEL || !isReachable) return new Map<string, Value>();
+    if (!supports(registry.level, 'fanout') || !isReachable) return new Map<string, Value>();
     // Without reports, the caller calls every node.
     return new Map(await call(leader, term).catch(() => []));
   }

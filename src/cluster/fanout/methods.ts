@@ -1,10 +1,8 @@
 /** The RPC methods with which a node reaches many members without connecting to them. */
 import type { NodeView } from '../../api/admin.ts';
-import type { ErrorBody, LivenessEpoch, VolumeId } from '../../base/index.ts';
+import { type ErrorBody, FEATURES, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
 import { method } from '../../rpc/index.ts';
 
-/** From this feature level on, requests are relayed and nodes report to the leader. */
-export const FANOUT_LEVEL = 4;
 /** The limit on the results in one response of a relay. It covers the largest response of one node. */
 export const RELAY_BYTES = 2 << 20;
 /** A node that has clients of more volumes reports no ids, and is called for every volume. */
@@ -82,7 +80,7 @@ export interface ClientsQuery {
   readonly includesExpired?: true;
 }
 
-const OPTIONS = { timeoutMs: 1000, idempotent: true, level: FANOUT_LEVEL };
+const OPTIONS = { timeoutMs: 1000, idempotent: true, level: FEATURES.fanout };
 
 export const FANOUT_METHODS = {
   relay: method<RelayRequest, RelayResponse>({ ...OPTIONS, replyBytes: 256 << 10 }),

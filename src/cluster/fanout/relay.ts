@@ -2,11 +2,10 @@
  * Calls many members without connecting to them. Only voters have standing links to all members, so a learner passes
  * its calls to other learners through a voter.
  */
-import { ArchipelagoError, batchesOf, type Clock, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, type Clock, forEachBounded, supports } from '../../base/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import {
-  FANOUT_LEVEL,
   type NodeCall,
   type Outcome,
   RELAY_BYTES,
@@ -73,7 +72,7 @@ export class Relay {
   async gather(request: RelayRequest): Promise<Outcome[]> {
     const { node, registry, raft, links, clock } = this.options;
     const { voters } = raft().status();
-    if (registry.level < FANOUT_LEVEL || voters.includes(node)) return callDirectly(links(), clock, request);
+    if (!supports(registry.level, 'fanout') || voters.includes(node)) return callDirectly(links(), clock, request);
     const arrivals = new Map<string, { outcome: Outcome; atMs: number }>();
     const record = ({ node }: NodeCall, outcome: Outcome) => arrivals.set(node, { outcome, atMs: clock.nowMs() });
     const callAll = async (calls: readonly NodeCall[]) => {

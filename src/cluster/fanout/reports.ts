@@ -2,14 +2,13 @@
  * The reports from which the leader knows each node's status, and which volumes have clients there. They only save
  * calls: a node without a current report is called. They are kept in memory, and count for one term.
  */
-import { ArchipelagoError, type Clock, CoalescedRuns, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, CoalescedRuns, supports, type VolumeId } from '../../base/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { Heartbeat } from '../protocol.ts';
 import {
   type Attachments,
   type ClientsQuery,
-  FANOUT_LEVEL,
   MAX_REPORTED_VOLUMES,
   type MemberStatus,
   type NodeReport,
@@ -53,7 +52,7 @@ export class NodeReports {
   /** Adds this node's report to a heartbeat for the current leader. It never delays the heartbeat. */
   addTo(heartbeat: Heartbeat): Heartbeat {
     const { registry, raft } = this.options;
-    if (registry.level < FANOUT_LEVEL) return heartbeat;
+    if (!supports(registry.level, 'fanout')) return heartbeat;
     void this.refreshes.run();
     const { leader, term } = raft().status();
     if (leader === null || this.attachments?.livenessEpoch !== heartbeat.livenessEpoch) return heartbeat;

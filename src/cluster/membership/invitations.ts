@@ -1,7 +1,7 @@
 /** Creates and redeems invitations. The registry stores only a hash of the secret, which is in the token. */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { InvitationView, OpenInvitation } from '../../api/admin.ts';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, supports } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import type { FirstMember, NodeConfig } from '../../daemon/config.ts';
 import type { NonMemberService } from '../../net/index.ts';
@@ -17,7 +17,6 @@ import {
   type Standing,
 } from '../joining.ts';
 import { type Membership, namesIn } from './membership.ts';
-import { KEY_LEVEL } from './store-hosts.ts';
 
 const SECRET_BYTES = 24;
 const ID_BYTES = 9;
@@ -59,7 +58,7 @@ export class Invitations implements NonMemberService {
     const expiresAt = new Date(expiresAtMs).toISOString();
     const members = this.tokenMembers();
     const isOfOneHost = config.store.kind === 'file' && !config.store.sharedDirectory;
-    const host = isOfOneHost && registry.level >= KEY_LEVEL ? { host: bootId() } : {};
+    const host = isOfOneHost && supports(registry.level, 'sharedDirectory') ? { host: bootId() } : {};
     return {
       id,
       token: encodeToken({

@@ -1,7 +1,7 @@
 /** Reads the store's leader record, and on the leader keeps it current. */
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
-import { PLACEMENT_LEVEL, type Registry } from '../../registry/index.ts';
+import { ArchipelagoError, type Clock, type Log, supports } from '../../base/index.ts';
+import type { Registry } from '../../registry/index.ts';
 import type { Member } from '../cluster-links.ts';
 import type { DataChannel } from '../data-child.ts';
 import type { LeaderRecord } from '../status-records/leader-record.ts';
@@ -46,7 +46,12 @@ export class LeaderNotice {
   step(isLeader: boolean): void {
     const { hasJoined, registry, clock } = this.options;
     if (!isLeader) this.nextCheckMs = Number.NEGATIVE_INFINITY;
-    else if (hasJoined && registry.level >= PLACEMENT_LEVEL && !this.isChecking && clock.nowMs() >= this.nextCheckMs)
+    else if (
+      hasJoined &&
+      supports(registry.level, 'placement') &&
+      !this.isChecking &&
+      clock.nowMs() >= this.nextCheckMs
+    )
       void this.check();
   }
 

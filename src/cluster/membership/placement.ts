@@ -1,7 +1,7 @@
 /** Publishes this node's `zone` and `voter` settings in the registry, where the leader reads them. */
-import { ArchipelagoError, type Clock, type Log, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, pause, supports } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import { PLACEMENT_LEVEL, propose, type Registry } from '../../registry/index.ts';
+import { propose, type Registry } from '../../registry/index.ts';
 
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 100;
@@ -53,7 +53,7 @@ export class Placement {
   private isPublished(): boolean {
     const { self, config, registry } = this.options;
     const record = registry.node(self);
-    if (record === null || registry.level < PLACEMENT_LEVEL) return true;
+    if (record === null || !supports(registry.level, 'placement')) return true;
     return record.zone === config.zone && (record.voter ?? true) === config.voter;
   }
 

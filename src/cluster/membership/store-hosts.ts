@@ -5,14 +5,12 @@
  * spans hosts without the key keeps running and logs an error every minute.
  */
 import { z } from 'zod';
-import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, supports, type Timer } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { HOW_TO_SHARE, KEY, lackingKey } from '../../daemon/shared-key.ts';
 import type { HostAgreement, LinkState } from '../../net/index.ts';
 
-/** From this feature level on, a cluster that spans hosts must set the key. */
-export const KEY_LEVEL = 3;
 const WARN_EVERY_MS = 60_000;
 /** By then the compatible nodes are in service, so a node that is still refused is the one that differs. */
 const REFUSED_FOR_MS = 10_000;
@@ -67,7 +65,7 @@ export class StoreHosts implements HostAgreement {
       );
     }
     if (sharedDirectory || theirs.bootId === this.ours.bootId) return;
-    if (this.level() >= KEY_LEVEL) throw lackingKey();
+    if (supports(this.level(), 'sharedDirectory')) throw lackingKey();
     if (this.warning === null) this.warn();
   }
 

@@ -2,13 +2,11 @@
 
 import type { ClusterView, NodeView } from '../../api/admin.ts';
 import { majorityZone } from '../../api/zones.ts';
-import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
+import { hostPaths, serviceNodes, supports, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
 /** Fraction of free space below which the store counts as nearly full. */
 const LOW_SPACE_FRACTION = 0.15;
-/** Below this feature level, an owner stops serving when its lease expires. */
-const SEAL_LEVEL = 4;
 /** More nodes with the same problem are only counted. */
 const MAX_NAMED_NODES = 5;
 
@@ -47,7 +45,7 @@ export function votersOf({ nodes }: ClusterView) {
 }
 
 export function describeLostQuorum({ level }: ClusterView): string {
-  return level < SEAL_LEVEL
+  return !supports(level, 'seals')
     ? 'Client I/O is blocked, and no volume can be created, changed or moved.'
     : 'No volume can be created, changed or moved, and none can fail over.';
 }
@@ -57,7 +55,7 @@ function quorumLines(view: ClusterView, isService: boolean): string[] {
   const { all, up, needed } = votersOf(view);
   if (up >= needed)
     return [
-      `NO LEADER: ${view.level < SEAL_LEVEL ? 'client I/O' : 'failovers'} and all changes are blocked. ` +
+      `NO LEADER: ${supports(view.level, 'seals') ? 'failovers' : 'client I/O'} and all changes are blocked. ` +
         'An election normally takes seconds; if it takes longer, check the network between the nodes.',
     ];
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);

@@ -2,7 +2,7 @@
  * The exports as one client sees them. Every name that a client sends is resolved here. A TLS client sees only what its
  * grants cover, and gets the same error for everything else as for a name that does not exist.
  */
-import { ArchipelagoError, type PageRef, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, FEATURES, type PageRef, supports, type VolumeId } from '../../base/index.ts';
 import {
   type AccessMode,
   type CatalogEntry,
@@ -13,9 +13,6 @@ import {
 } from '../../volume/index.ts';
 import { isHostDevice, openingIn, volumeOf } from './host-devices.ts';
 import { readOnlyDevice } from './read-only-device.ts';
-
-/** From this feature level on, no connection can pass to a data process that lacks CACHE and FAST_ZERO. */
-const HINTS_LEVEL = 4;
 
 /** The server's view of the registry. */
 export interface ExportRegistry {
@@ -28,7 +25,7 @@ export interface ExportRegistry {
 const EMPTY_REGISTRY: ExportRegistry = {
   catalog: new VolumeCatalog(new Map(), new Map()),
   current: async (lookUp) => lookUp(),
-  level: () => HINTS_LEVEL,
+  level: () => FEATURES.nbdHints,
 };
 
 export class ClientExports {
@@ -45,7 +42,7 @@ export class ClientExports {
 
   /** True if CACHE and FAST_ZERO may be announced. */
   get offersHints(): boolean {
-    return this.registry.level() >= HINTS_LEVEL;
+    return supports(this.registry.level(), 'nbdHints');
   }
 
   async names(): Promise<string[]> {

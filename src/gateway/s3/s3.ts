@@ -71,7 +71,7 @@ export class S3 implements http.ProtocolHandler {
     let request: S3Request | undefined;
     let response: HttpResponse;
     try {
-      await core.requireUpgrade(this.core);
+      await core.requireObjectFeature(this.core, 's3');
       target = parseTarget(received, this.domain);
       if (received.method === 'OPTIONS') response = await handlePreflight(received, this.core, target.bucket);
       else {

@@ -67,7 +67,7 @@ async function parseDeduplication({ headers }: SwiftRequest, context: core.Reque
   if (policy === undefined) return {};
   if (!['', 'auto', 'none'].includes(policy))
     throw new ArchipelagoError('invalid-argument', 'X-Container-Policy-Deduplication must be auto or none.');
-  await core.requireUpgrade(context.core);
+  await core.requireObjectFeature(context.core, 'deduplication');
   return { [core.DEDUPLICATION_POLICY]: policy === 'none' ? policy : '' };
 }
 

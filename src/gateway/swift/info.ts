@@ -17,7 +17,8 @@ import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
 
-export function infoOf(version: string, isUpgraded: boolean): object {
+/** `hasExtensions` covers sharing and the other features of its level. */
+export function infoOf(version: string, hasExtensions: boolean): object {
   return {
     swift: {
       version,
@@ -39,7 +40,7 @@ export function infoOf(version: string, isUpgraded: boolean): object {
     tempurl: { methods: SIGNED_METHODS, allowed_digests: DIGESTS },
     pithos: { block_size: BLOCK_BYTES, block_hash: BLOCK_HASH, max_hashes: MAX_HASHES },
     // Clients use what is listed, so a feature that still gives 501 must be absent.
-    ...(isUpgraded && {
+    ...(hasExtensions && {
       account_quotas: {},
       container_quotas: {},
       object_versioning: {},

@@ -32,11 +32,11 @@ interface Client {
 export class Swift implements http.ProtocolHandler {
   private readonly core: core.ObjectCore;
   private readonly version: string;
-  private readonly isUpgraded: () => Promise<boolean>;
+  private readonly supports: core.ObjectData['supports'];
 
-  /** `/info` reports the program's `version`. With its own `isUpgraded`, it does not depend on the object index. */
-  constructor(objectCore: core.ObjectCore, version: string, isUpgraded = objectCore.data.isUpgraded) {
-    this.isUpgraded = isUpgraded;
+  /** `/info` reports the program's `version`. With its own `supports`, it does not depend on the object index. */
+  constructor(objectCore: core.ObjectCore, version: string, supports = objectCore.data.supports) {
+    this.supports = supports;
     this.core = objectCore;
     this.version = version;
   }
@@ -74,7 +74,7 @@ export class Swift implements http.ProtocolHandler {
     const [path = '', query = ''] = split(request.url, '?');
     const endpoint = endpointOf(path);
     if (endpoint === 'healthcheck') return text(200, 'OK');
-    if (endpoint === 'info') return http.json(infoOf(this.version, await this.isUpgraded()));
+    if (endpoint === 'info') return http.json(infoOf(this.version, await this.supports('sharing')));
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
     if (path.startsWith(LINK_PREFIX)) return handleLink(request, this.core, path.slice(LINK_PREFIX.length));

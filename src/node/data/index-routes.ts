@@ -5,7 +5,7 @@
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, supports, type VolumeId } from '../../base/index.ts';
 import {
   INDEX_CLIENT,
   INDEX_ROUTER,
@@ -17,7 +17,6 @@ import type { IndexCall } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { listenForOwner } from '../../daemon/own-socket.ts';
 import type { Handler, Link } from '../../net/index.ts';
-import { RECEIPTS_LEVEL } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import {
   Channel,
@@ -136,7 +135,7 @@ export class IndexRoutes {
 
   /** Like `relay`, for a request that this node may have to answer itself: an owner of 0.3.0 has no `stamp`. */
   async route(call: IndexCall): Promise<unknown> {
-    if (call.name === 'stamp' && this.options.level() < RECEIPTS_LEVEL) return null;
+    if (call.name === 'stamp' && !supports(this.options.level(), 'receipts')) return null;
     return fromJson(await this.relay(toJson(call)));
   }
 

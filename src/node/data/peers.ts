@@ -1,7 +1,7 @@
 /** The links to the data processes of the other nodes in the registry. From level 4 on, they connect on demand. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { Link, NetHost } from '../../net/index.ts';
-import { LARGE_CLUSTER_LEVEL, type NodeRecord } from '../../registry/index.ts';
+import type { NodeRecord } from '../../registry/index.ts';
 
 export class Peers {
   private readonly self: string;
@@ -25,7 +25,7 @@ export class Peers {
   }
 
   setLevel(level: number): void {
-    this.isOnDemand = level >= LARGE_CLUSTER_LEVEL;
+    this.isOnDemand = supports(level, 'largeClusters');
     this.apply();
   }
 

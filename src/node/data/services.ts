@@ -3,7 +3,7 @@
  * they serve.
  */
 
-import type { VolumeId } from '../../base/index.ts';
+import { supports, type VolumeId } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import type { ControlMethods, DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -12,7 +12,7 @@ import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
 import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
 import { readCopies, removeSets } from '../../recovery/registry-backups.ts';
-import { BASIS_LEVEL, type Command } from '../../registry/index.ts';
+import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import {
   type Binding,
@@ -107,7 +107,7 @@ export function serviceMethods(
     async (request: Request) => {
       const { volumes, notices, barrier } = data();
       const { id, epoch, basis } = request;
-      const lacksLevel = basis !== undefined && notices.level < BASIS_LEVEL;
+      const lacksLevel = basis !== undefined && !supports(notices.level, 'basis');
       if (lacksLevel || (epoch !== undefined && !volumes.serves(id, epoch))) await barrier();
       return serve(request);
     };

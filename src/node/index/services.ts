@@ -1,6 +1,6 @@
 /** The parts of an index process that need no socket: the object index, its repairs, and garbage collection. */
 
-import type { Clock, LivenessEpoch, Log, VolumeId } from '../../base/index.ts';
+import { type Clock, type LivenessEpoch, type Log, supports, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import {
   INDEX_PARENT,
@@ -12,7 +12,7 @@ import {
 import type { IndexCall, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { IndexOwner, IndexRepairs, RECEIPTS_LEVEL } from '../../objects/index.ts';
+import { IndexOwner, IndexRepairs } from '../../objects/index.ts';
 import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
@@ -169,6 +169,6 @@ class IndexServices {
 
   /** Serves a client on this node, for which this node's feature level decides whether requests have ids. */
   serveClient(call: IndexCall): Promise<unknown> {
-    return call.name === 'stamp' && this.level < RECEIPTS_LEVEL ? Promise.resolve(null) : this.serve(call);
+    return call.name === 'stamp' && !supports(this.level, 'receipts') ? Promise.resolve(null) : this.serve(call);
   }
 }

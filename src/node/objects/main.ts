@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
 import {
@@ -33,12 +33,11 @@ import {
   Authentication,
   DamageRecord,
   DigestThreads,
+  featureCheck,
   GatewayGenerations,
   ObjectData,
   objectCalls,
   RateLimiter,
-  RECEIPTS_LEVEL,
-  upgradeCheck,
 } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
@@ -119,7 +118,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     blockStore,
     pageCache,
     index,
-    isUpgraded: upgradeCheck(files),
+    supports: featureCheck(files),
     threads: new DigestThreads(),
     names: generations,
     damage,
@@ -136,8 +135,8 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const level = () => send('level', {});
   const core = { authentication, rateLimiter, index, data, virtual, level, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
-  const isUpgraded = async () => (await level()) >= RECEIPTS_LEVEL;
-  const handler = eitherProtocol(new S3(core, config.objects!), new Swift(core, VERSION, isUpgraded));
+  const swift = new Swift(core, VERSION, async (feature) => supports(await level(), feature));
+  const handler = eitherProtocol(new S3(core, config.objects!), swift);
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
   const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor });

@@ -2,7 +2,7 @@
  * The parts of steps that change bucket claims and configurations. A claim makes a container reachable by its name
  * alone, for anonymous clients and other accounts. It lasts as long as its container.
  */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { Refused, Request } from '../calls.ts';
 import { containerEntry, containerOf } from '../codec.ts';
 import { bucketKey, configurationKey, containerKey } from '../core/keys.ts';
@@ -34,7 +34,7 @@ export function isTaken(step: Step, { account, container }: ContainerName): bool
  * because it accompanies changes that revoke access.
  */
 export function claimName(step: Step, place: ContainerName, record: ContainerRecord): ContainerRecord {
-  if (!step.isUpgraded || record.hasClaim || RESERVED_BUCKETS.has(place.container) || isTaken(step, place))
+  if (!supports(step.level, 's3') || record.hasClaim || RESERVED_BUCKETS.has(place.container) || isTaken(step, place))
     return record;
   step.put(claimEntry(place.container, place.account));
   return { ...record, hasClaim: true };

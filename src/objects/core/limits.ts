@@ -1,8 +1,5 @@
 /** The limits on what one account can create besides objects. They apply with and without a quota. */
 
-/** The first feature level with pending hashmap uploads, and with the counts of `AccountCount` besides containers. */
-export const ACCOUNT_LIMITS_LEVEL = 5;
-
 export const DEFAULT_ACCOUNT_LIMITS = {
   /** This also bounds bucket claims, configurations and shares, which belong to containers. */
   containers: 10_000,

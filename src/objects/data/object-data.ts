@@ -1,6 +1,6 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 
-import type { Clock, Generation } from '../../base/index.ts';
+import type { Clock, FeatureAtLevelOf, Generation } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
@@ -55,8 +55,8 @@ export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<v
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
   readonly index: HashmapCalls & PieceCalls & ScanCalls;
-  /** Whether the cluster has reached feature level 4. Below it, objects are stored without pieces. */
-  readonly isUpgraded: () => Promise<boolean>;
+  /** Whether the owner of the object index serves a feature. `featureCheck` can prove only one level. */
+  readonly supports: (feature: FeatureAtLevelOf<'receipts'>) => Promise<boolean>;
   readonly threads?: DigestThreads;
   readonly names: GenerationSource;
   readonly clock: Clock;
@@ -69,7 +69,7 @@ export class ObjectData {
   readonly healer: Healer;
   readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
-  readonly isUpgraded: () => Promise<boolean>;
+  readonly supports: ObjectDataOptions['supports'];
   private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
   private readonly names: BlockIdAllocator;
@@ -77,7 +77,7 @@ export class ObjectData {
 
   constructor(options: ObjectDataOptions) {
     this.options = options;
-    this.isUpgraded = options.isUpgraded;
+    this.supports = options.supports;
     this.healer = new Healer(options);
     this.reader = new ContentReader(options, (piece) => void this.healer.suspect(piece));
     this.hashmaps = new Hashmaps(options, this);
@@ -96,7 +96,7 @@ export class ObjectData {
     commit: (written: WrittenObject) => Promise<Result | Refused>,
     target: UploadTarget,
   ): Promise<Result | Refused> {
-    const hasPieces = await this.isUpgraded();
+    const hasPieces = await this.supports('deduplication');
     return this.receive(body, length, target.tenant, async (storeAll, { upload, generation, first: index }, blocks) => {
       const content = hasPieces
         ? await this.storePieces(storeAll, target, { upload, generation })

@@ -8,8 +8,6 @@ import { objectOf } from '../object-codec.ts';
 import { historyKey, oldVersionOf } from '../version-codec.ts';
 import { entryPages } from './scans.ts';
 
-/** Nodes of version 0.3.0 do not implement the call `accountUsage`. */
-export const ACCOUNT_USAGE_LEVEL = 4;
 const PAGE_ENTRIES = 500;
 const ACCOUNTS = accountKey('');
 const DISKS = diskKey({ account: '', container: '', name: '' }, '', '').subarray(0, 1);

@@ -3,11 +3,11 @@
  * and serves it while its lease is valid. Ownership uses the same commands, leases and fences as that of a volume.
  * There is no handover, because the next owner reads the log.
  */
-import { ArchipelagoError, assert, type Epoch, type Log, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, FEATURES, type Log, supports, type VolumeId } from '../../base/index.ts';
 import { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
-import { type IndexCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import type { IndexCalls } from '../calls.ts';
 import type { AccountLimits } from '../core/limits.ts';
 import type { ClosedIndex } from '../repair/rewrite.ts';
 import { OwnedIndex } from './owned-index.ts';
@@ -86,10 +86,10 @@ export class IndexOwner {
     name: Name,
     request: Parameters<IndexCalls[Name]>[0],
   ): Promise<Awaited<ReturnType<IndexCalls[Name]>>> {
-    if ((name === 'stamp' || name === 'once') && this.context.level() < RECEIPTS_LEVEL) {
+    if ((name === 'stamp' || name === 'once') && !supports(this.context.level(), 'receipts')) {
       throw new ArchipelagoError(
         'unavailable',
-        `node ${this.context.node} has not applied feature level ${RECEIPTS_LEVEL} yet`,
+        `node ${this.context.node} has not applied feature level ${FEATURES.receipts} yet`,
         {
           hint: 'try again',
         },

@@ -1,9 +1,9 @@
 /** The open object index during one ownership: the calls that it serves, and its periodic maintenance. */
 
-import { type Epoch, nextTurn, type Timer } from '../../base/index.ts';
+import { type Epoch, nextTurn, supports, type Timer } from '../../base/index.ts';
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
-import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls } from '../calls.ts';
 import { LifecycleWalk } from '../lifecycle/walk.ts';
 import { accountUsage } from './account-usage.ts';
 import { DiskMaps } from './disk-maps.ts';
@@ -58,11 +58,9 @@ export class OwnedIndex {
     const space = new IndexSpace({ table, store, generations, requestCollection, clock, log });
     const isOpen = generations.isOpen.bind(generations);
     const snapshots = keptSnapshots(registry, clock, { id, epoch });
-    const isUpgraded = () => context.level() >= RECEIPTS_LEVEL;
     const service = new ObjectService({
       table: space.table,
       admit: space.admit,
-      isUpgraded,
       level: context.level,
       limits: context.limits,
       expectsIds: true,
@@ -124,7 +122,7 @@ export class OwnedIndex {
       if (table.hasChanges) await table.checkpoint();
       await this.removeOrphanedHashmaps();
     }
-    if (this.isStopped || context.level() < RECEIPTS_LEVEL) return;
+    if (this.isStopped || !supports(context.level(), 'receipts')) return;
     const recorded = service.recordTime(startedMs).then(() => this.lifecycle.run(() => this.isStopped));
     // A release must not mark the index clean before these changes are durable.
     const ended = Promise.allSettled([recorded]);
@@ -134,7 +132,7 @@ export class OwnedIndex {
 
   private async removeOrphanedHashmaps(): Promise<void> {
     const { records, level } = this.context;
-    if (records !== undefined && level() >= RECEIPTS_LEVEL) await this.service.hashmaps.removeOrphans(records);
+    if (records !== undefined && supports(level(), 'hashmaps')) await this.service.hashmaps.removeOrphans(records);
   }
 
   private async releaseTombstones(): Promise<null> {

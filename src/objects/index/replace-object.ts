@@ -1,6 +1,6 @@
 /** The one place where an object's record changes, together with all records that depend on it. */
 
-import { assert, type Clock } from '../../base/index.ts';
+import { assert, type Clock, supports } from '../../base/index.ts';
 import { accountEntry, accountOf, bareEntry, containerEntry, containerOf, snapshotReferenceEntry } from '../codec.ts';
 import { updateCounts } from '../core/changes.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, snapshotKey } from '../core/keys.ts';
@@ -125,7 +125,7 @@ function keepVersions(parts: ReplacementParts, step: Step, state: ObjectState, s
 /** Gives a new record its version. A copy arrives with the version of its source. */
 function numbered(clock: Clock, step: Step, { key, container }: ObjectState, record: ObjectRecord): ObjectRecord {
   const { version: _version, isVersioned: _isVersioned, ...rest } = record;
-  if (!step.isUpgraded && container?.versioning === undefined) return rest;
+  if (!supports(step.level, 'versioning') && container?.versioning === undefined) return rest;
   const account = readAccount(step, key.account, clock);
   const version = nextNumber(account.lastVersion, step.epoch);
   step.put(accountEntry(accountKey(key.account), { ...account, lastVersion: version }));

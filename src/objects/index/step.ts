@@ -4,10 +4,10 @@
  * GC relies on one rule, which is asserted here: an entry may refer to a block only if the block's generation is open,
  * or if an entry that this very step has read refers to it. A block that has become unreachable thus stays unreachable.
  */
-import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Generation, supports } from '../../base/index.ts';
 import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
 import type { Attempt, Refusal } from '../calls.ts';
-import { ACCOUNT_LIMITS_LEVEL, type AccountLimits, DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
+import { type AccountLimits, DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
 import type { Receipts } from './receipts.ts';
 
 /** A step whose keys keep changing under concurrent requests fails after this many runs. */
@@ -20,9 +20,7 @@ export interface StepOptions {
   readonly admit?: (dataBytes: number) => void;
   /** The epoch of this ownership. */
   readonly epoch: number;
-  /** Whether this node has applied feature level 4. The default is false. */
-  readonly isUpgraded?: () => boolean;
-  /** The feature level that this node has applied, for the features after level 4. */
+  /** The feature level that this node has applied. Without it, all features are off. */
   readonly level?: () => number;
   readonly limits?: AccountLimits | undefined;
 }
@@ -48,7 +46,7 @@ export class Step {
   readonly countsRecords: boolean;
   readonly limits: AccountLimits;
   readonly isOpen: StepOptions['isOpen'];
-  readonly isUpgraded: boolean;
+  readonly level: number;
   readonly epoch: number;
   private readonly admit: StepOptions['admit'];
   private readonly read = new Map<ByteString, TableEntry | null>();
@@ -57,13 +55,13 @@ export class Step {
   private newDataBytes: number | null = null;
 
   constructor(
-    { isOpen, admit, isUpgraded, level, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
+    { isOpen, admit, level, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
     keys: readonly Uint8Array[],
     found: readonly (TableEntry | null)[],
   ) {
     this.isOpen = isOpen;
-    this.isUpgraded = isUpgraded?.() ?? false;
-    this.countsRecords = (level?.() ?? 0) >= ACCOUNT_LIMITS_LEVEL;
+    this.level = level?.() ?? 0;
+    this.countsRecords = supports(this.level, 'accountLimits');
     this.limits = limits;
     this.epoch = epoch;
     this.admit = admit;

@@ -1,5 +1,5 @@
 /** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { TableEntry } from '../../mapper/index.ts';
 import { readConfiguration } from '../buckets/bucket-steps.ts';
 import { configurationKey, type ObjectKey, prefixEnd } from '../core/keys.ts';
@@ -32,10 +32,14 @@ export class UploadCleanup {
     this.service = service;
   }
 
+  private get isSupported(): boolean {
+    return supports(this.service.options.level?.() ?? 0, 'multipartUploads');
+  }
+
   /** Scans up to `limit` uploads. Returns true if the pass has more. */
   async sweep(limit: number): Promise<boolean> {
-    const { table, clock, isUpgraded } = this.service.options;
-    if (clock.nowMs() < this.nextScanMs || !isUpgraded?.()) return false;
+    const { table, clock } = this.service.options;
+    if (clock.nowMs() < this.nextScanMs || !this.isSupported) return false;
     const isEnded = this.cursor[0] === ENDED_UPLOADS[0];
     const to = prefixEnd(isEnded ? ENDED_UPLOADS : UPLOADS);
     const { entries, next } = await table.scan({ from: this.cursor, to, limit });
@@ -48,7 +52,7 @@ export class UploadCleanup {
 
   /** Removes the parts of all ended uploads without waiting for the next pass. */
   async clearEnded(): Promise<void> {
-    if (!this.service.options.isUpgraded?.()) return;
+    if (!this.isSupported) return;
     for await (const entries of entryPages(this.service.options.table, ENDED_UPLOADS))
       await Promise.all(entries.map((entry) => this.clear(entry)));
   }

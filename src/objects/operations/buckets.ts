@@ -3,7 +3,7 @@ import type { Identity } from '../auth/authentication.ts';
 import { RESERVED_BUCKETS } from '../buckets/bucket-steps.ts';
 import type { ContainerChange } from '../calls.ts';
 import { type ContainerContext, checkContainerName } from './containers.ts';
-import { enforce, type ObjectCore, requireUpgrade } from './context.ts';
+import { enforce, type ObjectCore, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The settings that a bucket has from its first moment. */
@@ -27,7 +27,7 @@ export async function createBucket(context: ContainerContext, settings: BucketSe
   enforce(context, 'administer');
   checkContainerName(container);
   if (RESERVED_BUCKETS.has(container) && context.found.container === null) throw new ObjectError('name-taken');
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 's3');
   const change = { ...settings, account, container, mayCreate: true, isBucket: true } as const;
   return unlessRefused(await context.core.index.changeContainer(change));
 }
@@ -35,7 +35,7 @@ export async function createBucket(context: ContainerContext, settings: BucketSe
 export async function setVersioning(context: ContainerContext, isVersioning: boolean): Promise<void> {
   const { account, container } = context.resource;
   enforce(context, 'administer');
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 's3');
   const change = { account, container, headers: {}, mayCreate: false, isVersioning, recordsSuspension: true } as const;
   unlessRefused(await context.core.index.changeContainer(change));
 }

@@ -3,7 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { readConfiguration } from '../buckets/configuration-cache.ts';
 import { type ConfigurationKind, MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, isVirtual, requireUpgrade } from './context.ts';
+import { enforce, isVirtual, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export { readConfiguration };
@@ -24,6 +24,6 @@ export async function putConfiguration(context: ContainerContext, kind: Configur
     const message = `The ${kind} configuration must not exceed ${MAX_CONFIGURATION_BYTES} bytes when it is stored.`;
     throw new ArchipelagoError('invalid-argument', message);
   }
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 's3');
   unlessRefused(await context.core.index.changeConfiguration({ account, container, kind, text }));
 }

@@ -15,7 +15,7 @@ import {
   isVirtual,
   type ObjectCore,
   type RequestContext,
-  requireUpgrade,
+  requireObjectFeature,
 } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -52,7 +52,7 @@ export async function getAccount(context: RequestContext) {
 
 export async function updateAccount(context: RequestContext, headers: Headers): Promise<void> {
   enforce(context, 'administer');
-  if (groupsOf(headers).some(([, members]) => members !== '')) await requireUpgrade(context.core);
+  if (groupsOf(headers).some(([, members]) => members !== '')) await requireObjectFeature(context.core, 'sharing');
   unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, headers }));
 }
 
@@ -101,8 +101,8 @@ export async function putContainer(
   const headers = withCannedAcl(context, requested);
   if (isVersioning !== undefined) enforce(context, 'administer', 's3:PutBucketVersioning');
   if (isVersioning || Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name]))
-    await requireUpgrade(context.core);
-  const versioning = isVersioning !== undefined && (await context.core.data.isUpgraded()) && { isVersioning };
+    await requireObjectFeature(context.core, isVersioning ? 'versioning' : 'quotas');
+  const versioning = isVersioning !== undefined && (await context.core.data.supports('versioning')) && { isVersioning };
   return unlessRefused(
     await context.core.index.changeContainer({ account, container, headers, mayCreate, ...versioning }),
   );

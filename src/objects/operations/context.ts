@@ -3,7 +3,7 @@
  * operation. Each operation authorizes its own action again, which needs no further lookup.
  */
 
-import type { Clock } from '../../base/index.ts';
+import type { Clock, FeatureAtLevelOf } from '../../base/index.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
@@ -143,8 +143,8 @@ export function withConditionValues<Context extends Request>(
 }
 
 /** Must precede every use of a feature that version 0.3.0 lacks. */
-export async function requireUpgrade({ data }: ObjectCore): Promise<void> {
-  if (!(await data.isUpgraded())) throw new ObjectError('needs-upgrade');
+export async function requireObjectFeature({ data }: ObjectCore, feature: FeatureAtLevelOf<'receipts'>): Promise<void> {
+  if (!(await data.supports(feature))) throw new ObjectError('needs-upgrade');
 }
 
 export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
@@ -159,7 +159,7 @@ async function lookUp(request: Request): Promise<Lookup> {
   let found = await core.index.look(resource);
   const { identity } = principal;
   const mayBeShared = identity !== null && (container === null ? found.account : found.container?.hasShares);
-  if (mayBeShared && !isOwner(request) && (await core.data.isUpgraded()))
+  if (mayBeShared && !isOwner(request) && (await core.data.supports('sharing')))
     found = await core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
   // An owner must be able to replace a policy that cannot be read.
   if (!hasPolicy(found) || (managesPolicy(permission) && isOwner(request))) return found;

@@ -12,7 +12,7 @@ import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
 import { mayAddReaders } from '../policy/policy.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
-import { isVirtual, openOther, requireUpgrade } from './context.ts';
+import { isVirtual, openOther, requireObjectFeature } from './context.ts';
 import { allowsEffect, enforceEffect } from './effects.ts';
 import { StaticReach } from './large/reach.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
@@ -132,7 +132,7 @@ async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
   // A temporary URL for a PUT must not delete other objects.
   if (source.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
   enforceEffect(source, 'delete');
-  await requireUpgrade(source.core);
+  await requireObjectFeature(source.core, 'hashmaps');
   const { found, resource } = source;
   // A manifest names segments in its own account.
   if (found.object && isManifest(found.object) && resource.account !== to.account)

@@ -8,7 +8,7 @@ import type { Metadata } from '../core/copies.ts';
 import { MerkleHash } from '../core/hashes.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import type { CommitIds } from '../data/object-data.ts';
-import { confirmAuthorized, type ObjectCore, openOther, requireUpgrade } from './context.ts';
+import { confirmAuthorized, type ObjectCore, openOther, requireObjectFeature } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { admitHashmap, hasPendingUploads } from './pending-uploads.ts';
@@ -41,7 +41,7 @@ export async function putHashmap(
   const fields = { ...upload, conditions: await prepareWrite(opened, upload) };
   checkTarget(opened, fields);
   requireUser(opened);
-  await requireUpgrade(core);
+  await requireObjectFeature(core, 'hashmaps');
   const hashmap = checked(await readHashmap());
   const merkle = merkleOf(hashmap);
   // The MD5 is unknown. Clients recognize the form of a multipart upload's ETag, and do not compare it with one.
@@ -128,7 +128,7 @@ export async function postBlocks(
   mustBeRequested: boolean,
 ): Promise<string[]> {
   const uploader = uploaderOf(identity);
-  await requireUpgrade(core);
+  await requireObjectFeature(core, 'hashmaps');
   if ((length ?? 0) > MAX_HASHES * BLOCK_BYTES) throw new ObjectError('too-many-blocks');
   if (mustBeRequested && (await hasPendingUploads(core)) && !(await core.index.mayAwaitBlocks({ uploader })))
     throw new ObjectError('unrequested-block');

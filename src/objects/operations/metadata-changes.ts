@@ -10,7 +10,7 @@ import { headersProblem } from '../core/headers.ts';
 import { isLocked } from '../core/locks.ts';
 import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { isKept } from '../core/versions.ts';
-import { openOther, requireUpgrade } from './context.ts';
+import { openOther, requireObjectFeature } from './context.ts';
 import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './effects.ts';
 import { enforceRenewal } from './large/reach.ts';
 import { commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
@@ -48,7 +48,7 @@ async function update(context: ObjectContext, describe: () => Update): Promise<R
   enforceWrite(context, { ...described, attributes });
   const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) }, keepsContent);
   if (keepsContent) await enforceRenewal(context, record);
-  if (described.isMerge) await requireUpgrade(core);
+  if (described.isMerge) await requireObjectFeature(core, 'hashmaps');
   if (headersProblem(described.headers) !== null) throw new ObjectError('too-many-headers');
   if (isKept(record, found.container) && !allowsEffect(context, 'destroy-version'))
     return addVersion(context, { ...described, conditions }, keepsContent);

@@ -14,7 +14,7 @@ import {
   NOT_LOOKED_UP,
   openOther,
   type RequestContext,
-  requireUpgrade,
+  requireObjectFeature,
   verdictOf,
   whileAuthorized,
   withoutShares,
@@ -150,7 +150,7 @@ export function writerOf(
 /** A manifest would extend a temporary URL to other objects. */
 export async function checkManifestWriter({ core, principal }: RequestContext): Promise<void> {
   if (principal.temporaryUrl !== null) throw new ObjectError('manifest-by-url');
-  await requireUpgrade(core);
+  await requireObjectFeature(core, 'largeObjects');
 }
 
 /**

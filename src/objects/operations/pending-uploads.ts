@@ -1,7 +1,8 @@
 /** Admits, lists and aborts uploads by hashmap. See `pending/pending-index.ts`. */
+
+import { supports } from '../../base/index.ts';
 import type { Identity } from '../auth/authentication.ts';
 import type { ObjectKey } from '../core/keys.ts';
-import { ACCOUNT_LIMITS_LEVEL } from '../core/limits.ts';
 import type { ListedPending } from '../pending/calls.ts';
 import type { ContainerContext } from './containers.ts';
 import { enforce, isAllowed, isOwner, type ObjectCore, type RequestContext } from './context.ts';
@@ -11,7 +12,7 @@ import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export const hasPendingUploads = async (core: ObjectCore): Promise<boolean> =>
-  ((await core.level?.()) ?? 0) >= ACCOUNT_LIMITS_LEVEL;
+  supports((await core.level?.()) ?? 0, 'pendingUploads');
 
 /** Refuses an upload that exceeds a quota or a limit. Returns its tag, or undefined below feature level 5. */
 export async function admitHashmap(

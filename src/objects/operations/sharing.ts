@@ -21,7 +21,7 @@ import {
   isOwner,
   type ObjectCore,
   type RequestContext,
-  requireUpgrade,
+  requireObjectFeature,
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
 import { openLargeObjectAsWriter } from './large/open.ts';
@@ -56,8 +56,8 @@ const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
 
 /** Returns false for a change that can be skipped: below feature level 4 there is nothing to remove. */
 export async function isEffective(core: ObjectCore, { grants, link }: SharingChange): Promise<boolean> {
-  if (grants?.length || link) await requireUpgrade(core);
-  return core.data.isUpgraded();
+  if (grants?.length || link) await requireObjectFeature(core, 'sharing');
+  return core.data.supports('sharing');
 }
 
 /** Revoking the link also ends the public ACL, so that the object is private afterwards. */
@@ -101,7 +101,7 @@ export async function getLinkedObject(
 }
 
 async function openLink(core: ObjectCore, token: string): Promise<ObjectContext> {
-  const isPossible = TOKEN.test(token) && (await core.data.isUpgraded());
+  const isPossible = TOKEN.test(token) && (await core.data.supports('sharing'));
   const resource = isPossible ? await core.index.findLink({ token }) : null;
   const found = resource && (await core.index.lookShared({ ...resource, reader: null }));
   if (!resource || found?.sharing?.link !== token || !(await core.authentication.isOpen(resource.account)))
@@ -132,7 +132,7 @@ export function listSharedObjects(context: ContainerContext, query: ListQuery) {
 async function filterOf(context: RequestContext, linksOnly: boolean): Promise<ShareFilter | null> {
   enforce(context, 'browse');
   const { identity } = context.principal;
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 'sharing');
   return identity && { reader: isOwner(context) ? null : readerOf(identity), linksOnly };
 }
 
@@ -172,7 +172,7 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
 /** Lists the accounts that share something with the user, after `marker`. */
 export async function listSharers(core: ObjectCore, identity: Identity, { marker, limit }: ListQuery) {
   await countRequest(core, identity.account);
-  await requireUpgrade(core);
+  await requireObjectFeature(core, 'sharing');
   const found: Sharer[] = [];
   let next: string | null = marker;
   for (let pages = 0; next !== null && found.length < limit && pages < MAX_SHARER_PAGES; pages++) {

@@ -16,7 +16,7 @@ import {
   isAllowed,
   isVirtual,
   type RequestContext,
-  requireUpgrade,
+  requireObjectFeature,
   withConditionValues,
 } from './context.ts';
 import { bypassOf } from './locks.ts';
@@ -30,7 +30,7 @@ const MAX_VERSIONS = 10_000;
 export async function openVersion(context: ObjectContext, version: VersionId) {
   const { core, resource, found } = context;
   enforce(context, 'read');
-  if (version !== 'null') await requireUpgrade(core);
+  if (version !== 'null') await requireObjectFeature(core, 'versioning');
   if (isVirtual(core, resource)) {
     if (!hasId({}, version)) throw new ObjectError('no-object');
     return { ...context, marker: null };
@@ -69,7 +69,7 @@ export async function deleteVersion(
   requestsBypass = false,
 ): Promise<Removed> {
   await enforceOnVersion(context, version, 's3:DeleteObjectVersion');
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 'versioning');
   const removal = { ...context.resource, version, conditions, ...bypassOf(context, requestsBypass) };
   return unlessRefused(await context.core.index.removeVersion(removal));
 }
@@ -77,7 +77,7 @@ export async function deleteVersion(
 /** Authorizes the listing, and returns the function that lists. `versionMarker` refers to the name in `marker`. */
 export async function versionLister(context: ContainerContext) {
   enforce(context, 'administer', 's3:ListBucketVersions');
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 'versioning');
   const { account, container } = context.resource;
   return async (query: ListQuery, start?: VersionId): Promise<(ListedVersion | Subdirectory)[]> => {
     enforceListing(context, 'administer', query, 's3:ListBucketVersions');

@@ -6,7 +6,6 @@ import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import type { Reader, RequestedGrant } from './grants.ts';
 import type { SharedPath } from './paths.ts';
 
-export const SHARING_LEVEL = 4;
 /** The most rows in one response of `sharedPaths`. */
 export const PATHS_AT_ONCE = 100;
 

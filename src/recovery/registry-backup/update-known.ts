@@ -1,12 +1,7 @@
 /** Brings the volumes of a recovered registry up to date with a registry backup: names, larger sizes and reverts. */
-import {
-  IO_LIMITS_LEVEL,
-  LINEAGE_LEVEL,
-  LOG_END_LEVEL,
-  logOf,
-  type Registry,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+
+import { supports } from '../../base/index.ts';
+import { logOf, type Registry, type VolumeRecord } from '../../registry/index.ts';
 
 export interface Update {
   readonly before: VolumeRecord;
@@ -72,9 +67,9 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
   return {
     ...record,
     ...unused,
-    ...(level >= IO_LIMITS_LEVEL && limits !== undefined && { limits }),
-    ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }),
-    ...(level >= LINEAGE_LEVEL && image !== undefined && { image }),
-    ...(level >= LINEAGE_LEVEL && ancestorIds !== undefined && { ancestorIds }),
+    ...(supports(level, 'ioLimits') && limits !== undefined && { limits }),
+    ...(supports(level, 'logEnds') && logEnd !== undefined && { logEnd }),
+    ...(supports(level, 'lineage') && image !== undefined && { image }),
+    ...(supports(level, 'lineage') && ancestorIds !== undefined && { ancestorIds }),
   };
 }

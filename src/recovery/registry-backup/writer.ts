@@ -13,7 +13,7 @@
  * - GC waits for the backup before it deletes anything, so all data that the backup refers to is still in the store.
  */
 import { gzipSync } from 'node:zlib';
-import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, type Log, supports, type Timer } from '../../base/index.ts';
 import type { PartName } from '../../blocker/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
@@ -21,8 +21,6 @@ import { type BackupOrigin, changesText } from './format.ts';
 import { packBackup } from './full-backup.ts';
 import { LAST_PART, setOf } from './sets.ts';
 
-/** The first feature level at which GC on every node waits for the backup. */
-const LEVEL = 3;
 /** Changes within this time are batched into one write. */
 const BATCH_MS = 300;
 const RETRY_MS = 1_000;
@@ -115,7 +113,7 @@ export class BackupWriter {
    * introduces backups. If the store is full, the backup is deleted instead, so that GC can free space for the next.
    */
   async settle(): Promise<void> {
-    if (this.options.registry.level < LEVEL) return;
+    if (!supports(this.options.registry.level, 'registryBackup')) return;
     await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     const wanted = this.changedIndex;
     // A deposed leader may have deleted this backup to free space.
@@ -168,7 +166,7 @@ export class BackupWriter {
   }
 
   private get isActive(): boolean {
-    return this.leading && this.options.registry.level >= LEVEL;
+    return this.leading && supports(this.options.registry.level, 'registryBackup');
   }
 
   private markBehind(): void {

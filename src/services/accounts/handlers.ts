@@ -5,10 +5,10 @@
 
 import type { AccountView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, type Clock, withTimeout } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, supports, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { ACCOUNT_USAGE_LEVEL, type IndexCaller, quotaStatus } from '../../objects/index.ts';
+import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../registry/index.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';
@@ -94,11 +94,11 @@ export class AccountList {
   private async usageWithin(timeoutMs: number): Promise<Map<string, Usage> | null> {
     // A request would create the index.
     if (this.options.registry.table() === null) return new Map();
-    this.reading ??= (this.options.registry.level >= ACCOUNT_USAGE_LEVEL ? this.readAll() : this.readKnown()).finally(
-      () => {
-        this.reading = null;
-      },
-    );
+    this.reading ??= (
+      supports(this.options.registry.level, 'accountUsage') ? this.readAll() : this.readKnown()
+    ).finally(() => {
+      this.reading = null;
+    });
     const { reading } = this;
     try {
       await withTimeout(reading, timeoutMs, this.options.clock);

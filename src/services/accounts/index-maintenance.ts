@@ -3,13 +3,11 @@
 import type { IndexCheckView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Job, type JobControl, startJob } from '../../api/job.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, FEATURES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { NODE_METHODS } from '../../cluster/protocol.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { NO_INDEX_REPORT } from '../../objects/index.ts';
 
-const REPAIR_LEVEL = NODE_METHODS.repairIndex.level!;
 /** The lease of a dead owner expires well within this time. */
 const OWNER_RETRY = { timeoutMs: 30_000, intervalMs: 200 };
 
@@ -49,7 +47,7 @@ export function indexHandlers(cluster: ClusterAccess) {
           if (record === null) return NO_INDEX_REPORT;
           const owner = cluster.ownerOf(record);
           current.owner = owner;
-          if (owner !== cluster.node && cluster.registry.level < REPAIR_LEVEL) throw onlyAtOwner(owner);
+          if (owner !== cluster.node && !supports(cluster.registry.level, 'indexRepair')) throw onlyAtOwner(owner);
           return runTask(job, {
             clock: cluster.clock,
             start: (task) => cluster.atNode(owner, 'repairIndex', { record, ...task }, undefined, job.signal),
@@ -76,7 +74,7 @@ export function indexHandlers(cluster: ClusterAccess) {
 function onlyAtOwner(owner: string): ArchipelagoError {
   return new ArchipelagoError(
     'conflict',
-    `node ${owner} owns the object index, and below feature level ${REPAIR_LEVEL} only the owner can repair it`,
+    `node ${owner} owns the object index, and below feature level ${FEATURES.indexRepair} only the owner can repair it`,
     { hint: `update node ${owner} and run the command there, or run \`archipelago cluster upgrade --finish\` first` },
   );
 }

@@ -1,9 +1,9 @@
 /** The handlers for account quotas, which are stored in the object index. */
 import type { QuotaView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type AccountRecord, type IndexCaller, quotaStatus, RECEIPTS_LEVEL } from '../../objects/index.ts';
+import { type AccountRecord, type IndexCaller, quotaStatus } from '../../objects/index.ts';
 
 export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {
   async function getQuota({ account }: { account: string }): Promise<QuotaView> {
@@ -23,13 +23,7 @@ export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {
     getQuota,
     async setQuota({ account, body: { bytes, objects } }) {
       await getQuota({ account });
-      const { level } = cluster.registry;
-      if (level < RECEIPTS_LEVEL)
-        throw new ArchipelagoError(
-          'conflict',
-          `quotas need feature level ${RECEIPTS_LEVEL}, and the cluster is at ${level}`,
-          { hint: 'when all nodes run the new version: archipelago cluster upgrade --finish' },
-        );
+      requireFeature(cluster.registry.level, 'quotas', 'a quota');
       const quota = { ...(bytes !== undefined && { bytes }), ...(objects !== undefined && { objects }) };
       await files('changeAccount', { account, headers: {}, quota });
       return getQuota({ account });

@@ -4,7 +4,7 @@
  */
 
 import type { PurgeView } from '../../api/admin.ts';
-import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, pause, retryUntil, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type AccountRecord,
@@ -16,7 +16,6 @@ import {
   type ListedContainer,
   numberOf,
   objectsIn,
-  RECEIPTS_LEVEL,
   REMOVED_AT_ONCE,
   REVOCATION_MS,
 } from '../../objects/index.ts';
@@ -124,13 +123,13 @@ export class AccountRemoval {
 
   private async refuseLocked(account: string): Promise<void> {
     const { registry } = this.cluster;
-    if (registry.level >= RECEIPTS_LEVEL && registry.table() !== null)
+    if (supports(registry.level, 'objectLock') && registry.table() !== null)
       await refuseLocked(this.files, account, this.containerNames(account));
   }
 
   /** Otherwise a hashmap of the next user could name the blocks of deleted objects. */
   private async endTenancy(account: string): Promise<void> {
-    if (this.cluster.registry.level >= RECEIPTS_LEVEL) await this.files('endTenancy', { account });
+    if (supports(this.cluster.registry.level, 'hashmaps')) await this.files('endTenancy', { account });
   }
 
   private async unlabelVolumes(account: string): Promise<number> {

@@ -1,5 +1,7 @@
 /** Revokes the shares of a name whose holder changes, so that a new account or user inherits no access. */
-import { GROUP_HEADER, type IndexCaller, SHARING_LEVEL } from '../../objects/index.ts';
+
+import { supports } from '../../base/index.ts';
+import { GROUP_HEADER, type IndexCaller } from '../../objects/index.ts';
 import type { Registry } from '../../registry/index.ts';
 
 export class AccountShares {
@@ -28,6 +30,6 @@ export class AccountShares {
 
   /** A request would create the index. */
   private get mayExist(): boolean {
-    return this.registry.level >= SHARING_LEVEL && this.registry.table() !== null;
+    return supports(this.registry.level, 'sharing') && this.registry.table() !== null;
   }
 }

@@ -3,19 +3,17 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, pause } from '../../base/index.ts';
+import { ArchipelagoError, pause, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
 import { beforeUserRemoval } from '../../recovery/lost-users.ts';
-import { S3_LEVEL, type User } from '../../registry/index.ts';
+import type { User } from '../../registry/index.ts';
 import type { AccountRemoval } from './removal.ts';
 
 const SECRET_BYTES = 32;
 /** The default of most clients. */
 const S3_REGION = 'us-east-1';
-/** Version 0.3.0 reads only scrypt hashes. */
-const FAST_HASH_LEVEL = 4;
 /** HTTP forbids control characters in a header value, and strips white space from its ends. */
 const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
 
@@ -35,21 +33,15 @@ export function userHandlers(
   });
   async function setS3Secret(replace: boolean) {
     await cluster.barrier();
-    if (registry.level >= S3_LEVEL) return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
-    throw new ArchipelagoError(
-      'conflict',
-      `S3 needs feature level ${S3_LEVEL}, and the cluster is at ${registry.level}`,
-      {
-        hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
-      },
-    );
+    requireFeature(registry.level, 's3', 'S3');
+    return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
   }
   /** The secret is created with the first S3 keys, which also covers the users of an upgraded cluster. */
   const s3Secret = async () => registry.s3Secret ?? (await setS3Secret(false)).secret;
   /** Nothing that can fail follows `commit`, because the key cannot be shown again. */
   async function issueKey(key: string, commit: () => Promise<User>): Promise<KeyView> {
     await cluster.barrier();
-    const secret = registry.level < S3_LEVEL ? null : await s3Secret();
+    const secret = supports(registry.level, 's3') ? await s3Secret() : null;
     const user = await commit();
     const url = endpoint();
     const authUrl = url === null ? null : `${url}/auth/v1.0`;
@@ -115,7 +107,10 @@ async function prepareKey(supplied: string | null, level: number): Promise<{ key
     throw new ArchipelagoError('invalid-argument', message, { hint });
   }
   const key = supplied ?? newKey();
-  return { key, keyHash: supplied === null && level >= FAST_HASH_LEVEL ? hashGeneratedKey(key) : await hashKey(key) };
+  return {
+    key,
+    keyHash: supplied === null && supports(level, 'fastKeyHashes') ? hashGeneratedKey(key) : await hashKey(key),
+  };
 }
 
 const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');

@@ -8,13 +8,12 @@ import type { SnapshotIdentity } from '../../api/backup-sessions.ts';
 import { BACKUP_ID } from '../../api/backup-views.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/job.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
-  BACKUP_LEVEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   doubtOf,
@@ -49,7 +48,9 @@ export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig
       const labels = account === undefined ? {} : { [ACCOUNT_LABEL]: account };
       const { value, job } = await imports.begin({ ...volume, labels }, 'restore');
       // By id, so that a rename cannot redirect the data. Below level 3, a node may not accept an id.
-      const uri = cluster.registry.level < 3 ? value.uri : nbdUri(`id:${value.id}`, config.nbd.socket);
+      const uri = supports(cluster.registry.level, 'volumeIds')
+        ? nbdUri(`id:${value.id}`, config.nbd.socket)
+        : value.uri;
       return { value: { uri }, job };
     },
   } satisfies Partial<AdminHandlers>;
@@ -68,10 +69,7 @@ class BackupSessions {
   async begin(body: Input<'beginBackup'>['body'], connection: AbortSignal): Promise<Stream<Output<'beginBackup'>>> {
     const { cluster } = this;
     const source = await cluster.find(body.volume);
-    if (cluster.registry.level < BACKUP_LEVEL)
-      throw new ArchipelagoError('conflict', `backups need feature level ${BACKUP_LEVEL}`, {
-        hint: 'update all nodes, and run `archipelago cluster upgrade --finish`',
-      });
+    requireFeature(cluster.registry.level, 'backups', 'a backup');
     refuseDoubtful(source);
     const id = randomBytes(8).toString('hex');
     const snapshot = source.kind === 'snapshot' ? source : await this.takeSnapshot(source, id);

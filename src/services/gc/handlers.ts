@@ -1,11 +1,11 @@
 /** The handlers for garbage collection. The cycles themselves are run by the leader's schedule. */
 import type { GcView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { retryUntil } from '../../base/index.ts';
+import { retryUntil, supports } from '../../base/index.ts';
 import type { BackupParts } from '../../blocker/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
-import { type DataMethods, NODE_METHODS } from '../../cluster/protocol.ts';
+import type { DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
@@ -40,7 +40,7 @@ export function gcHandlers(
       if (registry.collection().suspended) throw rewordError(gcSuspendedError().toBody());
       if (query.now && registry.table() !== null) {
         // The blocks of a gateway that does not respond wait for a later cycle.
-        if (registry.level >= NODE_METHODS.releaseGenerations.level!)
+        if (supports(registry.level, 'gcRelease'))
           await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
         await files('giveUpGraves', {});
       }

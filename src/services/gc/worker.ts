@@ -4,10 +4,10 @@
  */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
-import { ArchipelagoError, type ErrorBody, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type ErrorBody, supports, type Timer } from '../../base/index.ts';
 import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
-import { GC_SCOPE_LEVEL, type GcCycleStart } from '../../registry/index.ts';
+import type { GcCycleStart } from '../../registry/index.ts';
 import { CHECKPOINTS_MS, type GcScheduleOptions, SOON_MS } from './options.ts';
 import { RemovalSchedule } from './removal-worker.ts';
 
@@ -18,8 +18,6 @@ const POSITION_MS = 5000;
 const SPACE_CHECK_MS = 30_000;
 /** The store is low on space if less than this share of it is free. */
 const LOW_SPACE = 0.05;
-/** Older nodes lack the error code `cancelled`, and would apply a record that contains it differently. */
-const CANCELLED_LEVEL = 4;
 
 export class GcSchedule {
   private readonly options: GcScheduleOptions;
@@ -108,7 +106,7 @@ export class GcSchedule {
     if (config.intervalMs === 0) return;
     this.spaceTimer = clock.setTimer(SPACE_CHECK_MS, () => {
       this.watchSpace();
-      if (registry.level >= GC_SCOPE_LEVEL && !this.isCheckingSpace) void this.checkSpace();
+      if (supports(registry.level, 'gcScopes') && !this.isCheckingSpace) void this.checkSpace();
     });
   }
 
@@ -213,7 +211,7 @@ export class GcSchedule {
         phase === 'sweeping'
           ? { done: listed, total: null, unit: 'objects', phase }
           : { done: volumesRead, total: volumes, unit: 'volumes', phase };
-      if (position === undefined || registry.level < GC_SCOPE_LEVEL || clock.nowMs() < positionDueMs) return;
+      if (position === undefined || !supports(registry.level, 'gcScopes') || clock.nowMs() < positionDueMs) return;
       positionDueMs = clock.nowMs() + POSITION_MS;
       // Without this record, a successor only repeats more of the sweep.
       await propose<'advanceCollection'>({ type: 'advanceCollection', cycle: begun.cycle, position }).catch(
@@ -231,7 +229,7 @@ export class GcSchedule {
   }
 
   private recordable(reason: ArchipelagoError): ErrorBody {
-    const isKnown = reason.code !== 'cancelled' || this.options.registry.level >= CANCELLED_LEVEL;
+    const isKnown = reason.code !== 'cancelled' || supports(this.options.registry.level, 'jobs');
     return { ...reason.toBody(), ...(!isKnown && { code: 'conflict' }) };
   }
 

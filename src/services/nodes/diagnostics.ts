@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
-import type { Clock } from '../../base/index.ts';
+import { type Clock, supports } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { Relay } from '../../cluster/fanout/relay.ts';
 import { NODE_METHODS, type NodeMethods } from '../../cluster/protocol.ts';
@@ -13,8 +13,6 @@ import { openFileLimit } from '../../daemon/open-files.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ResultOf } from '../../rpc/index.ts';
 
-/** The feature level of the RPC method `measure`. */
-export const MEASURE_LEVEL = NODE_METHODS.measure.level!;
 const MAX_SYNCS = 20;
 const MAX_SYNC_AGE_MS = 15 * 60_000;
 
@@ -54,7 +52,7 @@ export class Diagnostics {
   async view(): Promise<DiagnosticsView> {
     const { config, registry, links } = this.options;
     const { wallMs: _, ...own } = this.measure();
-    const peers = registry.level < MEASURE_LEVEL ? [] : links().memberNames();
+    const peers = supports(registry.level, 'diagnostics') ? links().memberNames() : [];
     const others = await this.measurePeers(peers.filter((name) => name !== config.name));
     const { suspended = false, wanted, cycle } = registry.collection();
     return {

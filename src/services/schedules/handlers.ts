@@ -3,10 +3,10 @@ import { randomBytes } from 'node:crypto';
 import type { ScheduleView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Principal, requireRole } from '../../api/roles.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import { SCHEDULE_LEVEL, type Schedule } from '../../registry/index.ts';
+import type { Schedule } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { checkCron, dueMs, overdueMs } from './cron.ts';
@@ -29,12 +29,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       if (body.target !== null) requireRole(principal, 'admin', 'choosing a backup target');
       checkCron(body.cron, clock.wallMs());
       await cluster.barrier();
-      if (registry.level < SCHEDULE_LEVEL)
-        throw new ArchipelagoError(
-          'conflict',
-          `schedules need feature level ${SCHEDULE_LEVEL}, and the cluster is at ${registry.level}`,
-          { hint: 'update all nodes, then run `archipelago cluster upgrade --finish`' },
-        );
+      requireFeature(registry.level, 'schedules', 'a schedule');
       const { target = null, uncheckedNodes = [] } =
         body.target === null ? {} : await prepareTarget(cluster, options, body.target, signal);
       const schedule = await cluster.propose({

@@ -3,12 +3,12 @@
 import type { Output, ScrubView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type JobControl, onAbort, startJob } from '../../api/job.ts';
-import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { SharedWork, type WorkControl } from '../../daemon/shared-work.ts';
-import { logOf, refuseDoubtful, SCRUB_LEVEL, type ScrubProgress, type VolumeRecord } from '../../registry/index.ts';
+import { logOf, refuseDoubtful, type ScrubProgress, type VolumeRecord } from '../../registry/index.ts';
 import { runScrubProcess } from './child.ts';
 import type { SnapshotHash } from './methods.ts';
 import { nextScrubMs } from './worker.ts';
@@ -22,12 +22,7 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
   return {
     async startScrub() {
       await cluster.barrier();
-      if (registry.level < SCRUB_LEVEL)
-        throw new ArchipelagoError(
-          'conflict',
-          `a scrub needs feature level ${SCRUB_LEVEL}, and the cluster is at ${registry.level}`,
-          { hint: 'update all nodes, then run `archipelago cluster upgrade --finish`' },
-        );
+      requireFeature(registry.level, 'scrub', 'a scrub');
       const latest = registry.scrub().run;
       const run = await cluster.propose({ type: 'beginScrub', startedAt: cluster.now(), isPeriodic: false });
       return { run, joined: run === latest };
@@ -149,7 +144,7 @@ class SnapshotHashes {
   private async compute({ id, root, sizeBytes, blockSizeBytes }: VolumeRecord, { signal, report }: WorkControl) {
     const { registry, clock } = this.cluster;
     // After a recovery, the object index may still be waiting for adoption.
-    const usesIndex = registry.level >= SCRUB_LEVEL && !registry.collection().suspended;
+    const usesIndex = supports(registry.level, 'scrub') && !registry.collection().suspended;
     const parameters = { config: this.config, map: { root, sizeBytes, blockSizeBytes }, usesIndex };
     const hashed = ({ offset }: { offset: number }) => {
       const done = Math.max(offset, this.offsets.get(id) ?? 0);

@@ -3,11 +3,19 @@
  * the progress of a run, from which the next leader continues.
  */
 import { type Job, type JobControl, startJob } from '../../api/job.ts';
-import type { VolumeId } from '../../base/index.ts';
-import { ArchipelagoError, abbreviate, type Clock, type Log, pause, type Timer } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type Clock,
+  type Log,
+  pause,
+  supports,
+  type Timer,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { DamageCommand } from '../../objects/index.ts';
-import { type Registry, type RegistryChange, SCRUB_LEVEL, type ScrubProgress } from '../../registry/index.ts';
+import type { Registry, RegistryChange, ScrubProgress } from '../../registry/index.ts';
 import type { GcScheduleOptions } from '../gc/options.ts';
 import { runScrubProcess } from './child.ts';
 
@@ -37,7 +45,7 @@ export interface ScrubScheduleOptions extends Pick<GcScheduleOptions, 'propose' 
 export function nextScrubMs(registry: Registry, { intervalMs }: NodeConfig['scrub']): number | null {
   const { running, last, canceledAt } = registry.scrub();
   const since = canceledAt ?? last?.finishedAt ?? registry.table()?.createdAt;
-  if (running !== null || since === undefined || intervalMs === 0 || registry.level < SCRUB_LEVEL) return null;
+  if (running !== null || since === undefined || intervalMs === 0 || !supports(registry.level, 'scrub')) return null;
   return Date.parse(since) + intervalMs;
 }
 

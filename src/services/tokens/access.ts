@@ -1,9 +1,9 @@
 /** The handlers for the grants of NBD clients. The data processes enforce the grants. */
 import type { GrantView } from '../../api/access.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCESS_LEVEL, type VolumeRecord } from '../../registry/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
 import { saveBackup, type TokenOptions } from './handlers.ts';
 
@@ -21,11 +21,7 @@ export function accessHandlers(cluster: ClusterAccess, options: TokenOptions) {
     },
     async grantAccess({ name, body: grant }, { signal }) {
       const before = await cluster.find(name);
-      if (registry.level < ACCESS_LEVEL) {
-        const message = `access grants need feature level ${ACCESS_LEVEL}, and the cluster is at ${registry.level}`;
-        const hint = 'when all nodes run the new version: archipelago cluster upgrade --finish';
-        throw new ArchipelagoError('conflict', message, { hint });
-      }
+      requireFeature(registry.level, 'accessGrants', 'an access grant');
       const request = { volume: `id:${before.id}`, first: before, signal };
       const record = await proposeChange(cluster, request, ({ id }) => ({ type: 'grantAccess', id, grant }));
       const warnings = grantOf(before, grant.client) ? await confirmChange(cluster, options, record) : [];

@@ -1,9 +1,8 @@
 /** The handler that merges the audit logs of all nodes. It needs no quorum. */
 import type { AuditEntry } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { batchesOf, forEachBounded } from '../../base/index.ts';
+import { batchesOf, forEachBounded, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { NODE_METHODS } from '../../cluster/protocol.ts';
 
 /** Each response can have a megabyte. */
 const BATCH_NODES = 8;
@@ -15,7 +14,7 @@ export function auditHandlers(cluster: ClusterAccess) {
       let entries: AuditEntry[] = [];
       let suppressed = 0;
       const missing: string[] = [];
-      const reachesOthers = cluster.registry.level >= NODE_METHODS.audit.level!;
+      const reachesOthers = supports(cluster.registry.level, 'tokens');
       if (!reachesOthers) missing.push(...cluster.members().filter((node) => node !== cluster.node));
       const called = reachesOthers ? cluster.members() : [cluster.node];
       await forEachBounded(batchesOf(called, BATCH_NODES), PARALLEL_BATCHES, async (nodes) => {

@@ -1,13 +1,13 @@
 /** The handlers for the tokens of the admin API. */
 import type { Output, TokenView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, retryUntil, SerialQueue } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, retryUntil, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { generateToken } from '../../gateway/admin/token-format.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import { TOKEN_LEVEL, type Token } from '../../registry/index.ts';
+import type { Token } from '../../registry/index.ts';
 
 const CREATE_TIMEOUT_MS = 10_000;
 /** How long a revocation waits for the registry backup in the store. */
@@ -24,10 +24,8 @@ export function tokenHandlers(cluster: ClusterAccess, options: TokenOptions) {
   return {
     async createToken({ body }, { signal }) {
       await cluster.barrier();
-      if (registry.level >= TOKEN_LEVEL) return createToken(cluster, creations, body, signal);
-      const message = `tokens need feature level ${TOKEN_LEVEL}, and the cluster is at ${registry.level}`;
-      const hint = 'when all nodes run the new version: archipelago cluster upgrade --finish';
-      throw new ArchipelagoError('conflict', message, { hint });
+      requireFeature(registry.level, 'tokens', 'a token');
+      return createToken(cluster, creations, body, signal);
     },
     async listTokens() {
       await cluster.barrier();

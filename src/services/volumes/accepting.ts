@@ -1,8 +1,8 @@
 /** `volume accept`: serves a doubtful volume, or one whose log has lost data, in its current state. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { NODE_METHODS } from '../../cluster/protocol.ts';
-import { DOUBT_LABEL, doubtOf, LOG_END_LEVEL, type VolumeRecord } from '../../registry/index.ts';
+import { DOUBT_LABEL, doubtOf, type VolumeRecord } from '../../registry/index.ts';
 
 export async function acceptVolume(
   cluster: ClusterAccess,
@@ -30,7 +30,7 @@ export async function acceptVolume(
   }
   // Below that level, a recovered volume has only the mark. For any other volume, the registry's error names the
   // required level.
-  if (registry.level >= LOG_END_LEVEL || doubtOf(record) === null) {
+  if (supports(registry.level, 'logEnds') || doubtOf(record) === null) {
     // The attempt to open the log has used an epoch.
     await cluster.propose({ type: 'forgetLog', id, epoch: (await latest()).epoch });
   }

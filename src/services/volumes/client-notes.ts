@@ -1,7 +1,7 @@
 /** Keeps the registry's record of the volumes that have clients at this node up to date. */
-import { batchesOf, type Clock, CoalescedRuns, type Log, type VolumeId } from '../../base/index.ts';
+import { batchesOf, type Clock, CoalescedRuns, type Log, supports, type VolumeId } from '../../base/index.ts';
 import type { Attachments } from '../../cluster/fanout/methods.ts';
-import { CLIENT_NODES_LEVEL, type Command, type Registry } from '../../registry/index.ts';
+import type { Command, Registry } from '../../registry/index.ts';
 import type { VolumeStats } from '../../volume/index.ts';
 
 const IDS_PER_COMMAND = 2000;
@@ -74,7 +74,7 @@ export class ClientNotes {
     const { node, registry, propose } = this.options;
     const { ids, livenessEpoch } = this.latest!;
     const own = registry.node(node);
-    if (registry.level < CLIENT_NODES_LEVEL || ids === null || !own?.alive || own.livenessEpoch !== livenessEpoch)
+    if (!supports(registry.level, 'clientNodes') || ids === null || !own?.alive || own.livenessEpoch !== livenessEpoch)
       return;
     const actual = new Set<VolumeId>(ids.filter((id) => registry.recordById(id) !== null));
     const recorded = new Set(registry.volumesWithClientsAt(node));

@@ -1,6 +1,6 @@
 /** Lists and disconnects the clients of a volume, on all nodes. */
 import type { ClientView, Output } from '../../api/admin.ts';
-import { isAddressOf } from '../../base/index.ts';
+import { isAddressOf, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
@@ -14,7 +14,7 @@ export async function listClients(
 ): Promise<{ attached: ClientView[]; unresponsiveNodes: string[] }> {
   const { id, name } = record;
   // Older nodes lack the method.
-  if (cluster.registry.level < 3) return { attached: [], unresponsiveNodes: [] };
+  if (!supports(cluster.registry.level, 'clientLists')) return { attached: [], unresponsiveNodes: [] };
   const reported = await cluster.reportedClients([id]);
   const nodes = cluster.members().filter((node) => reported.get(node)?.length !== 0);
   const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name }));

@@ -6,19 +6,17 @@ import { posix } from 'node:path';
 import type { CloneView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/job.ts';
-import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
+import { ArchipelagoError, SECTOR_BYTES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { formatByName } from '../../images/formats.ts';
 import type { DiskQuery, IndexCaller, ObjectKey } from '../../objects/index.ts';
 import { isExposed } from '../../objects/index.ts';
-import { ACCOUNT_LABEL, LINEAGE_LEVEL, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { damageWarnings } from './damage-warnings.ts';
 import { createIfMissing } from './if-missing.ts';
 
-/** From this feature level on, one command creates a clone together with its account. */
-const ATOMIC_ACCOUNT_LEVEL = 4;
 /** A client may replace the object while its image is being unpacked. */
 const MAX_LAYOUTS = 5;
 
@@ -67,7 +65,7 @@ async function cloneSnapshot(cluster: ClusterAccess, input: Input<'cloneSnapshot
   refuseDoubtful(snapshot);
   const { name, size = null, account } = input.body;
   const fields = { snapshotId: snapshot.id, name, sizeBytes: size, createdAt: cluster.now() };
-  if (account !== undefined && cluster.registry.level >= ATOMIC_ACCOUNT_LEVEL)
+  if (account !== undefined && supports(cluster.registry.level, 'accountClones'))
     return cluster.propose({ type: 'cloneForAccount', ...fields, account });
   const record = await cluster.propose({ type: 'clone', ...fields });
   return account === undefined ? record : assignAccount(cluster, record, account);
@@ -113,7 +111,9 @@ async function cloneObject(
     createdAt,
   };
   const record = await cluster.propose(
-    registry.level >= LINEAGE_LEVEL ? { type: 'cloneImage', ...fields, image: file } : { type: 'cloneFile', ...fields },
+    supports(registry.level, 'lineage')
+      ? { type: 'cloneImage', ...fields, image: file }
+      : { type: 'cloneFile', ...fields },
   );
   if (account === null)
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
@@ -124,7 +124,7 @@ async function cloneObject(
 }
 
 /**
- * Corrects the label below `ATOMIC_ACCOUNT_LEVEL`. There, `cloneFile` without an account leaves an empty label, which
+ * Corrects the label without the feature `accountClones`. There, `cloneFile` without an account leaves an empty label, which
  * matches no account.
  */
 async function assignAccount(

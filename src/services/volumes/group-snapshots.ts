@@ -1,8 +1,8 @@
 /** The handler for group snapshots. The node that receives the request is the coordinator. */
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, refuseProblem, volumeNameProblem } from '../../base/index.ts';
+import { ArchipelagoError, refuseProblem, requireFeature, volumeNameProblem } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { GROUP_LABEL, GROUP_LEVEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { GROUP_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
 import { volumeView } from './views.ts';
 import { refuseAbandoned } from './volume-change.ts';
@@ -56,13 +56,7 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
 
 async function findSources(cluster: ClusterAccess, { suffix, volumes }: Input<'snapshotGroup'>['body']) {
   const records = await Promise.all(volumes.map((name) => cluster.find(name)));
-  const { level } = cluster.registry;
-  if (level < GROUP_LEVEL)
-    throw new ArchipelagoError(
-      'conflict',
-      `group snapshots need feature level ${GROUP_LEVEL}, and the cluster is at ${level}`,
-      { hint: 'when all nodes run the new version: archipelago cluster upgrade --finish' },
-    );
+  requireFeature(cluster.registry.level, 'groupSnapshots', 'a group snapshot');
   return records.map((volume, place): Source => {
     if (volume.kind !== 'volume')
       throw new ArchipelagoError('read-only', `'${volume.name}' is a snapshot`, { hint: 'a group has only volumes' });

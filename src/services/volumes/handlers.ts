@@ -3,7 +3,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/job.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
@@ -74,7 +74,7 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
       const status = await cluster.atNode(query.node ?? cluster.node, 'status', {});
       const { nbdSocket, nbdAlias, nbdAddress, nbdTls } = status;
       // Below level 3, a node may not accept an id as the export name.
-      const exportName = registry.level >= 3 ? name : record.name;
+      const exportName = supports(registry.level, 'volumeIds') ? name : record.name;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
       const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
       const commonUri = nbdAlias && nbdUri(exportName, nbdAlias);

@@ -3,9 +3,9 @@
  * matches the request is the result.
  */
 import type { VolumeView } from '../../api/admin.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCOUNT_LABEL, LINEAGE_LEVEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { viewVolume } from './lists.ts';
 import { volumeView } from './views.ts';
 
@@ -65,7 +65,7 @@ function describeMismatch(
   if (image !== undefined && existing.image !== image) {
     if (existing.image !== undefined) return `it was created from object:${existing.image}`;
     // A clone that was created below this level has a map, but neither a GC scope nor a record of its object.
-    const mayBeOlderClone = registry.level < LINEAGE_LEVEL || (existing.root !== null && !existing.gcScope);
+    const mayBeOlderClone = !supports(registry.level, 'lineage') || (existing.root !== null && !existing.gcScope);
     if (!mayBeOlderClone) return 'it was not created from an object';
   }
   if (sizeBytes !== undefined && existing.sizeBytes !== sizeBytes)

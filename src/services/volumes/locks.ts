@@ -4,7 +4,7 @@
  */
 import type { LockView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, type LivenessEpoch, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, type LivenessEpoch, retryUntil, supports } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from '../../cluster/cluster-access.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale } from './changing.ts';
@@ -109,7 +109,7 @@ async function apply(
   const fences =
     command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);
   // The owner may still have writes of the fenced nodes in flight. Below level 3, no request can make it end them.
-  if (fences && cluster.registry.level >= 3) await endOwnership(cluster, record);
+  if (fences && supports(cluster.registry.level, 'release')) await endOwnership(cluster, record);
   else await waitForOwner(cluster, record);
   if (!(await settle(cluster, node))) throw committedButPending(`node ${node} has not applied it yet`);
   return lockView(cluster.registry.byId(record.id) ?? record);

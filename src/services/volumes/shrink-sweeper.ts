@@ -2,9 +2,9 @@
  * Only an owner finishes a shrink. The leader therefore gives one to each volume that was released or lost before that,
  * because no client may ever attach to it.
  */
-import { forEachBounded, type Log, pause, type VolumeId } from '../../base/index.ts';
+import { forEachBounded, type Log, pause, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { CLIENT_NODES_LEVEL, type VolumeRecord } from '../../registry/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
 import { VolumeChange } from './volume-change.ts';
 
 const SWEEP_MS = 2000;
@@ -39,7 +39,7 @@ export class ShrinkSweeper {
 
   private observe({ id, owner, zeroFromBytes }: VolumeRecord): void {
     const { registry } = this.cluster;
-    if (zeroFromBytes === null || registry.level < CLIENT_NODES_LEVEL) this.unused.delete(id);
+    if (zeroFromBytes === null || !supports(registry.level, 'clientNodes')) this.unused.delete(id);
     else if (owner === null) return;
     else if (registry.clientNodesOf(id).length > 0) this.unused.delete(id);
     else this.unused.add(id);

@@ -1,16 +1,8 @@
 /** One attempt to change a volume, bound to the state that this node saw when it looked the volume up (ADR 36). */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeMethods } from '../../cluster/protocol.ts';
-import {
-  BASIS_LEVEL,
-  type Basis,
-  type BoundType,
-  type Command,
-  type CommandValues,
-  type NodeRecord,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import type { Basis, BoundType, Command, CommandValues, NodeRecord, VolumeRecord } from '../../registry/index.ts';
 import type { ParametersOf, ResultOf } from '../../rpc/index.ts';
 import { type Binding, lateRequestError, ownershipEpoch } from '../../volume/index.ts';
 
@@ -71,7 +63,7 @@ export class VolumeChange {
     const { registry } = this.cluster;
     const { id, epoch, disconnected } = this.record;
     if (!this.hasStalled) return false;
-    if (registry.level >= BASIS_LEVEL) return registry.revisionsOf(id).content !== this.revisions.content;
+    if (supports(registry.level, 'basis')) return registry.revisionsOf(id).content !== this.revisions.content;
     const current = registry.recordById(id);
     return current?.epoch !== epoch || current.disconnected?.count !== disconnected?.count;
   }
@@ -89,7 +81,7 @@ export class VolumeChange {
   }
 
   private get basisField(): Pick<Binding, 'basis'> {
-    if (this.cluster.registry.level < BASIS_LEVEL) return {};
+    if (!supports(this.cluster.registry.level, 'basis')) return {};
     // The control process of an expired node still serves commands.
     const nodes = [...this.nodes.values()].flatMap(({ name, livenessEpoch, alive }) =>
       alive ? { node: name, livenessEpoch } : [],

@@ -4,9 +4,8 @@
  */
 
 import { currentContext, type LocateContext } from '../../api/locate.ts';
-import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
-import { MEASURE_LEVEL } from '../../services/nodes/diagnostics.ts';
 import { checkMembers, checkQuorum, checkSpace, checkVersions, checkZones } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGaneti } from './ganeti-checks.ts';
@@ -161,10 +160,9 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
     ];
   }
   const missing = view.nodes.filter(({ name, up }) => up && measurementOf(name) === undefined).map(({ name }) => name);
-  const [reason, remedy] =
-    view.level < MEASURE_LEVEL
-      ? [`Nodes exchange these measurements from feature level ${MEASURE_LEVEL} on.`, upgrade]
-      : ['There was no response in time.', 'Run this command again.'];
+  const [reason, remedy] = !supports(view.level, 'diagnostics')
+    ? [`Nodes exchange these measurements from feature level ${FEATURES.diagnostics} on.`, upgrade]
+    : ['There was no response in time.', 'Run this command again.'];
   return [
     ...limits,
     ...checkClocks(measured),

@@ -7,7 +7,14 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { AdminClient } from '../../api/client.ts';
-import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  HOST_DIRECTORY,
+  installation,
+  nodeNameProblem,
+  refuseProblem,
+  supports,
+} from '../../base/index.ts';
 import { loadConfig, type NodeConfig, parseConfig } from '../../daemon/config.ts';
 import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../../daemon/layout.ts';
 import { lockDirectory } from '../../daemon/lock.ts';
@@ -16,7 +23,6 @@ import { requireServiceHost } from '../../daemon/systemd.ts';
 import type { SystemUser } from '../../daemon/users.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
-import { TRASH_LEVEL } from '../../registry/index.ts';
 import { checkSocketPath } from '../../sockets/unix-socket.ts';
 import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
@@ -172,7 +178,7 @@ async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnv
   const client = new AdminClient(http.socket, clock);
   const { level, latestLevel, nodes, trash } = await client.request('clusterStatus');
   if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
-  const hasTrash = level >= TRASH_LEVEL || nodes.length === 1;
+  const hasTrash = supports(level, 'trash') || nodes.length === 1;
   // An operator may have set another retention since an interrupted run.
   if (hasTrash && trash === undefined)
     await client.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_HOURS * 3_600_000 } });

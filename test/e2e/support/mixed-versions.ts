@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type FileService, requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
+import { supports } from '../../../src/base/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { type EarlierLevel, earlierVersion } from '../../support/released.ts';
 import { type Cluster, startCluster } from './cluster.ts';
@@ -13,8 +14,6 @@ import { replaceNodes } from './rolling-upgrade.ts';
 import { eventually } from './wait.ts';
 import { Writer } from './writer.ts';
 
-/** Nodes of earlier versions do not report their load. */
-const LOAD_LEVEL = 4;
 const MIB = 1 << 20;
 
 /** Repeats a request while the object gateway or the owner of the index restarts. */
@@ -74,7 +73,7 @@ export async function expectUpgradeAndRollback(level: EarlierLevel): Promise<voi
 
   await replaceNodes(cluster, LAUNCHER, writer, async (replaced) => {
     await uploadAndRead();
-    const withoutLoad = cluster.names.filter((node) => level < LOAD_LEVEL && node > replaced);
+    const withoutLoad = cluster.names.filter((node) => !supports(level, 'diagnostics') && node > replaced);
     await eventually('every node that can report its load does so', async () => {
       const { missing } = await cluster.admin('n1').request('clusterLoad');
       return String(missing) === String(withoutLoad);

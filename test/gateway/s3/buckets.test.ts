@@ -77,7 +77,7 @@ describe('a bucket name', () => {
   });
 
   it('is not claimed below feature level 4', async () => {
-    const world = await s3World(undefined, { isUpgraded: async () => false });
+    const world = await s3World(undefined, { supports: async () => false });
     expect(await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers: OPEN })).toMatchObject({ status: 204 });
     expect(keysOf(world, /^b/)).toEqual([]);
   });

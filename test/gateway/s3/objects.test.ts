@@ -237,7 +237,7 @@ describe('a request that is not implemented', () => {
   });
 
   it('includes all of S3 below feature level 4', async () => {
-    const world = await s3World(systemClock, { isUpgraded: async () => false });
+    const world = await s3World(systemClock, { supports: async () => false });
     const url = await getSignedUrl(world.anna, new sdk.GetObjectCommand({ Bucket, Key: 'a' }));
     const response = await fetch(url);
     expect([response.status, await response.text()]).toEqual([501, expect.stringContaining('upgrade --finish')]);

@@ -15,7 +15,7 @@ for (const block of [0, 2, 3, 8]) LISTED.write(block === 0 ? 'first' : 'other', 
 let world: World;
 let clock: TestClock;
 let isOpen: boolean;
-let isUpgraded: boolean;
+let isAtLevel4: boolean;
 
 const request = (method: string, path: string, body?: Uint8Array, headers: RequestHeaders = {}) =>
   send(
@@ -59,8 +59,8 @@ function flipped(at: number): Buffer {
 }
 
 beforeEach(async () => {
-  [clock, isOpen, isUpgraded] = [new TestClock(), true, true];
-  world = newWorld(clock, { isOpen: () => isOpen, isUpgraded: async () => isUpgraded });
+  [clock, isOpen, isAtLevel4] = [new TestClock(), true, true];
+  world = newWorld(clock, { isOpen: () => isOpen, supports: async () => isAtLevel4 });
   await put('demo/box');
   await put('other/box', undefined, { 'x-container-write': 'demo' });
 });
@@ -145,10 +145,10 @@ describe('deduplication', () => {
   });
 
   it('stores nothing new below feature level 4, and that object stays readable', async () => {
-    isUpgraded = false;
+    isAtLevel4 = false;
     for (const path of ['demo/box/a', 'demo/box/b']) await put(path, DATA);
     expect([keptBlocks().length, keysOf('hlt')]).toEqual([2, []]);
-    isUpgraded = true;
+    isAtLevel4 = true;
     await expectContent('demo/box/a', DATA);
   });
 });

@@ -104,7 +104,7 @@ describe('a hashmap', () => {
   });
 
   it('needs feature level 4, like posted blocks and merged metadata', async () => {
-    const { anna, table } = await newPithos({ isUpgraded: async () => false });
+    const { anna, table } = await newPithos({ supports: async () => false });
     await anna.request('PUT', 'demo/box/a', {}, 'before');
     const { entries } = table;
     const responses = [

@@ -19,7 +19,7 @@ const BOTH = ['box/dlo', 'box/slo'];
 let world: World;
 let clock: ManualClock;
 let users: Users;
-let isUpgraded: boolean;
+let isAtLevel4: boolean;
 let anna: Client;
 let carl: Client;
 
@@ -51,8 +51,8 @@ beforeEach(async () => {
   clock = new ManualClock();
   clock.advance(Date.UTC(2026, 0, 1));
   users = new Users(clock);
-  isUpgraded = true;
-  world = newWorld(clock, { authentication: users.authentication, isUpgraded: async () => isUpgraded });
+  isAtLevel4 = true;
+  world = newWorld(clock, { authentication: users.authentication, supports: async () => isAtLevel4 });
   anna = clientWith(await users.add('demo:anna', 'owner'));
   carl = clientWith(await users.add('demo:carl', 'member'));
   for (const container of ['box', 'parts']) await anna.request('PUT', container);
@@ -439,7 +439,7 @@ it('feature level 3 neither stores nor advertises manifests', async () => {
   const info = async () =>
     JSON.parse(String((await world.swift.handle({ method: 'GET', url: '/info', origin: '', headers: {} })).body));
   expect((await info()).slo).toMatchObject({ max_manifest_segments: 1000 });
-  isUpgraded = false;
+  isAtLevel4 = false;
   const { entries } = world.table;
   expect(await anna.put('box/x', '', DYNAMIC)).toBe(501);
   expect(await anna.status('POST', 'parts/p1', DYNAMIC)).toBe(501);

@@ -226,7 +226,7 @@ describe('a share', () => {
   });
 
   it('needs feature level 4, below which nothing new is sent', async () => {
-    const world = await newSharers(['a'], { isUpgraded: async () => false });
+    const world = await newSharers(['a'], { supports: async () => false });
     const calls = (['lookShared', 'changeSharing', 'findLink'] as const).map((name) => vi.spyOn(world.objects, name));
     expect([
       await world.status('anna', `PUT ${BOX}/a`, sharing('read=other')),

@@ -256,15 +256,15 @@ it('shows old versions neither through a share nor through a public link', async
 });
 
 it('stores nothing new at level 3, and keeps its objects as null versions afterwards', async () => {
-  let isUpgraded = false;
-  session = await newSession(SUSPENDED, { isUpgraded: async () => isUpgraded });
+  let isAtLevel4 = false;
+  session = await newSession(SUSPENDED, { supports: async () => isAtLevel4 });
   const { owner, put, read } = session;
   await put('a', 'old');
   const refused = [owner('POST', '/box', ENABLED), owner('GET', '/box?versions'), remove('a?version-id=1')];
   expect((await Promise.all(refused)).map(({ status }) => status)).toEqual([501, 501, 501]);
   expect(await read('a?version-id=null')).toBe('old');
   expect(JSON.stringify(await session.objects.look(PLACE))).not.toMatch(/version/i);
-  isUpgraded = true;
+  isAtLevel4 = true;
   await owner('POST', '/box', ENABLED);
   const one = await put('a', 'new');
   expect([await ids(), await read('a?version-id=null')]).toEqual([[one, 'null'], 'old']);

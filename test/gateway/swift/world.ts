@@ -82,8 +82,8 @@ export interface WorldParts {
   readonly isOpen: ObjectServiceOptions['isOpen'];
   readonly uploadBytes: number;
   readonly damage: DamageRecord;
-  readonly isUpgraded: () => Promise<boolean>;
-  /** Applies while `isUpgraded` is true. The default is 5. */
+  readonly supports: () => Promise<boolean>;
+  /** Applies while `supports` is true. The default is 5. */
   readonly level: () => number;
   readonly limits: ObjectServiceOptions['limits'];
 }
@@ -101,14 +101,14 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     isOpen = () => true,
   } = parts;
   // The owner has the level that the gateway saw last.
-  let isUpgraded = parts.isUpgraded === undefined;
-  const level = () => (isUpgraded ? (parts.level?.() ?? 5) : 3);
-  const rules = { isUpgraded: () => isUpgraded, level, limits: parts.limits };
+  let isAtLevel4 = parts.supports === undefined;
+  const level = () => (isAtLevel4 ? (parts.level?.() ?? 5) : 3);
+  const rules = { level, limits: parts.limits };
   const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, ...rules });
   const data = new ObjectData({
     blockStore,
     index: objects,
-    isUpgraded: async () => (isUpgraded = (await parts.isUpgraded?.()) ?? true),
+    supports: async () => (isAtLevel4 = (await parts.supports?.()) ?? true),
     names,
     clock,
     uploadBytes: parts.uploadBytes ?? 64 << 20,

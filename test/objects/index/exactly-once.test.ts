@@ -3,15 +3,9 @@
  * tombstones age.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, supports } from '../../../src/base/index.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
-import {
-  type Change,
-  type IndexCaller,
-  type IndexCalls,
-  RECEIPTS_LEVEL,
-  type UploadCommit,
-} from '../../../src/objects/calls.ts';
+import type { Change, IndexCaller, IndexCalls, UploadCommit } from '../../../src/objects/calls.ts';
 import { tenuresOf } from '../../../src/objects/codec.ts';
 import { prefixEnd, RECEIPTS, TENURES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
 import { RECEIPT_MS } from '../../../src/objects/index/receipts.ts';
@@ -42,7 +36,7 @@ beforeEach(async () => {
 });
 
 async function send(name: keyof IndexCalls, request: never): Promise<unknown> {
-  if (name === 'stamp') return owner.level < RECEIPTS_LEVEL ? null : owner.owner.handle(name, request);
+  if (name === 'stamp') return supports(owner.level, 'receipts') ? owner.owner.handle(name, request) : null;
   sent.push(name);
   const planned = fate;
   fate = 'delivered';

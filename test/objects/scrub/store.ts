@@ -26,7 +26,7 @@ export const keyOf = (name: string) => ({ account: 'demo', container: 'box', nam
 type BlockContent = string | ObjectName | { base: ObjectName; subBlock: number; text: string };
 
 export class StoreFixture {
-  isUpgraded = true;
+  isAtLevel4 = true;
   readonly clock = new TestClock();
   readonly harness = new RegistryHarness();
   readonly registry = this.harness.registry;
@@ -36,7 +36,7 @@ export class StoreFixture {
     await this.onCommand(command);
     this.harness.do<DamageCommand['type']>(command);
   });
-  readonly world = newWorld(this.clock, { damage: this.damageRecord, isUpgraded: async () => this.isUpgraded });
+  readonly world = newWorld(this.clock, { damage: this.damageRecord, supports: async () => this.isAtLevel4 });
   readonly store = this.world.blockStore;
   readonly index: ObjectService = this.world.objects;
   /** The registry's volumes and snapshots. */
@@ -84,9 +84,9 @@ export class StoreFixture {
 
   /** Stores an object as version 0.3.0 does. */
   async putOld(name: string, body: Uint8Array): Promise<void> {
-    this.isUpgraded = false;
+    this.isAtLevel4 = false;
     await this.put(name, body, { 'x-object-meta-colour': 'blue' });
-    this.isUpgraded = true;
+    this.isAtLevel4 = true;
   }
 
   async record(name: string) {

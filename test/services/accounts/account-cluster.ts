@@ -85,7 +85,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   const { swift, objects, table, blockStore, core } = newWorld(clock, {
     authentication,
     names,
-    isUpgraded: async () => registry.level >= 4,
+    supports: async () => registry.level >= 4,
   });
   const pages = (await blockStore.takeOver(0xffff as VolumeId, 1 as Epoch, true)).store;
   const mapOptions = {

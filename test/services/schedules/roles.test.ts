@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SOCKET_CLIENT } from '../../../src/api/roles.ts';
-import { Registry, SCHEDULE_LEVEL } from '../../../src/registry/index.ts';
+import { FEATURES } from '../../../src/base/index.ts';
+import { Registry } from '../../../src/registry/index.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../../src/services/schedules/handlers.ts';
 import { definition } from '../../registry/harness.ts';
 
@@ -16,7 +17,7 @@ it('an operator manages snapshot schedules, but no backup schedules', async () =
     members: () => [],
     methods: () => ({}),
   });
-  await cluster.propose({ type: 'raiseLevel', level: SCHEDULE_LEVEL });
+  await cluster.propose({ type: 'raiseLevel', level: FEATURES.schedules });
   await cluster.propose({
     type: 'createSchedule',
     schedule: definition('backups', { target: { location: '/b', id: '1' } }),

@@ -18,11 +18,11 @@ import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
 import {
+  featureCheck,
   GatewayGenerations,
   type IndexCaller,
   ObjectData,
   objectCalls,
-  upgradeCheck,
 } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
@@ -108,7 +108,7 @@ export class Gateway {
       blockStore,
       pageCache,
       index: objectCalls(this.ask),
-      isUpgraded: upgradeCheck(this.ask),
+      supports: featureCheck(this.ask),
       names: new GatewayGenerations(this.ask, clock, silentLog),
       clock,
       uploadBytes: 128 << 20,

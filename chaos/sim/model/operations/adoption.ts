@@ -1,6 +1,7 @@
 /** `gc adopt`, and what an operator does with its result. */
 import { isDeepStrictEqual } from 'node:util';
-import { doubtOf, ROTATION_LEVEL } from '../../../../src/registry/index.ts';
+import { supports } from '../../../../src/base/index.ts';
+import { doubtOf } from '../../../../src/registry/index.ts';
 import { checkDisk, withDevice } from '../checks.ts';
 import type { Rollback } from '../rollback.ts';
 import { FAILED, type Run } from '../run.ts';
@@ -52,7 +53,7 @@ export async function adopt(run: Run): Promise<boolean> {
   if (unreported !== undefined)
     run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
   // Allowance: a cluster that was recovered below that level cannot take a newer secret.
-  if (run.registry.level < ROTATION_LEVEL) run.model.tokenSecret = run.registry.tokenSecret;
+  if (!supports(run.registry.level, 'secretRotation')) run.model.tokenSecret = run.registry.tokenSecret;
   return plan.copy !== null;
 }
 

@@ -1,7 +1,6 @@
 /** Calls between nodes that arrive late, arrive twice, or fail. */
-import { ArchipelagoError } from '../../../../src/base/index.ts';
+import { ArchipelagoError, supports } from '../../../../src/base/index.ts';
 import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
-import { BASIS_LEVEL } from '../../../../src/registry/index.ts';
 import { VolumeChange } from '../../../../src/services/volumes/volume-change.ts';
 import { BLOCK_BYTES, MAX_BLOCKS } from '../cells.ts';
 import type { Cluster, NodeCall } from '../cluster/cluster.ts';
@@ -31,7 +30,7 @@ function withNetwork<Result>({ cluster }: Run, network: Cluster['network'], work
 export function withDuplicates(operation: Operation): Operation {
   const perform = (run: Run) => {
     // At a lower level, a repetition under the same ownership takes effect again.
-    const methods = run.registry.level >= BASIS_LEVEL ? CHANGING : MOVING;
+    const methods = supports(run.registry.level, 'basis') ? CHANGING : MOVING;
     const duplicate = async (call: NodeCall) => {
       const result = await call.deliver();
       if (methods.includes(call.method)) run.lateCalls.push(call);
@@ -88,7 +87,7 @@ async function delayRequest(run: Run): Promise<void> {
     return loseResponse();
   };
   await withNetwork(run, withhold, () => run.expectRefusal(send(), 'timeout'));
-  if (run.registry.level >= BASIS_LEVEL && command !== 'migrate' && run.random.chance(0.7))
+  if (supports(run.registry.level, 'basis') && command !== 'migrate' && run.random.chance(0.7))
     return resize(run, volume, (volume.sizeBytes % (MAX_BLOCKS * BLOCK_BYTES)) + BLOCK_BYTES);
   // This ends the ownership that the request is for, even if it had not begun.
   await write(run, volume);

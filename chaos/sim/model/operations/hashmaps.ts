@@ -1,6 +1,5 @@
 /** Uploads by hashmap, with garbage collection between their requests, and between a lookup and its commit. */
-import { pause } from '../../../../src/base/index.ts';
-import { RECEIPTS_LEVEL } from '../../../../src/objects/calls.ts';
+import { pause, supports } from '../../../../src/base/index.ts';
 import { blockHash } from '../../../../src/objects/core/hashes.ts';
 import { Host } from '../../host.ts';
 import { bytesOf, cellsWithin, offsetOf } from '../cells.ts';
@@ -43,7 +42,7 @@ class HashmapUpload {
 }
 
 async function isReady(run: Run): Promise<boolean> {
-  if (run.registry.level < RECEIPTS_LEVEL || run.mayFail('write', ...run.damaged)) return false;
+  if (!supports(run.registry.level, 'hashmaps') || run.mayFail('write', ...run.damaged)) return false;
   return run.model.objects.length === 1 && ensureContainer(run);
 }
 

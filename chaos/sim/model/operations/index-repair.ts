@@ -4,7 +4,7 @@
  */
 
 import type { IndexCheckView } from '../../../../src/api/admin.ts';
-import type { ArchipelagoError, VolumeId } from '../../../../src/base/index.ts';
+import { type ArchipelagoError, supports, type VolumeId } from '../../../../src/base/index.ts';
 import { decodeHeader } from '../../../../src/mapper/index.ts';
 import { CONTAINER, checkEverything, checkObject, OBJECT_NAMES } from '../checks.ts';
 import { ACCOUNT } from '../cluster/gateway.ts';
@@ -19,14 +19,16 @@ import { allowLostVersions } from './versions.ts';
 /** Below level 4 only the owner accepts the command. */
 function nodeForRepair(run: Run): Node {
   const owner = run.registry.table()?.owner ?? null;
-  return owner !== null && run.registry.level < 4 ? run.cluster.nodes.get(owner.node)! : run.anyNode();
+  return owner !== null && !supports(run.registry.level, 'indexRepair')
+    ? run.cluster.nodes.get(owner.node)!
+    : run.anyNode();
 }
 
 function repair(run: Run): Promise<IndexCheckView> {
   const send = () => nodeForRepair(run).admin.request('repairObjects', { body: { acceptLoss: true } });
   return send().catch((error: ArchipelagoError) => {
     // Another node has acquired the index meanwhile, and the error names it.
-    if (error.code !== 'conflict' || run.registry.level >= 4) throw error;
+    if (error.code !== 'conflict' || supports(run.registry.level, 'indexRepair')) throw error;
     return send();
   });
 }

@@ -1,4 +1,6 @@
 /** S3's multipart uploads. An upload stays unfinished during other operations, and then becomes an ordinary object. */
+
+import { FEATURES, supports } from '../../../../src/base/index.ts';
 import { completion, elementsOf } from '../../../process/s3-requests.ts';
 import { bytesOf, CELL_BYTES, ZEROS } from '../cells.ts';
 import { CONTAINER, checkObject, OBJECT_NAMES } from '../checks.ts';
@@ -11,7 +13,8 @@ import { ensureContainer } from './objects.ts';
 const MAX_PARTS = 3;
 
 /** Requests are sent only without faults, so their outcome is always known. */
-const isReady = (run: Run) => run.registry.level >= 4 && !run.mayFail('write', run.registry.table()?.id);
+const isReady = (run: Run) =>
+  supports(run.registry.level, 'multipartUploads') && !run.mayFail('write', run.registry.table()?.id);
 
 /** The owner's response is sometimes lost, and the gateway's retry must then have no second effect. */
 async function send(run: Run, call: S3Call, ...statuses: number[]): Promise<Buffer> {
@@ -73,8 +76,8 @@ async function abort(run: Run, ...statuses: number[]): Promise<void> {
 
 /** Allowance: after a repair that has lost records, the upload may be gone. Otherwise an abort must still end it. */
 export async function allowLostUpload(run: Run): Promise<void> {
-  if (run.model.upload !== null && run.registry.level < 4)
-    await run.succeed(run.anyNode().propose({ type: 'raiseLevel', level: 4 }));
+  if (run.model.upload !== null && !supports(run.registry.level, 'multipartUploads'))
+    await run.succeed(run.anyNode().propose({ type: 'raiseLevel', level: FEATURES.multipartUploads }));
   await abort(run, 204, 404);
 }
 

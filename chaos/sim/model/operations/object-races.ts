@@ -2,7 +2,8 @@
  * Two requests for one object. The second one runs while the first is delayed, or while its response is lost and the
  * gateway is about to retry it.
  */
-import { RECEIPTS_LEVEL } from '../../../../src/objects/calls.ts';
+
+import { supports } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { checkObject, OBJECT_NAMES } from '../checks.ts';
 import type { Interruption } from '../cluster/gateway.ts';
@@ -22,7 +23,7 @@ async function race(run: Run, kind: Interruption['kind']): Promise<void> {
   // Allowance: a request that begins below level 4 has no id. A POST or DELETE that is retried or has no `If-Match`
   // then takes the tombstone of the object that it saw for its own receipt, and succeeds without effect.
   const trustsTombstone =
-    run.registry.level < RECEIPTS_LEVEL &&
+    !supports(run.registry.level, 'receipts') &&
     ['post', 'delete'].includes(first.event) &&
     (kind === 'lose-response' || condition === ALWAYS);
 
@@ -51,7 +52,7 @@ async function interleave(
   const restartsOwner = owner !== node.name && run.random.chance(0.4);
   const raisesLevel = run.registry.level < LATEST_LEVEL && run.random.chance(0.05);
   // Without receipts, a gateway must not retry some requests, and reports the lost response instead.
-  const mayFail = kind === 'lose-response' && run.registry.level < RECEIPTS_LEVEL;
+  const mayFail = kind === 'lose-response' && !supports(run.registry.level, 'receipts');
   run.note(kind === 'delay' ? 'delayed request' : 'retried request', `${first.event} ${first.details} at ${node.name}`);
   run.remark(
     'meanwhile: ' +

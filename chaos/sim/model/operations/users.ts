@@ -1,7 +1,7 @@
 /** Users. The commands are proposed directly, because the admin API would spend most of a run on hashing keys. */
-import { ArchipelagoError } from '../../../../src/base/index.ts';
+import { ArchipelagoError, supports } from '../../../../src/base/index.ts';
 import { USERS_LOST_LABEL } from '../../../../src/recovery/lost-users.ts';
-import { ACCOUNT_LABEL, ROTATION_LEVEL } from '../../../../src/registry/index.ts';
+import { ACCOUNT_LABEL } from '../../../../src/registry/index.ts';
 import { CONTAINER } from '../checks.ts';
 import type { Node } from '../cluster/node.ts';
 import { type RegistryState, registryOf } from '../cluster/registry-log.ts';
@@ -41,7 +41,7 @@ async function changeUser(run: Run): Promise<void> {
 }
 
 async function rotateSecret(run: Run): Promise<void> {
-  if (run.registry.level < ROTATION_LEVEL) return;
+  if (!supports(run.registry.level, 'secretRotation')) return;
   run.note('rotate secret');
   const tokenSecret = String(run.uniqueNumber()).padStart(64, '0');
   await run.succeed(run.anyNode().propose({ type: 'rotateSecret', tokenSecret }));

@@ -1,7 +1,7 @@
 /** Volumes and snapshots, through the admin API and through devices. */
 
 import type { VolumeView } from '../../../../src/api/admin.ts';
-import { EMPTY, type VolumeId } from '../../../../src/base/index.ts';
+import { EMPTY, supports, type VolumeId } from '../../../../src/base/index.ts';
 import { ACCOUNT_LABEL, logOf } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';
@@ -14,8 +14,6 @@ import { ACCOUNTS } from './users.ts';
 const MAX_DISKS = 9;
 /** Few, so that a name is often used again for another disk. */
 const NAMES = Array.from({ length: MAX_DISKS + 2 }, (_, number) => `d${number}`);
-/** The first feature level at which the registry records that a log exists. */
-const LOG_RECORD_LEVEL = 4;
 
 function freeName(run: Run): string | undefined {
   return run.pick(NAMES.filter((name) => !run.registry.isTaken(name)));
@@ -58,7 +56,7 @@ export async function write(run: Run, disk = run.pick(run.model.ofKind('volume')
   ];
   const content = run.model.contentOf(disk);
   run.note('write', `${value} to cell ${cell} of ${disk.name} at ${node.name}`);
-  const isLogRecorded = run.registry.level >= LOG_RECORD_LEVEL && run.registry.byId(disk.id)?.owner === null;
+  const isLogRecorded = supports(run.registry.level, 'logEnds') && run.registry.byId(disk.id)?.owner === null;
   const writing = withDevice(node, disk, async (device) => {
     await submit(device, IO_WRITE, offsetOf(cell), bytesOf(value));
     await submit(device, IO_FLUSH, 0, EMPTY);

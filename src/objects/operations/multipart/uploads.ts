@@ -13,7 +13,7 @@ import {
   uploadCharge,
 } from '../../multipart/records.ts';
 import type { ContainerContext } from '../containers.ts';
-import { enforce, enforceListing, isVirtual, requireUpgrade, whileAuthorized } from '../context.ts';
+import { enforce, enforceListing, isVirtual, requireObjectFeature, whileAuthorized } from '../context.ts';
 import { checkTarget, MAX_NAME_BYTES, type ObjectContext, targetOf, writerOf } from '../objects.ts';
 import { checkQuota, freeBytes, withinQuota } from '../quotas.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
@@ -34,7 +34,7 @@ export type StoredPart = Pick<ListedPart, 'etag' | 'checksum' | 'modifiedAtMs'>;
 export async function createUpload(context: ObjectContext, settings: Omit<UploadSettings, 'initiator'>) {
   const { core, resource } = context;
   checkTarget(context, { ...settings.metadata, conditions: {} });
-  await requireUpgrade(core);
+  await requireObjectFeature(core, 'multipartUploads');
   await checkQuota(context, 0);
   const { writer: initiator } = writerOf(context);
   const id = newUploadId(context.wallMs);
@@ -46,7 +46,7 @@ export async function createUpload(context: ObjectContext, settings: Omit<Upload
 /** Authorizes the use of an upload, which need not exist. */
 export async function uploadKeyOf(context: ObjectContext, id: string): Promise<UploadKey> {
   enforce(context, 'write');
-  await requireUpgrade(context.core);
+  await requireObjectFeature(context.core, 'multipartUploads');
   if (context.found.container === null) throw new ObjectError('no-container');
   const { account, container, name } = context.resource;
   if (!UPLOAD_ID.test(id) || Buffer.byteLength(name) > MAX_NAME_BYTES) throw new ObjectError('no-upload');
@@ -128,7 +128,7 @@ export async function listUploads(context: ContainerContext, query: ListQuery, i
   const { core, resource, found } = context;
   const { account, container } = resource;
   enforceListing(context, 'read', query, 's3:ListBucketMultipartUploads');
-  await requireUpgrade(core);
+  await requireObjectFeature(core, 'multipartUploads');
   const rows: (ListedUpload | Subdirectory)[] = [];
   if (isVirtual(core, resource)) return rows;
   if (found.container === null) throw new ObjectError('no-container');

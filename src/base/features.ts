@@ -1,0 +1,145 @@
+/** What each feature level enables. `registry/levels.ts` explains the levels and how a cluster raises its own. */
+import { ArchipelagoError } from './errors.ts';
+
+/**
+ * The first level of each feature. A released entry must never change: Raft replay and older nodes depend on it.
+ * docs/reference/feature-levels.md is generated from the entries and their comments.
+ */
+export const FEATURES = {
+  /** Object storage: users, the object index, and volumes that are cloned from objects. */
+  objects: 3,
+  /** Clones and snapshots inherit the account of their source. */
+  accountLabels: 3,
+  /** Disaster recovery, and the adoption of volumes that the registry lacks. */
+  recovery: 3,
+  /** The registry backup in the store, for which GC on every node waits. */
+  registryBackup: 3,
+  /** A volume's record of lost writes. */
+  lostWrites: 3,
+  /** Reverting a volume to a snapshot. */
+  revert: 3,
+  /** An owner releases a volume on request. */
+  release: 3,
+  /** Sticky and forced opens, and disconnecting a volume's clients. */
+  firmLocks: 3,
+  /** Nodes report the clients of a volume. */
+  clientLists: 3,
+  /** `id:42` refers to a volume by its id, also as an NBD export name. */
+  volumeIds: 3,
+  /** Revoking an invitation. */
+  invitationRevocation: 3,
+  /** A cluster that spans hosts must set `store.sharedDirectory`, and nodes probe that directory. */
+  sharedDirectory: 3,
+
+  /** All commands seal the logs of previous owners, so an owner keeps serving after its lease has expired. */
+  seals: 4,
+  /** Owners record the end of their log. */
+  logEnds: 4,
+  /** A log may have regions. */
+  logRegions: 4,
+  /** NBD's CACHE and FAST_ZERO: no connection can pass to a data process that lacks them. */
+  nbdHints: 4,
+  /** Access grants for NBD clients with TLS. */
+  accessGrants: 4,
+  /** I/O limits of volumes. */
+  ioLimits: 4,
+  /** A volume's record has its `image` and `ancestorIds`. */
+  lineage: 4,
+  /** One command creates a clone together with its account, or without any. */
+  accountClones: 4,
+  /** Crash-consistent snapshots of several volumes. */
+  groupSnapshots: 4,
+  /** The trash, and protected volumes. */
+  trash: 4,
+  /** Volume backups. */
+  backups: 4,
+  /** Scheduled snapshots and backups. */
+  schedules: 4,
+  /** Scrubs, and stored hashes of snapshots. */
+  scrub: 4,
+  /** A new volume family has GC scopes, and a GC cycle records its position. */
+  gcScopes: 4,
+  /** Before a GC cycle, owners write checkpoints and object gateways release unused generations. */
+  gcRelease: 4,
+  /** Jobs can be listed and cancelled on any node, and records may contain the error code `cancelled`. */
+  jobs: 4,
+  /** API tokens, and the audit log of all nodes. */
+  tokens: 4,
+  /** Rotating the secret that signs the tokens of users. */
+  secretRotation: 4,
+  /** Nodes exchange measurements, volume load and event history. */
+  diagnostics: 4,
+  /** Up to 1,024 members: only voters keep links to all of them. */
+  largeClusters: 4,
+  /** Requests to all nodes are relayed, and nodes report to the leader. */
+  fanout: 4,
+  /** Node records have `zone` and `voter`. */
+  placement: 4,
+  /** Object requests take effect once: request ids, receipts and the index clock. */
+  receipts: 4,
+  /** Any node can check and repair the object index. */
+  indexRepair: 4,
+  /** One call to the object index returns the usage of all accounts. */
+  accountUsage: 4,
+  /** Generated keys are stored as SHA-256 hashes instead of scrypt hashes. */
+  fastKeyHashes: 4,
+  /** Objects are stored as pieces, which an account's objects share. */
+  deduplication: 4,
+  /** The Pithos extensions: hashmaps, posted blocks, moves and merged metadata. */
+  hashmaps: 4,
+  /** Swift's static and dynamic large objects. */
+  largeObjects: 4,
+  /** Shared objects, groups and public links. */
+  sharing: 4,
+  /** Quotas of accounts and containers. */
+  quotas: 4,
+  /** Object versions. */
+  versioning: 4,
+  /** S3, with its keys, bucket names, bucket configurations and object attributes. */
+  s3: 4,
+  /** Multipart uploads. */
+  multipartUploads: 4,
+  /** Object lock. */
+  objectLock: 4,
+
+  /** A volume change carries the state that it is based on, so that a late duplicate is refused. */
+  basis: 5,
+  /** A rename seals the logs of expired owners. */
+  renameSeals: 5,
+  /** The registry records which nodes have clients of a volume. */
+  clientNodes: 5,
+  /** The temporary snapshot of an export names the node that must remove it. */
+  exportSnapshots: 5,
+  /** Commands with which an owner prepares a volume for a GC cycle, even a locked one. */
+  gcPreparation: 5,
+  /** The record of damaged blocks. */
+  damageRecord: 5,
+  /** Limits on what an account can create besides objects and containers. */
+  accountLimits: 5,
+  /** Pending hashmap uploads. */
+  pendingUploads: 5,
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+/** The features that have the same level as `Known`. */
+export type FeatureAtLevelOf<Known extends Feature> = {
+  [Each in Feature]: (typeof FEATURES)[Each] extends (typeof FEATURES)[Known] ? Each : never;
+}[Feature];
+
+/** Returns true if a cluster at `level` may use the feature. */
+export function supports(level: number, feature: Feature): boolean {
+  return level >= FEATURES[feature];
+}
+
+/** Throws `conflict` unless a cluster at `level` may use the feature. `subject` starts the message: "a scrub". */
+export function requireFeature(level: number, feature: Feature, subject: string): void {
+  if (!supports(level, feature)) throw levelTooLow(level, FEATURES[feature], subject);
+}
+
+/** Released clients recognize this refusal by its code and the words "needs feature level". */
+export function levelTooLow(level: number, needed: number, subject: string): ArchipelagoError {
+  return new ArchipelagoError('conflict', `${subject} needs feature level ${needed}, and the cluster is at ${level}`, {
+    hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
+  });
+}
