@@ -1,9 +1,9 @@
 /** Serves the methods of a node, for its own admin API and for other nodes. */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, type VolumeId } from '../base/index.ts';
 import type { Registry } from '../registry/index.ts';
 import type { Caller, Handlers } from '../rpc/index.ts';
-import type { ClientNotes } from '../services/volumes/client-notes.ts';
 import { type Addressed, type DataMethods, FORWARDED_METHODS, type NodeMethods } from './protocol.ts';
+import type { VolumeStats } from '../volume/index.ts';
 
 type Forwarded = keyof typeof FORWARDED_METHODS;
 
@@ -12,7 +12,7 @@ export interface NodeHandlersOptions {
   readonly registry: Registry;
   /** True if this node's lease is valid, so that it cannot have expired. */
   readonly hasLease: () => boolean;
-  readonly clientNotes?: Pick<ClientNotes, 'awaitedClients'>;
+  readonly clientNotes?: { awaitedClients(ids?: readonly VolumeId[]): VolumeStats[] };
   /** Calls the data process. */
   readonly request: Caller<DataMethods>;
   /** Resolves when this node has applied everything that was committed before the call. */

@@ -18,8 +18,6 @@ import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { BlockSearch, GcProgress } from '../mapper/index.ts';
 import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences, UserRoles } from '../objects/index.ts';
-import type { KeptSnapshotQuery, MapReport, MapSource } from '../recovery/log-inspection.ts';
-import type { StoredPart } from '../recovery/registry-backup/reader.ts';
 import type {
   Command,
   CommandValues,
@@ -34,7 +32,6 @@ import type {
   VolumeRecord,
 } from '../registry/index.ts';
 import { method, type None } from '../rpc/index.ts';
-import type { HistoryRequest, HistoryResponse } from '../services/events/recorder.ts';
 import type {
   Binding,
   CheckResult,
@@ -59,6 +56,8 @@ import { JOB_METHODS } from './job-methods.ts';
 import type { Standing } from './joining.ts';
 import type { LeaderRecord } from './status-records/leader-record.ts';
 import type { StatusRecord } from './status-records/status-record.ts';
+import type { KeptSnapshotQuery, MapReport, MapSource, StoredPart } from './recovery-messages.ts';
+import type { HistoryRequest, HistoryResponse } from './history-messages.ts';
 
 export interface StartData {
   readonly config: NodeConfig;

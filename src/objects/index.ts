@@ -1,6 +1,7 @@
 export { parseAccessKey, type Signer, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl } from './auth/acl.ts';
-export { Authentication, type Identity, REVOCATION_MS } from './auth/authentication.ts';
+export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
+export type { Identity } from './core/identity.ts';
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export { RateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
@@ -64,7 +65,7 @@ export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
-export type { ObjectRange } from './index/piece-maps.ts';
+export type { ObjectRange } from './data/map-calls.ts';
 export { featureCheck, type IndexRequest, IndexRequests } from './index-requests.ts';
 export {
   currentExpiry,
@@ -148,7 +149,8 @@ export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export { countRequest } from './operations/rate-limit.ts';
 export * from './operations/sharing.ts';
-export { ObjectError, type ObjectErrorReason, type StoredObject, type VirtualContainers } from './operations/types.ts';
+export { ObjectError, type ObjectErrorReason, type VirtualContainers } from './operations/types.ts';
+export type { StoredObject } from './data/stored-object.ts';
 export * from './operations/versions.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export type { CannedAcl } from './policy/canned-acls.ts';

@@ -23,7 +23,6 @@ import {
   wasOpenedSinceRecovery,
 } from '../registry/index.ts';
 import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
-import type { MapReport } from './log-inspection.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
 import { planAdoption } from './registry-backup/adoption-plan.ts';
 import { limitChanges } from './registry-backup/limit-changes.ts';
@@ -39,6 +38,7 @@ import {
 } from './registry-backup/newer-changes.ts';
 import { updateKnown } from './registry-backup/update-known.ts';
 import { TrashAdoption } from './trash-adoption.ts';
+import type { MapReport } from '../cluster/recovery-messages.ts';
 
 /** The block size assumed for a volume that is found by its log, which does not record it. */
 const DEFAULT_BLOCK_BYTES = 4 << 20;

@@ -15,8 +15,9 @@ import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
 import { baseSetOf, baseSetsUpTo, removeBases } from './registry-backup/base.ts';
 import type { States } from './registry-backup/newer-changes.ts';
 import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
-import { findBackups, type StoredPart } from './registry-backup/reader.ts';
+import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
+import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 /** Maximum number of commands in flight. */
 const PARALLEL = 64;

@@ -3,32 +3,12 @@ import { ArchipelagoError, type Epoch, type Generation, type PageRef, type Volum
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import { PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../objects/index.ts';
+import type { MapSource, MapReport, KeptSnapshotQuery } from '../cluster/recovery-messages.ts';
 
 /** The number of concurrent block object lookups. */
 const PARALLEL = 16;
 /** The magic number of an object index page. A log's header does not distinguish the object index from a volume. */
 const TABLE_PAGE = 'ArTp';
-
-export interface MapSource {
-  /** The log; null for a snapshot. */
-  readonly id: VolumeId | null;
-  /** The root of the map unless the log has a checkpoint. */
-  readonly root: PageRef | null;
-}
-
-export interface MapReport {
-  /**
-   * `table`: the object index, which is not inspected further. `unreadable`: the log is corrupt, or the root page is
-   * corrupt or missing.
-   */
-  readonly content: 'volume' | 'table' | 'unreadable';
-  readonly hasCheckpoint: boolean;
-  /** The block count up to the last block that the readable pages and the journal refer to. */
-  readonly blocks: number;
-  readonly isRootMissing: boolean;
-  /** The first page, block or log that is missing or corrupt. */
-  readonly problem: string | null;
-}
 
 export async function listLogs(store: BlockStore): Promise<VolumeId[]> {
   const found = new Set<VolumeId>();
@@ -39,12 +19,6 @@ export async function listLogs(store: BlockStore): Promise<VolumeId[]> {
 /** Returns the epoch of the log's last owner, or 0 if there is no log. */
 export async function epochOf(store: BlockStore, id: VolumeId): Promise<Epoch> {
   return (await store.readLog(id))?.epoch ?? (0 as Epoch);
-}
-
-export interface KeptSnapshotQuery {
-  /** The log of the object index. */
-  readonly id: VolumeId;
-  readonly known: readonly VolumeId[];
 }
 
 /**

@@ -4,7 +4,7 @@ import type { VolumeId } from '../base/index.ts';
 import type { RevokedGrant } from '../gateway/cli/access.ts';
 import { newerStates } from './recovered-tokens.ts';
 import type { SavedState } from './registry-backup/newest-state.ts';
-import type { StoredPart } from './registry-backup/reader.ts';
+import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 export interface UnconfirmedGrant extends RevokedGrant {
   readonly id: VolumeId;

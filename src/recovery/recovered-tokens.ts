@@ -6,7 +6,8 @@ import type { RecoveredTokens } from '../gateway/cli/token.ts';
 import type { Token } from '../registry/index.ts';
 import { baseSetOf } from './registry-backup/base.ts';
 import { isNewer, type SavedState, stateOfBackup } from './registry-backup/newest-state.ts';
-import { findBackups, type StoredPart } from './registry-backup/reader.ts';
+import { findBackups } from './registry-backup/reader.ts';
+import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 /** Returns the tokens of `state` that must be revoked. `incarnation` is the store's, before this recovery. */
 export function unconfirmedTokens(state: SavedState, parts: readonly StoredPart[], incarnation: number): Token[] {

@@ -1,7 +1,7 @@
 /** Reads and removes registry backups in the store for the control process. */
 import type { BackupParts } from '../blocker/index.ts';
-import type { StoredPart } from './registry-backup/reader.ts';
 import { LAST_PART } from './registry-backup/sets.ts';
+import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 export async function readCopies(copies: BackupParts): Promise<StoredPart[]> {
   const parts: StoredPart[] = [];

@@ -9,14 +9,7 @@ import { bareEntry } from '../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../src/objects/core/keys.ts';
 import { objectEntry } from '../../src/objects/object-codec.ts';
 import { adopt } from '../../src/recovery/adoption.ts';
-import {
-  blocksOf,
-  epochOf,
-  type KeptSnapshotQuery,
-  keptSnapshotsOf,
-  listLogs,
-  type MapSource,
-} from '../../src/recovery/log-inspection.ts';
+import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from '../../src/recovery/log-inspection.ts';
 import { USERS_LOST_LABEL } from '../../src/recovery/lost-users.ts';
 import { storeBase } from '../../src/recovery/registry-backup/base.ts';
 import { type BackupOrigin, changesText } from '../../src/recovery/registry-backup/format.ts';
@@ -35,6 +28,7 @@ import { versionOf } from '../../src/registry/levels.ts';
 import { GcFixture } from '../mapper/gc/fixture.ts';
 import { NOON, RegistryHarness } from '../registry/harness.ts';
 import { tokenNamed } from '../registry/tokens.ts';
+import type { KeptSnapshotQuery, MapSource } from '../../src/cluster/recovery-messages.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const SET = setOf(0, 'a');

@@ -14,7 +14,7 @@ import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';
 import { AdoptionPlanner } from '../../../src/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/recovery/lost-users.ts';
-import { findBackups, type StoredPart } from '../../../src/recovery/registry-backup/reader.ts';
+import { findBackups } from '../../../src/recovery/registry-backup/reader.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { COMMANDS } from '../../../src/registry/commands.ts';
 import { logEpochOf, logOf } from '../../../src/registry/generations.ts';
@@ -23,6 +23,7 @@ import { ScopeMembers } from '../../../src/services/gc/scope-members.ts';
 import { Node } from './cluster/node.ts';
 import { type ModelBug, replace } from './planting.ts';
 import { VERSIONED } from './versions.ts';
+import type { StoredPart } from '../../../src/cluster/recovery-messages.ts';
 
 const collector = Marking.prototype;
 const planner = AdoptionPlanner.prototype;

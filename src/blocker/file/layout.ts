@@ -29,7 +29,7 @@
  * Indexes and segment numbers have 8 hex digits, all other numbers 16.
  */
 import { join } from 'node:path';
-import { hex16 } from '../../base/index.ts';
+import { hex16, crc32 } from '../../base/index.ts';
 import { hex8 } from '../errors.ts';
 
 export const SUPERBLOCK = 'superblock';
@@ -98,4 +98,18 @@ export function segmentOf(name: string): number | null {
 /** Returns the epoch for a directory name in a volume, or null. */
 export function epochOf(name: string): number | null {
   return /^[0-9a-f]{16}$/.test(name) ? Number.parseInt(name, 16) : null;
+}
+
+export const CACHE = 'cache.';
+
+export const cacheNameOfBoot = (bootId: string) => `${CACHE}${hex8(crc32(bootId))}`;
+
+export const cacheNameOfMount = (mount: string) => `.${hex8(crc32(mount))}`;
+
+/**
+ * Encodes `boot` and `mount` in a file name. File contents may be exactly what failed write-back and was dropped from
+ * the page cache. If such a name exists and does not match, the log was written to another page cache.
+ */
+export function cacheName(bootId: string, mount: string): string {
+  return `${cacheNameOfBoot(bootId)}${cacheNameOfMount(mount)}`;
 }

@@ -1,10 +1,10 @@
 /** Builds the map of a volume whose initial blocks are already in the store. */
 import { assert, type Generation } from '../../base/index.ts';
-import type { BlockRun } from '../table/core/types.ts';
 import { BlockMap } from './block-map.ts';
 import type { Checkpoint } from './checkpoint.ts';
 import type { BlockId } from './id-set.ts';
 import { FIRST_PAGE_SEQUENCE } from './live.ts';
+import type { BlockRun } from './types.ts';
 
 /** The only source of placed entries. A large map can be encoded in steps, so that it does not block the event loop. */
 export class MapBuilder {

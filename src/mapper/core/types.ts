@@ -92,3 +92,10 @@ export function changesGenerations(change: LoggedChange): change is GenerationCh
 export function changesRegions(change: LoggedChange): change is RegionChange {
   return change.kind === 'hot' || change.kind === 'cold' || change.kind === 'fencedBelow';
 }
+
+/** Consecutive block objects: (generation, first) and the `count - 1` that follow. */
+export interface BlockRun {
+  readonly generation: Generation;
+  readonly first: number;
+  readonly count: number;
+}

@@ -3,7 +3,8 @@
  * the user's record and a secret of the cluster. Nothing is stored for it, and it changes with the user's key.
  */
 import { createHmac } from 'node:crypto';
-import type { Identity, UserRecord } from './authentication.ts';
+import type { UserRecord } from './authentication.ts';
+import type { Identity } from '../core/identity.ts';
 
 /** Neither account names nor user names can contain a `~`, and URLs need not escape it. */
 const ACCESS_KEY = /^([\w.-]{1,64})~([\w.-]{1,64})$/;

@@ -5,6 +5,7 @@ import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
 import { KeyChecks } from './key-checks.ts';
 import { DUMMY_HASH, verifyGeneratedKey, verifyKey } from './keys.ts';
 import { fingerprintKey, readToken, signToken } from './tokens.ts';
+import type { Identity } from '../core/identity.ts';
 
 const TOKEN_TTL_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
@@ -20,17 +21,6 @@ export const REVOCATION_MS = 1_000;
  * has this name.
  */
 const FAILING = '';
-
-export interface Identity {
-  readonly account: string;
-  readonly user: string;
-  /** Changes with the user's key, and differs between a removed user and a new one with the same name. */
-  readonly keyId: string;
-  /** An operator of the cluster may use every account. */
-  readonly isOperator: boolean;
-  /** A member has only the rights that container ACLs grant. */
-  readonly isMember: boolean;
-}
 
 /** A user as the registry stores it. */
 export interface UserRecord {

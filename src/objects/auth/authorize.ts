@@ -7,7 +7,7 @@ import type { Headers } from '../core/records.ts';
 import type { SharingState } from '../sharing/calls.ts';
 import { accessOf, audiencesOf } from '../sharing/grants.ts';
 import { aclOf, allowsReferrer, namesUser } from './acl.ts';
-import type { Identity } from './authentication.ts';
+import type { Identity } from '../core/identity.ts';
 
 export interface Principal {
   /** Null for an anonymous client. */

@@ -6,13 +6,12 @@ import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { Refused, Request } from '../calls.ts';
 import { containerEntry, containerOf } from '../codec.ts';
 import { bucketKey, configurationKey, containerKey } from '../core/keys.ts';
-import type { ContainerRecord } from '../core/records.ts';
+import type { ContainerRecord, ConfigurationKind } from '../core/records.ts';
 import type { Step } from '../index/step.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { ConfigurationName } from './calls.ts';
 import {
   type Configuration,
-  type ConfigurationKind,
   claimantOf,
   claimEntry,
   configurationEntry,

@@ -1,7 +1,8 @@
 /** The calls about bucket claims and stored configurations. They are sent from feature level 4. */
 import type { Refused } from '../calls.ts';
 import type { ContainerName } from '../sharing/records.ts';
-import type { Configuration, ConfigurationKind } from './records.ts';
+import type { Configuration } from './records.ts';
+import type { ConfigurationKind } from '../core/records.ts';
 
 export interface ConfigurationName extends ContainerName {
   readonly kind: ConfigurationKind;

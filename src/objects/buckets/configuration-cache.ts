@@ -1,9 +1,9 @@
 /** A gateway's cache of configurations. An entry is used only for its own revision, so none is ever stale. */
 
-import type { ContainerRecord } from '../core/records.ts';
+import type { ContainerRecord, ConfigurationKind } from '../core/records.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { BucketCalls, ConfigurationName } from './calls.ts';
-import type { Configuration, ConfigurationKind } from './records.ts';
+import type { Configuration } from './records.ts';
 
 /** In characters of text. The parsed values take a small multiple of that. */
 const CAPACITY = 4 << 20;

@@ -9,8 +9,6 @@ import type { ConfigurationName } from './calls.ts';
 export const MAX_CONFIGURATION_BYTES = 60 << 10;
 const REVISION_BYTES = 16;
 
-export type ConfigurationKind = 'policy' | 'cors' | 'lifecycle' | 'tags';
-
 export interface Configuration {
   /** A digest of the text. A cache by revision is thus never stale, even after a repair or a recovery. */
   readonly revision: string;

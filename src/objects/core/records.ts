@@ -1,7 +1,6 @@
 /** The records of the object index. They are sent between processes as JSON. */
 import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
-import type { ConfigurationKind } from '../buckets/records.ts';
 import type { ObjectAttributes } from './attributes.ts';
 import type { LockConfiguration } from './locks.ts';
 import type { PieceContent } from './pieces.ts';
@@ -159,3 +158,5 @@ export interface Tombstone extends IndexTime, PieceContent {
   readonly etag: string;
   readonly modifiedAtMs: number;
 }
+
+export type ConfigurationKind = 'policy' | 'cors' | 'lifecycle' | 'tags';

@@ -5,7 +5,7 @@ import { snapshotMapOf } from '../core/hashmaps.ts';
 import { hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import type { ContentReader } from '../data/content-reader.ts';
-import { contentsFrom, type ScanCalls } from '../index/content-scan.ts';
+import { contentsFrom, type ScanCalls } from '../data/scanned-content.ts';
 
 /**
  * No index leads from a block to its objects, so this scans them all: once, and again for each further generation that

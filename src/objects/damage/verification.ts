@@ -1,7 +1,7 @@
 /** Verifies one object at a client's request, as a scrub would, and records its damaged blocks. */
-import type { StoredObject } from '../operations/types.ts';
 import { Verifier, type VerifierOptions } from '../scrub/verifier.ts';
 import { isDamageError } from './healer.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 
 type VerificationOptions = Omit<VerifierOptions, 'expectStore' | 'bytesPerSecond'>;
 

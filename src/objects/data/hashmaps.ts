@@ -13,10 +13,10 @@ import type { ByteRange } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
-import type { LargeObject, StoredObject } from '../operations/types.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges, zeroHashes } from './block-hashing.ts';
 import { convert, splitHashes } from './conversion.ts';
 import type { ObjectData } from './object-data.ts';
+import type { LargeObject, StoredObject } from './stored-object.ts';
 
 /** Each computation has a few buffers of at most one block. Further requests fail with `unavailable`. */
 const MAX_COMPUTATIONS = 32;

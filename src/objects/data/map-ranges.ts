@@ -1,7 +1,7 @@
 /** Requests the map of a disk that shares the blocks of objects. */
 import type { DiskMap, IndexCaller } from '../calls.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
-import type { ObjectRange, PieceMapCalls } from '../index/piece-maps.ts';
+import type { ObjectRange, PieceMapCalls } from './map-calls.ts';
 
 /** The limits of one request, which takes the owner of the index some milliseconds. */
 const PART_BYTES = 4096 * BLOCK_BYTES;

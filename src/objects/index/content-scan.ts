@@ -1,58 +1,20 @@
 /** Lists the content of all objects, their older versions and unfinished uploads, for the scrub. */
 
 import type { Table, TableEntry } from '../../mapper/index.ts';
-import { next, type ObjectKey, prefixEnd } from '../core/keys.ts';
-import type { ObjectRecord } from '../core/records.ts';
+import { next, prefixEnd } from '../core/keys.ts';
 import { idOf } from '../core/versions.ts';
 import { PARTS, parseUploadKey, partNumberOf, uploadKey } from '../multipart/records.ts';
 import { objectOf } from '../object-codec.ts';
 import { oldVersionOf, VERSIONS } from '../version-codec.ts';
 import { unexpired } from './expiry.ts';
+import type { ScannedContent, ScanCalls } from '../data/scanned-content.ts';
 
 /** The key prefixes of parts, objects and older versions. Content that moves on during a scan is thus not missed. */
 const KINDS = [PARTS, Buffer.from('o'), VERSIONS];
 
-const PAGE_RECORDS = 100;
-
-export interface ScannedContent extends ObjectKey {
-  /** The record's position in the scan. */
-  readonly position: string;
-  /** Null for the current object. */
-  readonly version: string | null;
-  /** Present for a part of an unfinished multipart upload. */
-  readonly part?: { readonly id: string; readonly number: number };
-  /** Without its headers. */
-  readonly record: ObjectRecord;
-}
-
-export interface ScanCalls {
-  /**
-   * Returns up to `limit` records from a position on; the first position is empty. `next` is null after the last
-   * record. Sent from feature level 4.
-   */
-  scanContents(request: {
-    readonly from: string;
-    readonly limit: number;
-  }): Promise<{ readonly contents: readonly ScannedContent[]; readonly next: string | null }>;
-}
-
 const positionOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
 
 export const positionAfter = (position: string): string => positionOf(next(Buffer.from(position, 'base64')));
-
-/** Yields all records from a position on, and waits for `pace` after each page. */
-export async function* contentsFrom(
-  index: ScanCalls,
-  position: string,
-  pace: () => Promise<void>,
-): AsyncGenerator<ScannedContent> {
-  for (let from: string | null = position; from !== null; ) {
-    const { contents, next } = await index.scanContents({ from, limit: PAGE_RECORDS });
-    yield* contents;
-    await pace();
-    from = next;
-  }
-}
 
 export async function scanContents(
   table: Pick<Table, 'get' | 'scan'>,

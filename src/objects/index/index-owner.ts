@@ -3,13 +3,21 @@
  * and serves it while its lease is valid. Ownership uses the same commands, leases and fences as that of a volume.
  * There is no handover, because the next owner reads the log.
  */
-import { ArchipelagoError, assert, type Epoch, FEATURES, type Log, supports, type VolumeId } from '../../base/index.ts';
-import { OpenTable } from '../../mapper/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Epoch,
+  FEATURES,
+  type Log,
+  supports,
+  type VolumeId,
+  type Generation,
+} from '../../base/index.ts';
+import { OpenTable, type TableState } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
 import type { IndexCalls } from '../calls.ts';
 import type { AccountLimits } from '../core/limits.ts';
-import type { ClosedIndex } from '../repair/rewrite.ts';
 import { OwnedIndex } from './owned-index.ts';
 
 export type IndexContext = Pick<
@@ -307,4 +315,17 @@ export class IndexOwner {
       await table.close();
     }
   }
+}
+
+/** An index that this node owns and does not serve. */
+export interface ClosedIndex {
+  /**
+   * The record of this ownership. The log must not be opened again under its epoch, because the new header does not
+   * record which page names the repair has used.
+   */
+  readonly record: VolumeRecord;
+  /** The state of the index, if it was open until now. */
+  readonly memory: TableState | null;
+  /** Open generations that no upload uses. */
+  readonly idle: readonly Generation[];
 }

@@ -3,45 +3,19 @@
  * request runs for long. The map's generation is opened before the first object is read. Each object was therefore
  * alive while that generation was open, and its tombstone keeps its blocks until the generation is closed.
  */
-import { assert, type Clock, type Generation, type PageRef } from '../../base/index.ts';
+import { assert, type Clock, type Generation } from '../../base/index.ts';
 import { MapBuilder, type OpenTable } from '../../mapper/index.ts';
 import type { ObjectCalls } from '../calls.ts';
-import type { ObjectKey } from '../core/keys.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { ObjectBlocks } from '../core/records.ts';
 import { blockAt } from '../data/content-reader.ts';
 import { writePages } from './disk-maps.ts';
 import { TOMBSTONE_MS } from './tombstones.ts';
 import type { UploadGenerations } from './upload-generations.ts';
+import type { ObjectRange, MapPart, PieceMapCalls } from '../data/map-calls.ts';
 
 /** The generation of a map must be closed well before the tombstone of an object that it has read can expire. */
 const MAX_BUILD_MS = TOMBSTONE_MS / 4;
-
-/** The bytes from `start` to `end` of one upload of an object. */
-export interface ObjectRange {
-  readonly key: ObjectKey;
-  readonly upload: string;
-  readonly start: number;
-  readonly end: number;
-}
-
-export interface MapPart {
-  /** From the result of the previous part. Null starts a map. */
-  readonly generation: Generation | null;
-  /** The disk offset of the first range. The ranges follow each other without gaps. */
-  readonly offset: number;
-  readonly ranges: readonly ObjectRange[];
-  readonly isLast: boolean;
-}
-
-export interface PieceMapCalls {
-  /**
-   * Adds a part to a map. Only the root of the last part is durable; see `DiskMap` for its lifetime. Sent from feature
-   * level 4. `uneven`: the pieces do not coincide with the blocks of the disk. `stale`: an object was replaced, or the
-   * owner no longer has the earlier parts.
-   */
-  mapPieces(part: MapPart): Promise<{ generation: Generation; root: PageRef | null } | 'uneven' | 'stale'>;
-}
 
 export interface PieceMapsOptions {
   readonly table: Pick<OpenTable, 'store' | 'flush'>;

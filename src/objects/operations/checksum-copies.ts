@@ -6,7 +6,8 @@ import { MANIFEST_HEADER } from '../core/manifests.ts';
 import type { Checksum } from '../core/records.ts';
 import type { CopyOptions } from './copy.ts';
 import { type ObjectContext, putObject } from './objects.ts';
-import { ObjectError, type StoredObject } from './types.ts';
+import { ObjectError } from './types.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 
 export interface Checksummer {
   update(bytes: Uint8Array): void;

@@ -1,10 +1,11 @@
 /** Operations on the stored configurations of a container, such as its policy. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { readConfiguration } from '../buckets/configuration-cache.ts';
-import { type ConfigurationKind, MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
+import { MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
 import type { ContainerContext } from './containers.ts';
 import { enforce, isVirtual, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
+import type { ConfigurationKind } from '../core/records.ts';
 
 export { readConfiguration };
 

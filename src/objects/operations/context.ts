@@ -6,7 +6,7 @@
 import type { Clock, FeatureAtLevelOf } from '../../base/index.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
-import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
+import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
 import type { RateLimiter } from '../auth/rate-limit.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
@@ -27,6 +27,7 @@ import type { SharingChange } from '../sharing/calls.ts';
 import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
+import type { Identity } from '../core/identity.ts';
 
 export interface ObjectCore {
   readonly authentication: Authentication;

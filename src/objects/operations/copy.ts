@@ -30,8 +30,9 @@ import {
 } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
 import { checkQuota } from './quotas.ts';
-import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
+import { ObjectError, unlessRefused } from './types.ts';
 import { openVersion } from './versions.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 
 /** For a source that other clients keep replacing. */
 const MAX_ATTEMPTS = 5;

@@ -1,6 +1,5 @@
 /** Uploads by hashmap: the client posts the blocks that the server lacks, and describes the object by their hashes. */
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Identity } from '../auth/authentication.ts';
 import type { Committed, NewContent, Refused } from '../calls.ts';
 import { withoutStaleMd5s } from '../core/client-md5s.ts';
 import type { Conditions } from '../core/conditions.ts';
@@ -13,6 +12,7 @@ import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } f
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { admitHashmap, hasPendingUploads } from './pending-uploads.ts';
 import { ObjectError, unlessRefused } from './types.ts';
+import type { Identity } from '../core/identity.ts';
 
 /** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
 export const MAX_HASHES = 2 ** 18;

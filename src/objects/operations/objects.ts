@@ -26,7 +26,8 @@ import { checkLock } from './locks.ts';
 import { existingRecord, getOwnContent } from './own-content.ts';
 import { rememberPolicy } from './policy-lookups.ts';
 import { checkQuota, withinQuota } from './quotas.ts';
-import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
 export const MAX_NAME_BYTES = 1024;

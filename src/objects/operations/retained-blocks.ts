@@ -9,7 +9,8 @@ import type { WritePiece } from '../data/object-data.ts';
 import { openOther } from './context.ts';
 import { SegmentError } from './large/segments.ts';
 import { getObject, type ObjectContext } from './objects.ts';
-import { ObjectError, type Segment, type StoredObject } from './types.ts';
+import { ObjectError } from './types.ts';
+import type { Segment, StoredObject } from '../data/stored-object.ts';
 
 export class RetainedBlocks {
   /** By hash. */

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { isReadableByOthers } from '../auth/acl.ts';
-import type { Identity, UserRecord } from '../auth/authentication.ts';
+import type { UserRecord } from '../auth/authentication.ts';
 import type { IndexCaller, ListedContainer } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { ObjectKey } from '../core/keys.ts';
@@ -29,7 +29,9 @@ import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
 import { hasPolicy, parseStoredPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
-import { ObjectError, type StoredObject, unlessRefused } from './types.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+import type { Identity } from '../core/identity.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 
 const TOKEN_BYTES = 20;
 const TOKEN = /^[0-9a-f]{40}$/;

@@ -2,9 +2,9 @@
  * S3's canned ACLs. That of a bucket opens its listing but none of its objects, which no Swift ACL can express, so it
  * is a container header of its own.
  */
-import type { Identity } from '../auth/authentication.ts';
 import type { StatResult } from '../calls.ts';
 import type { BucketPermission } from './permissions.ts';
+import type { Identity } from '../core/identity.ts';
 
 export const CANNED_ACL_HEADER = 'x-container-canned-acl';
 

@@ -5,7 +5,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { type ByteString, PageCache, toByteString, toText } from '../../mapper/index.ts';
-import type { Identity, UserRecord } from '../auth/authentication.ts';
+import type { UserRecord } from '../auth/authentication.ts';
 import { allows, authorize } from '../auth/authorize.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import {
@@ -26,6 +26,7 @@ import { mayReadPrefix } from '../policy/prefixes.ts';
 import { nearestShare, type SharedPath } from '../sharing/paths.ts';
 import type { SurvivingRecords } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
+import type { Identity } from '../core/identity.ts';
 
 /** By `ACCOUNT:USER`. */
 export type UserRoles = Readonly<Record<string, UserRecord['role']>>;

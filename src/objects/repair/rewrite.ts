@@ -4,24 +4,12 @@
  * completely repaired.
  */
 import type { Generation } from '../../base/index.ts';
-import { salvageLog, type TableState } from '../../mapper/index.ts';
-import { doubtOf, expectedLog, type VolumeRecord } from '../../registry/index.ts';
+import { salvageLog } from '../../mapper/index.ts';
+import { doubtOf, expectedLog } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
 import type { IndexReport } from './findings.ts';
 import { type SurveyOptions, surveyIndex } from './survey.ts';
-
-/** An index that this node owns and does not serve. */
-export interface ClosedIndex {
-  /**
-   * The record of this ownership. The log must not be opened again under its epoch, because the new header does not
-   * record which page names the repair has used.
-   */
-  readonly record: VolumeRecord;
-  /** The state of the index, if it was open until now. */
-  readonly memory: TableState | null;
-  /** Open generations that no upload uses. */
-  readonly idle: readonly Generation[];
-}
+import type { ClosedIndex } from '../index/index-owner.ts';
 
 export async function rewriteIndex(
   { blockStore: store, registry, bootId }: Pick<VolumeContext, 'blockStore' | 'registry' | 'bootId'>,

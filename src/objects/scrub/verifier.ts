@@ -18,7 +18,7 @@ import { UploadedBlocks } from '../damage/uploaded-blocks.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges } from '../data/block-hashing.ts';
 import { blockAt, ContentReader } from '../data/content-reader.ts';
 import { md5Mismatch } from '../data/conversion.ts';
-import type { ScanCalls } from '../index/content-scan.ts';
+import type { ScanCalls } from '../data/scanned-content.ts';
 
 /** A smaller read counts as this size, which also limits the operations per second. */
 const MIN_READ_BYTES = 64 << 10;

@@ -2,20 +2,13 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import { type BackupOrigin, decodeBackup, decodeChanges } from './format.ts';
 import { LAST_PART } from './sets.ts';
+import type { StoredPart } from '../../cluster/recovery-messages.ts';
 
 export interface StoredBackup {
   /** The origin of the last part applied. */
   readonly origin: BackupOrigin;
   /** Entry values by key, in the encoding that `Registry.load` takes. */
   readonly entries: ReadonlyMap<string, Uint8Array>;
-}
-
-/** A part as returned by the data process. */
-export interface StoredPart {
-  readonly set: number;
-  readonly part: number;
-  /** Base64. */
-  readonly bytes: string;
 }
 
 export interface StoredBackups {

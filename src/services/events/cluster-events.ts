@@ -3,8 +3,9 @@ import { abbreviate } from '../../base/index.ts';
 import type { RegistryChange, VolumeRecord } from '../../registry/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { counted, type Describers, type Description } from './description.ts';
-import type { LostOwner, LostOwners } from './lost-owners.ts';
+import type { LostOwners } from './lost-owners.ts';
 import { isVisible } from './volume-events.ts';
+import type { LostOwner } from '../../cluster/history-messages.ts';
 
 const MAX_ERROR_CHARACTERS = 500;
 

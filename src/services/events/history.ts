@@ -4,19 +4,12 @@
  */
 import type { EventView } from '../../api/events.ts';
 import { crc32 } from '../../base/index.ts';
+import type { HistoryPage } from '../../cluster/history-messages.ts';
 
 /** An event id is `series * INDEX_RANGE + index`: four digits and twelve, which is a safe integer. */
 const INDEX_RANGE = 1e12;
 const FIRST_SERIES = 1000;
 const SERIES_COUNT = 8000;
-
-/** The part (`floor`, `head`] of a history. */
-export interface HistoryPage {
-  readonly series: number;
-  readonly floor: number;
-  readonly head: number;
-  readonly events: readonly EventView[];
-}
 
 /** Log indexes repeat in another cluster and after a recovery. The series in an id keeps them apart. */
 export function seriesOf(clusterId: string, incarnation: number): number {

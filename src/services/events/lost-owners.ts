@@ -3,17 +3,10 @@
  * the event of its takeover names the previous owner.
  */
 import type { VolumeRecord } from '../../registry/index.ts';
+import type { LostOwner } from '../../cluster/history-messages.ts';
 
 /** Beyond this, the oldest are forgotten, and their events name no previous owner. */
 const MAX_LOST_OWNERS = 10_000;
-
-export interface LostOwner {
-  /** The volume's id, and the epoch of the lost ownership. */
-  readonly id: number;
-  readonly epoch: number;
-  readonly node: string;
-  readonly cause: 'expired' | 'restarted' | 'removed' | 'revoked' | 'failed';
-}
 
 export class LostOwners {
   private readonly byVolume = new Map<number, LostOwner>();

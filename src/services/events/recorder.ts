@@ -6,11 +6,12 @@ import { ArchipelagoError, type Clock, CoalescedRuns, type Log, pause, retryUnti
 import type { AppliedCommand, Command, Registry } from '../../registry/index.ts';
 import { CLUSTER_EVENTS, describeElection, describeVoters } from './cluster-events.ts';
 import { type Describer, type Describers, type Description, fieldsOf } from './description.ts';
-import { EventHistory, type HistoryPage, seriesOf } from './history.ts';
-import { type LostOwner, LostOwners } from './lost-owners.ts';
+import { EventHistory, seriesOf } from './history.ts';
+import { LostOwners } from './lost-owners.ts';
 import { SCHEDULE_EVENTS } from './schedule-events.ts';
 import { TRASH_EVENTS } from './trash-events.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
+import type { HistoryRequest, HistoryResponse } from '../../cluster/history-messages.ts';
 
 /** A new command needs an entry, or this is a type error. */
 const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...TRASH_EVENTS, ...CLUSTER_EVENTS, ...SCHEDULE_EVENTS };
@@ -20,17 +21,6 @@ const MAX_PEERS = 4;
 /** After a start, the link to a peer may be established a little later than the one to the leader. */
 const CONNECT_ATTEMPTS = 4;
 const RETRY_MS = 200;
-
-export interface HistoryRequest {
-  /** The log index of the newest event that is wanted. */
-  readonly upTo: number;
-  readonly withLostOwners: boolean;
-}
-
-export interface HistoryResponse {
-  readonly page: HistoryPage;
-  readonly lostOwners: readonly LostOwner[];
-}
 
 export interface RecorderOptions {
   readonly clusterId: string;

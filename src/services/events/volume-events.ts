@@ -5,7 +5,7 @@ import { formatLimits } from '../../terminal/io-limits.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { describeBackup, isBackupLabel } from './backup-events.ts';
 import { counted, type Describers, type Description, type DescriptionContext } from './description.ts';
-import type { LostOwner } from './lost-owners.ts';
+import type { LostOwner } from '../../cluster/history-messages.ts';
 
 /** The maximum number of changed labels that an event names. */
 const MAX_LABELS = 8;

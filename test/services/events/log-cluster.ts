@@ -6,8 +6,8 @@ import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, Registry } from '../../../src/registry/index.ts';
 import { NodeEvents, type NodeEventsOptions } from '../../../src/services/events/events.ts';
-import type { HistoryRequest } from '../../../src/services/events/recorder.ts';
 import { memoryLog } from '../../support/memory-log.ts';
+import type { HistoryRequest } from '../../../src/cluster/history-messages.ts';
 
 type Options = Partial<Pick<NodeEventsOptions, 'limits' | 'config'>>;
 

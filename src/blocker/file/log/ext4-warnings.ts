@@ -11,7 +11,8 @@ import { existsSync } from 'node:fs';
 import { isSystemError } from '../../../base/index.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { mountOf } from '../system/mount.ts';
-import { cacheName, readOrNull } from './stored-logs.ts';
+import { readOrNull } from '../system/durability.ts';
+import { cacheName } from '../layout.ts';
 
 const WARNINGS = 'warnings.';
 

@@ -1,5 +1,5 @@
 import { ArchipelagoError, crc32, EMPTY, type Epoch, isSystemError, type VolumeId } from '../../../base/index.ts';
-import { hex8, volumeText } from '../../errors.ts';
+import { volumeText } from '../../errors.ts';
 import type { JournalSegment } from '../../store.ts';
 import {
   BOOT,
@@ -13,12 +13,17 @@ import {
   segmentOf,
   UNSYNCED,
   volumePath,
+  CACHE,
+  cacheNameOfBoot,
+  cacheNameOfMount,
+  cacheName,
 } from '../layout.ts';
 import type { LogParts } from '../parts.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { hasSillyRename } from '../system/nfs-rename.ts';
 import { parseOwner } from '../system/owner-process.ts';
 import { decodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
+import { readOrNull } from '../system/durability.ts';
 
 export interface LogContent {
   readonly header: Uint8Array | null;
@@ -134,18 +139,6 @@ export function checksumOf({ header, segments }: Pick<LogContent, 'header' | 'se
   return segments.reduce((sum, { bytes }) => crc32(bytes, sum), crc32(header ?? EMPTY));
 }
 
-/**
- * Encodes `boot` and `mount` in a file name. File contents may be exactly what failed write-back and was dropped from
- * the page cache. If such a name exists and does not match, the log was written to another page cache.
- */
-export function cacheName(bootId: string, mount: string): string {
-  return `${cacheNameOfBoot(bootId)}${cacheNameOfMount(mount)}`;
-}
-
-const CACHE = 'cache.';
-const cacheNameOfBoot = (bootId: string) => `${CACHE}${hex8(crc32(bootId))}`;
-const cacheNameOfMount = (mount: string) => `.${hex8(crc32(mount))}`;
-
 function cacheOfLog(
   { bootId, files, isShared }: LogParts,
   path: string,
@@ -216,15 +209,6 @@ function readSegments(files: FileSystem, directory: string): Pick<LogContent, 's
     segments.push({ number, bytes });
   }
   return { segments, unsynced: names.includes(UNSYNCED) };
-}
-
-export function readOrNull(files: FileSystem, path: string): Buffer | null {
-  try {
-    return files.readFileSync(path);
-  } catch (error) {
-    if (isSystemError(error, 'ENOENT')) return null;
-    throw error;
-  }
 }
 
 function equal(a: Uint8Array | null, b: Uint8Array | null): boolean {

@@ -40,10 +40,11 @@ import {
   UNSEALED,
   UNSYNCED,
   volumePath,
+  cacheName,
 } from '../layout.ts';
 import type { LogParts } from '../parts.ts';
 import { failedSyncs } from '../sync/syncfs.ts';
-import { closeFile, unlinkIfPresent } from '../system/durability.ts';
+import { closeFile, unlinkIfPresent, readOrNull } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { completeRename } from '../system/nfs-rename.ts';
 import { type OwnerProcess, parseOwner } from '../system/owner-process.ts';
@@ -54,7 +55,6 @@ import { sealLogsSync } from './seal.ts';
 import type { UnsettledLog } from './settling.ts';
 import {
   type CopyChecksum,
-  cacheName,
   checksumOf,
   findLogs,
   type LogContent,
@@ -62,7 +62,6 @@ import {
   readFailures,
   readLog,
   readLost,
-  readOrNull,
   type TrustedLog,
 } from './stored-logs.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';

@@ -3,9 +3,8 @@ import { assert, type Generation } from '../../../base/index.ts';
 import { ObjectNames } from '../../object-names.ts';
 import type { ObjectName } from '../../store.ts';
 import { BLOCKS } from '../layout.ts';
-import type { ObjectFile } from '../objects/object-file.ts';
 import type { FileStoreParts } from '../parts.ts';
-import { closeKept, PendingSync } from './pending-sync.ts';
+import { closeKept, PendingSync, type ChangedFile } from './pending-sync.ts';
 
 export class SyncBatches {
   pending = new PendingSync();
@@ -84,21 +83,21 @@ export class SyncBatches {
     for (const generation of pending.adopted.generations()) this.addEntry(pending, generation);
   }
 
-  hasAdopted(file: ObjectFile): boolean {
+  hasAdopted(file: ChangedFile): boolean {
     return this.pending.adopted.has(file) || this.syncing?.adopted.has(file) === true;
   }
 
-  created(file: ObjectFile): void {
+  created(file: ChangedFile): void {
     this.addEntry(this.pending, file.generation);
   }
 
-  replaced(file: ObjectFile): void {
+  replaced(file: ChangedFile): void {
     this.created(file);
     // A running sync may sync the new file instead of the old one, so it must cover the directory entry too.
     if (this.syncing !== null) this.addEntry(this.syncing, file.generation);
   }
 
-  changed(file: ObjectFile): void {
+  changed(file: ChangedFile): void {
     file.dirty = true;
     this.pending.objects.add(file);
     this.parts.unsynced.add(file);
@@ -106,16 +105,16 @@ export class SyncBatches {
     this.watched?.add(file);
   }
 
-  closing(file: ObjectFile): void {
+  closing(file: ChangedFile): void {
     for (const batch of [this.pending, this.syncing]) if (batch?.objects.has(file)) batch.hasClosedObjects = true;
   }
 
-  synced(file: ObjectFile): void {
+  synced(file: ChangedFile): void {
     this.pending.objects.delete(file);
     this.parts.unsynced.delete(file);
   }
 
-  removed(file: ObjectFile): void {
+  removed(file: ChangedFile): void {
     file.dirty = false;
     this.parts.unsynced.delete(file);
     for (const batch of [this.pending, this.syncing]) {

@@ -2,13 +2,22 @@
 import { forEachBounded, type Generation, hex16, takeAll } from '../../../base/index.ts';
 import { ObjectNames } from '../../object-names.ts';
 import { objectPath } from '../layout.ts';
-import type { ObjectFile } from '../objects/object-file.ts';
 import type { FileStoreParts } from '../parts.ts';
 import { closeFile, syncData, syncDirectory, syncFile, unlessGone } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
+import type { ObjectName } from '../../store.ts';
+import type { UnsyncedFile } from './unsynced-files.ts';
+
+/** An object file, as its syncs see it. */
+export interface ChangedFile extends ObjectName, UnsyncedFile {
+  dirty: boolean;
+  beginSync(): void;
+  endSync(): void;
+  makeDurable(): Promise<void>;
+}
 
 export class PendingSync {
-  readonly objects = new Set<ObjectFile>();
+  readonly objects = new Set<ChangedFile>();
   /**
    * Objects that the previous owner left unsynced and this owner has not written since. Only their names are kept,
    * without a copy: there may be many, and a guest waits during the handover.

@@ -74,3 +74,12 @@ export async function writeDurably(
     await closeFile(files, fd);
   }
 }
+
+export function readOrNull(files: FileSystem, path: string): Buffer | null {
+  try {
+    return files.readFileSync(path);
+  } catch (error) {
+    if (isSystemError(error, 'ENOENT')) return null;
+    throw error;
+  }
+}

@@ -1,7 +1,6 @@
 /** AWS signature version 4: in the `Authorization` header, in a presigned URL, on chunks, and on a form's policy. */
 import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { firstHeader } from '../../object-http/exchange.ts';
-import { CONTENT_SHA256, UNSIGNED_PAYLOAD } from '../body/body.ts';
 import { S3Error } from '../errors.ts';
 import { canonicalPaths, canonicalQuery } from './canonical.ts';
 import {
@@ -16,6 +15,8 @@ import {
   type Signature,
   type SignedRequest,
   signedValue,
+  CONTENT_SHA256,
+  UNSIGNED_PAYLOAD,
 } from './signed-request.ts';
 
 export const ALGORITHM = 'AWS4-HMAC-SHA256';

@@ -85,3 +85,7 @@ export function checkRequestTime(signedMs: number, wallMs: number): void {
 export function checkExpiry(expiresMs: number, wallMs: number): void {
   if (wallMs >= expiresMs) throw new S3Error('AccessDenied', 'Request has expired. Presign a new URL.');
 }
+
+export const CONTENT_SHA256 = 'x-amz-content-sha256';
+
+export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';

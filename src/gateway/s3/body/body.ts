@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { firstHeader, type HttpRequest } from '../../object-http/exchange.ts';
 import type { ChunkSignatures } from '../auth/signature-v4.ts';
-import type { SignedRequest } from '../auth/signed-request.ts';
+import { type SignedRequest, CONTENT_SHA256, UNSIGNED_PAYLOAD } from '../auth/signed-request.ts';
 import { S3Error } from '../errors.ts';
 import {
   CHECKSUM_ALGORITHMS,
@@ -28,8 +28,6 @@ export interface S3Body {
   checksum(): Checksum | undefined;
 }
 
-export const CONTENT_SHA256 = 'x-amz-content-sha256';
-export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 const DECODED_LENGTH = 'x-amz-decoded-content-length';
 const TRAILER = 'x-amz-trailer';
 const SDK_ALGORITHM = 'x-amz-sdk-checksum-algorithm';

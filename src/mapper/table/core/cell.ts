@@ -5,7 +5,8 @@
  */
 import { assert, type Generation } from '../../../base/index.ts';
 import { type ByteString, toBytes } from './byte-string.ts';
-import type { BlockRun, TableEntry } from './types.ts';
+import type { TableEntry } from './types.ts';
+import type { BlockRun } from '../../core/types.ts';
 
 const NUMBER_BYTES = 8;
 const SEVEN_BITS = 128;

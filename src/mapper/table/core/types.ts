@@ -1,13 +1,6 @@
 /** Data types of tables: sorted keys, each with a value and the blocks that it references. */
-import type { Generation } from '../../../base/index.ts';
 import type { ByteString } from './byte-string.ts';
-
-/** Consecutive block objects: (generation, first) and the `count - 1` that follow. */
-export interface BlockRun {
-  readonly generation: Generation;
-  readonly first: number;
-  readonly count: number;
-}
+import type { BlockRun } from '../../core/types.ts';
 
 export interface TableEntry {
   /** Entries are sorted by these bytes. */

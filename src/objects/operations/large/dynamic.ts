@@ -14,9 +14,10 @@ import type { ObjectRecord } from '../../core/records.ts';
 import { objectsIn } from '../../packed-list.ts';
 import type { Reader } from '../../sharing/grants.ts';
 import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
-import { ObjectError, type Segment } from '../types.ts';
+import { ObjectError } from '../types.ts';
 import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
 import { findWriter } from './writer.ts';
+import type { Segment } from '../../data/stored-object.ts';
 
 interface Page {
   /** The last name of the previous page. */

@@ -18,9 +18,10 @@ import { openOther, type RequestContext } from '../context.ts';
 import { enforceEffect } from '../effects.ts';
 import { checkManifestWriter, deleteObject, MAX_OBJECT_BYTES, putObject } from '../objects.ts';
 import { getOwnContent } from '../own-content.ts';
-import { ObjectError, type ObjectErrorReason, type StoredObject } from '../types.ts';
+import { ObjectError, type ObjectErrorReason } from '../types.ts';
 import { StaticReach } from './reach.ts';
 import { entriesOf } from './segments.ts';
+import type { StoredObject } from '../../data/stored-object.ts';
 
 const PARALLEL_REQUESTS = 16;
 /** The most objects that one request deletes with a manifest. */
