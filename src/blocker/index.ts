@@ -1,6 +1,6 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
 export { localBackupParts } from './file/backup-parts.ts';
-export { countsWarnings } from './file/log/ext4-warnings.ts';
+export { countsWarnings } from './file/sync/ext4-warnings.ts';
 export { openFileStore } from './file/open.ts';
 export { openSmallReads } from './file/reads/native-reads.ts';
 export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';

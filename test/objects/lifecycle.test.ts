@@ -5,7 +5,7 @@ import { ObjectService } from '../../src/objects/index.ts';
 import { progressEntry, progressOf } from '../../src/objects/lifecycle/progress.ts';
 import { DAY_MS, encodeLifecycle, type LifecycleRule } from '../../src/objects/lifecycle/rules.ts';
 import { advanceTime, startTime } from '../../src/objects/lifecycle/time.ts';
-import { LifecycleWalk } from '../../src/objects/lifecycle/walk.ts';
+import { LifecycleWalk } from '../../src/objects/index/lifecycle/walk.ts';
 import { objectEntry, objectOf } from '../../src/objects/object-codec.ts';
 import { newSession } from '../gateway/swift/session.ts';
 

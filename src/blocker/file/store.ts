@@ -34,7 +34,7 @@ import type {
 import { UploadGate } from '../upload-gate.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
-import { Ext4Warnings } from './log/ext4-warnings.ts';
+import { Ext4Warnings } from './sync/ext4-warnings.ts';
 import { sealLog } from './log/seal.ts';
 import { readLogDurably } from './log/settling.ts';
 import { type TakenLog, takeLogOver } from './log/takeover.ts';

@@ -1,7 +1,7 @@
 /** An authenticated S3 request, and the declaration of an operation that handles it. */
 import type * as core from '../../objects/index.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
-import type { Authenticated } from './auth/authenticate.ts';
+import type { Authenticated } from './authenticate.ts';
 import type { OwnBuckets } from './buckets/own-buckets.ts';
 import type { Target } from './target.ts';
 

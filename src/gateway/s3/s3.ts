@@ -5,7 +5,7 @@ import * as core from '../../objects/index.ts';
 import { browserHeaders, withCors } from '../object-http/cors.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
-import { authenticate } from './auth/authenticate.ts';
+import { authenticate } from './authenticate.ts';
 import { OwnBuckets } from './buckets/own-buckets.ts';
 import { openContext } from './contexts.ts';
 import { handlePreflight, withBucketCors } from './cors.ts';

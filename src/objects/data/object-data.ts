@@ -5,7 +5,7 @@ import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { Healer } from '../damage/healer.ts';
-import { verifyObject } from '../damage/verification.ts';
+import { verifyObject } from './verification.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
 import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';

@@ -1,5 +1,5 @@
 /** The step that changes the attributes of a version, current or old. */
-import { claimBucket } from '../buckets/bucket-steps.ts';
+import { claimBucket } from './buckets/bucket-steps.ts';
 import type { Attempt, Committed, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import { weakensRetention } from '../core/locks.ts';

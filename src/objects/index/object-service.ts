@@ -5,7 +5,7 @@
 
 import { assert, type Clock } from '../../base/index.ts';
 import { type Table, toText } from '../../mapper/index.ts';
-import { BucketIndex } from '../buckets/bucket-index.ts';
+import { BucketIndex } from './buckets/bucket-index.ts';
 import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
   type Attempt,
@@ -38,13 +38,13 @@ import { isLocked } from '../core/locks.ts';
 import { changesSegments } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { idOf, type VersionId } from '../core/versions.ts';
-import { MultipartIndex } from '../multipart/multipart-index.ts';
-import { UploadCleanup } from '../multipart/upload-cleanup.ts';
-import { listPartContents, listParts, listUploads } from '../multipart/upload-listing.ts';
+import { MultipartIndex } from './multipart/multipart-index.ts';
+import { UploadCleanup } from './multipart/upload-cleanup.ts';
+import { listPartContents, listParts, listUploads } from './multipart/upload-listing.ts';
 import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
-import { PendingIndex } from '../pending/pending-index.ts';
-import { ShareIndex } from '../sharing/share-index.ts';
+import { PendingIndex } from './pending/pending-index.ts';
+import { ShareIndex } from './sharing/share-index.ts';
 import { changeAttributes } from './attribute-changes.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { scanContents } from './content-scan.ts';

@@ -4,7 +4,7 @@ import { type Epoch, nextTurn, supports, type Timer } from '../../base/index.ts'
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls } from '../calls.ts';
-import { LifecycleWalk } from '../lifecycle/walk.ts';
+import { LifecycleWalk } from './lifecycle/walk.ts';
 import { accountUsage } from './account-usage.ts';
 import { DiskMaps } from './disk-maps.ts';
 import type { IndexContext } from './index-owner.ts';

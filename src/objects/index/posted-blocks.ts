@@ -24,8 +24,8 @@ import {
 } from '../core/keys.ts';
 import { BLOCK_BYTES, type HeldBlock, holderOf, keyOfHolder, type NewPiece, PAGE_PIECES } from '../core/pieces.ts';
 import type { PendingCalls } from '../pending/calls.ts';
-import { adoptCharge, chooseCharge, hasPayer, NO_CHARGE, payerKeys } from '../pending/payers.ts';
-import type { PendingIndex } from '../pending/pending-index.ts';
+import { adoptCharge, chooseCharge, hasPayer, NO_CHARGE, payerKeys } from './pending/payers.ts';
+import type { PendingIndex } from './pending/pending-index.ts';
 import {
   addReceived,
   endPending,
@@ -34,7 +34,7 @@ import {
   POSTED_MS,
   readPending,
   setPending,
-} from '../pending/pending-steps.ts';
+} from './pending/pending-steps.ts';
 import {
   chargeOf,
   hasRecord,

@@ -8,7 +8,7 @@ import { isLocked } from '../core/locks.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/records.ts';
 import { isKept, nextNumber } from '../core/versions.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
-import { endSharingOfObject } from '../sharing/share-steps.ts';
+import { endSharingOfObject } from './sharing/share-steps.ts';
 import { addToCount, enforceLimit } from './account-counts.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
 import { lockNewVersion } from './locks.ts';

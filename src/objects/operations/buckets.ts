@@ -1,5 +1,5 @@
 /** Operations on bucket names. All accounts share them, whereas each account has its own container names. */
-import { RESERVED_BUCKETS } from '../buckets/bucket-steps.ts';
+import { RESERVED_BUCKETS } from '../index/buckets/bucket-steps.ts';
 import type { ContainerChange } from '../calls.ts';
 import { type ContainerContext, checkContainerName } from './containers.ts';
 import { enforce, type ObjectCore, requireObjectFeature } from './context.ts';

@@ -21,7 +21,7 @@ import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
 import { describeCopiedDamage } from '../damage/samples.ts';
 import { positionAfter } from '../index/content-scan.ts';
-import { type Advance, type Verdict, Verifier, type VerifierOptions } from './verifier.ts';
+import { type Advance, type Verdict, Verifier, type VerifierOptions } from '../data/verifier.ts';
 import { contentsFrom, type ScannedContent } from '../data/scanned-content.ts';
 
 /** With these limits, the progress fits into one registry command. The log names all damaged items. */

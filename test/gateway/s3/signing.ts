@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { S3Client } from '@aws-sdk/client-s3';
 import type { HttpRequest } from '../../../src/gateway/object-http/exchange.ts';
-import { authenticate } from '../../../src/gateway/s3/auth/authenticate.ts';
+import { authenticate } from '../../../src/gateway/s3/authenticate.ts';
 import { S3Error } from '../../../src/gateway/s3/errors.ts';
 import { parseTarget } from '../../../src/gateway/s3/target.ts';
 import type { ObjectCore } from '../../../src/objects/index.ts';

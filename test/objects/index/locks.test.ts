@@ -7,7 +7,7 @@ import { Prng, silentLog } from '../../../src/base/index.ts';
 import type { AttributeChange, Retention } from '../../../src/objects/core/attributes.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { encodeLifecycle } from '../../../src/objects/lifecycle/rules.ts';
-import { LifecycleWalk } from '../../../src/objects/lifecycle/walk.ts';
+import { LifecycleWalk } from '../../../src/objects/index/lifecycle/walk.ts';
 import { newSession, type Session } from '../../gateway/swift/session.ts';
 import { TestClock } from '../support.ts';
 

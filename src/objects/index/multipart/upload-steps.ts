@@ -1,14 +1,14 @@
 /** The changes of a multipart upload within a step, together with the counts of its account and container. */
-import type { Clock } from '../../base/index.ts';
-import type { Refused } from '../calls.ts';
-import { accountEntry, containerEntry, containerOf } from '../codec.ts';
-import { accountKey, containerKey } from '../core/keys.ts';
-import type { ObjectRecord } from '../core/records.ts';
-import { addToCount } from '../index/account-counts.ts';
-import { readAccount } from '../index/replace-object.ts';
-import { committed, refusal } from '../index/results.ts';
-import type { Step } from '../index/step.ts';
-import type { UploadCompletion } from './calls.ts';
+import type { Clock } from '../../../base/index.ts';
+import type { Refused } from '../../calls.ts';
+import { accountEntry, containerEntry, containerOf } from '../../codec.ts';
+import { accountKey, containerKey } from '../../core/keys.ts';
+import type { ObjectRecord } from '../../core/records.ts';
+import { addToCount } from '../account-counts.ts';
+import { readAccount } from '../replace-object.ts';
+import { committed, refusal } from '../results.ts';
+import type { Step } from '../step.ts';
+import type { UploadCompletion } from '../../multipart/calls.ts';
 import {
   type CompletedUpload,
   endedEntry,
@@ -19,7 +19,7 @@ import {
   uploadCharge,
   uploadKey,
   uploadOf,
-} from './records.ts';
+} from '../../multipart/records.ts';
 
 /** Ends the step that would remove a container with unfinished uploads. Unlike a refusal, it leaves no receipt. */
 export class UploadsRemain extends Error {}

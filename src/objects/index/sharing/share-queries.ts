@@ -1,17 +1,31 @@
 /** The index owner's lookups and listings of what is shared. Their cost does not depend on what is not shared. */
-import { ArchipelagoError } from '../../base/index.ts';
-import { type ScanQuery, type Table, toBytes, toText } from '../../mapper/index.ts';
-import { LISTED_AT_ONCE, type ListedContainer, type PackedList, type Request, type StatResult } from '../calls.ts';
-import { accountOf, containerOf } from '../codec.ts';
-import * as keys from '../core/keys.ts';
-import { Listing, type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
-import { entryPages, firstEntry } from '../index/scans.ts';
-import { objectOf } from '../object-codec.ts';
-import { packList, type StoredRow } from '../packed-list.ts';
-import { type ListedPath, PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingState } from './calls.ts';
-import { accessOf, audiencesOf, type Reader } from './grants.ts';
-import { type NameRange, nearestShare, pathsAbove, rangesOf, type SharedPath } from './paths.ts';
-import { ANY_LINK, ANY_PATH, type ContainerName, linkOf, sharedPathOf, tallyKey, tallyOf } from './records.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { type ScanQuery, type Table, toBytes, toText } from '../../../mapper/index.ts';
+import { LISTED_AT_ONCE, type ListedContainer, type PackedList, type Request, type StatResult } from '../../calls.ts';
+import { accountOf, containerOf } from '../../codec.ts';
+import * as keys from '../../core/keys.ts';
+import { Listing, type ListQuery, listRows, type Subdirectory } from '../../core/listing.ts';
+import { entryPages, firstEntry } from '../scans.ts';
+import { objectOf } from '../../object-codec.ts';
+import { packList, type StoredRow } from '../../packed-list.ts';
+import {
+  type ListedPath,
+  PATHS_AT_ONCE,
+  type ShareFilter,
+  type Sharer,
+  type SharingState,
+} from '../../sharing/calls.ts';
+import { accessOf, audiencesOf, type Reader } from '../../sharing/grants.ts';
+import { type NameRange, nearestShare, pathsAbove, rangesOf, type SharedPath } from '../../sharing/paths.ts';
+import {
+  ANY_LINK,
+  ANY_PATH,
+  type ContainerName,
+  linkOf,
+  sharedPathOf,
+  tallyKey,
+  tallyOf,
+} from '../../sharing/records.ts';
 
 const SHARERS_AT_ONCE = 100;
 /** For a container whose owner keeps changing its shares during a listing. */

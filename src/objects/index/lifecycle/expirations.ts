@@ -2,18 +2,18 @@
  * Applies one bucket's rules to the entries that a scan has returned. A scan only selects candidates: the step that
  * removes one reads the rules' revision, the version and all that its expiry depends on again.
  */
-import type { TableEntry } from '../../mapper/index.ts';
-import { containerOf } from '../codec.ts';
-import { containerKey, type ObjectKey, objectKey, placeOf } from '../core/keys.ts';
-import type { ContainerRecord, ObjectRecord } from '../core/records.ts';
-import { numberOf } from '../core/versions.ts';
-import type { ObjectService } from '../index/object-service.ts';
-import { OldVersions } from '../index/old-versions.ts';
-import { bury, replaceObject } from '../index/replace-object.ts';
-import { parseUploadKey, uploadKey, uploadOf } from '../multipart/records.ts';
+import type { TableEntry } from '../../../mapper/index.ts';
+import { containerOf } from '../../codec.ts';
+import { containerKey, type ObjectKey, objectKey, placeOf } from '../../core/keys.ts';
+import type { ContainerRecord, ObjectRecord } from '../../core/records.ts';
+import { numberOf } from '../../core/versions.ts';
+import type { ObjectService } from '../object-service.ts';
+import { OldVersions } from '../old-versions.ts';
+import { bury, replaceObject } from '../replace-object.ts';
+import { parseUploadKey, uploadKey, uploadOf } from '../../multipart/records.ts';
 import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
-import { objectOf } from '../object-codec.ts';
-import { historyKey, historyOf, oldVersionOf, type VersionHistory, versionKey } from '../version-codec.ts';
+import { objectOf } from '../../object-codec.ts';
+import { historyKey, historyOf, oldVersionOf, type VersionHistory, versionKey } from '../../version-codec.ts';
 import {
   candidateOf,
   currentExpiry,
@@ -22,7 +22,7 @@ import {
   markerExpiry,
   noncurrentExpiry,
   uploadExpiry,
-} from './rules.ts';
+} from '../../lifecycle/rules.ts';
 
 export interface Judgement {
   readonly rules: readonly LifecycleRule[];

@@ -3,20 +3,20 @@
  * other. An index without rules costs one empty scan for each run, and is never changed.
  */
 import { crc32 } from 'node:zlib';
-import { type Log, nextTurn } from '../../base/index.ts';
-import type { TableEntry } from '../../mapper/index.ts';
-import { configurationOf } from '../buckets/records.ts';
-import { containerOf } from '../codec.ts';
-import { configurationKey, containerKey, LIFECYCLE_PROGRESS, objectsOf, placeOf, prefixEnd } from '../core/keys.ts';
-import type { ContainerRecord } from '../core/records.ts';
-import type { ObjectService } from '../index/object-service.ts';
-import { UPLOADS } from '../multipart/records.ts';
-import type { ContainerName } from '../sharing/records.ts';
-import { VERSIONS } from '../version-codec.ts';
+import { type Log, nextTurn } from '../../../base/index.ts';
+import type { TableEntry } from '../../../mapper/index.ts';
+import { configurationOf } from '../../buckets/records.ts';
+import { containerOf } from '../../codec.ts';
+import { configurationKey, containerKey, LIFECYCLE_PROGRESS, objectsOf, placeOf, prefixEnd } from '../../core/keys.ts';
+import type { ContainerRecord } from '../../core/records.ts';
+import type { ObjectService } from '../object-service.ts';
+import { UPLOADS } from '../../multipart/records.ts';
+import type { ContainerName } from '../../sharing/records.ts';
+import { VERSIONS } from '../../version-codec.ts';
 import { Expirations, type NewerVersions } from './expirations.ts';
-import { progressEntry, progressOf } from './progress.ts';
-import { DAY_MS, decodeLifecycle, type LifecycleRule } from './rules.ts';
-import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } from './time.ts';
+import { progressEntry, progressOf } from '../../lifecycle/progress.ts';
+import { DAY_MS, decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
+import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } from '../../lifecycle/time.ts';
 
 /** The key prefix of all lifecycle configurations. */
 const CONFIGURATIONS = configurationKey('lifecycle', { account: '', container: '' }).subarray(0, -1);

@@ -1,15 +1,23 @@
 /** The parts of steps that change shares and links, together with all records that derive from them. */
-import type { Clock } from '../../base/index.ts';
+import type { Clock } from '../../../base/index.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
-import type { Refused } from '../calls.ts';
-import { accountOf, containerEntry, containerOf } from '../codec.ts';
-import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../core/keys.ts';
-import type { Headers, ObjectRecord } from '../core/records.ts';
-import type { Step } from '../index/step.ts';
-import type { SharingChange } from './calls.ts';
-import { accessOf, allMembersOf, audiencesOf, type Grant, NO_GRANT, resolveGrants, SHARING_LIMITS } from './grants.ts';
-import { isFolderMarker, isTooDeep, nearestShare, pathsAbove, type SharedPath } from './paths.ts';
-import * as records from './records.ts';
+import type { Refused } from '../../calls.ts';
+import { accountOf, containerEntry, containerOf } from '../../codec.ts';
+import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../../core/keys.ts';
+import type { Headers, ObjectRecord } from '../../core/records.ts';
+import type { Step } from '../step.ts';
+import type { SharingChange } from '../../sharing/calls.ts';
+import {
+  accessOf,
+  allMembersOf,
+  audiencesOf,
+  type Grant,
+  NO_GRANT,
+  resolveGrants,
+  SHARING_LIMITS,
+} from '../../sharing/grants.ts';
+import { isFolderMarker, isTooDeep, nearestShare, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import * as records from '../../sharing/records.ts';
 
 const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
 

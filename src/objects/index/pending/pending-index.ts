@@ -2,21 +2,21 @@
  * The index owner's side of pending uploads. An upload pays for its posted blocks as they arrive, less the version that
  * it will remove. The commit alone makes the exact decision, so a stale `freedBytes` lets no object exceed a quota.
  */
-import type { TableEntry } from '../../mapper/index.ts';
-import { LISTED_AT_ONCE, type Request } from '../calls.ts';
-import { accountOf } from '../codec.ts';
-import { accountKey, next, type ObjectKey, placeOf } from '../core/keys.ts';
-import { isKept } from '../core/versions.ts';
-import { enforceLimit } from '../index/account-counts.ts';
-import type { ObjectService } from '../index/object-service.ts';
-import { OldVersions } from '../index/old-versions.ts';
-import type { ObjectState } from '../index/replace-object.ts';
-import { refusal } from '../index/results.ts';
-import { entryPages } from '../index/scans.ts';
-import type { Step } from '../index/step.ts';
-import type { ListedPending, PendingCalls } from './calls.ts';
+import type { TableEntry } from '../../../mapper/index.ts';
+import { LISTED_AT_ONCE, type Request } from '../../calls.ts';
+import { accountOf } from '../../codec.ts';
+import { accountKey, next, type ObjectKey, placeOf } from '../../core/keys.ts';
+import { isKept } from '../../core/versions.ts';
+import { enforceLimit } from '../account-counts.ts';
+import type { ObjectService } from '../object-service.ts';
+import { OldVersions } from '../old-versions.ts';
+import type { ObjectState } from '../replace-object.ts';
+import { refusal } from '../results.ts';
+import { entryPages } from '../scans.ts';
+import type { Step } from '../step.ts';
+import type { ListedPending, PendingCalls } from '../../pending/calls.ts';
 import { endPending, hasRoom, POSTED_MS, pendingKeys, setPending } from './pending-steps.ts';
-import { chargeOf, pendingFor, pendingIn, pendingKey, pendingOf, tagOf } from './records.ts';
+import { chargeOf, pendingFor, pendingIn, pendingKey, pendingOf, tagOf } from '../../pending/records.ts';
 
 export class PendingIndex {
   private readonly service: ObjectService;

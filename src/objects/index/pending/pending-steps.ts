@@ -1,13 +1,21 @@
 /** The changes of a pending upload within a step, together with its charge to its target's account and container. */
-import type { Clock } from '../../base/index.ts';
-import { accountEntry, accountOf, containerEntry, containerOf } from '../codec.ts';
-import { accountKey, containerKey, placeOf } from '../core/keys.ts';
-import { containerQuota, usageOf } from '../core/quotas.ts';
-import type { AccountRecord, ContainerRecord, Quota } from '../core/records.ts';
-import { addToCount } from '../index/account-counts.ts';
-import type { Step } from '../index/step.ts';
-import { TOMBSTONE_MS } from '../index/tombstones.ts';
-import { chargeOf, hasRecord, keyOfTag, type PendingUpload, pendingEntry, pendingOf, tagOf } from './records.ts';
+import type { Clock } from '../../../base/index.ts';
+import { accountEntry, accountOf, containerEntry, containerOf } from '../../codec.ts';
+import { accountKey, containerKey, placeOf } from '../../core/keys.ts';
+import { containerQuota, usageOf } from '../../core/quotas.ts';
+import type { AccountRecord, ContainerRecord, Quota } from '../../core/records.ts';
+import { addToCount } from '../account-counts.ts';
+import type { Step } from '../step.ts';
+import { TOMBSTONE_MS } from '../tombstones.ts';
+import {
+  chargeOf,
+  hasRecord,
+  keyOfTag,
+  type PendingUpload,
+  pendingEntry,
+  pendingOf,
+  tagOf,
+} from '../../pending/records.ts';
 
 /** How long an upload waits for its next request, and a block for an object. */
 export const POSTED_MS = 24 * 3_600_000;

@@ -4,8 +4,8 @@ import type { ObjectName } from '../../blocker/index.ts';
 import { snapshotMapOf } from '../core/hashmaps.ts';
 import { hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
-import type { ContentReader } from '../data/content-reader.ts';
-import { contentsFrom, type ScanCalls } from '../data/scanned-content.ts';
+import type { ContentReader } from './content-reader.ts';
+import { contentsFrom, type ScanCalls } from './scanned-content.ts';
 
 /**
  * No index leads from a block to its objects, so this scans them all: once, and again for each further generation that

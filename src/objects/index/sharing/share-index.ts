@@ -1,9 +1,9 @@
 /** The index owner's changes of shares. A revocation of many paths takes one step for each, and never grants access. */
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { Table, TableEntry } from '../../mapper/index.ts';
-import type { Attempt, Refused, Request } from '../calls.ts';
-import { containerOf } from '../codec.ts';
-import { evaluateConditions } from '../core/conditions.ts';
+import { ArchipelagoError, type Clock } from '../../../base/index.ts';
+import type { Table, TableEntry } from '../../../mapper/index.ts';
+import type { Attempt, Refused, Request } from '../../calls.ts';
+import { containerOf } from '../../codec.ts';
+import { evaluateConditions } from '../../core/conditions.ts';
 import {
   accountKey,
   audienceKey,
@@ -12,14 +12,14 @@ import {
   parseAudienceKey,
   shareKey,
   sharersOf,
-} from '../core/keys.ts';
-import { changeAccount } from '../index/container-changes.ts';
-import { objectKeys, readAccount, readObject } from '../index/replace-object.ts';
-import { firstEntry } from '../index/scans.ts';
-import type { Step, Steps } from '../index/step.ts';
-import { audienceOf, groupsOf, isName } from './grants.ts';
-import { pathsAbove, type SharedPath } from './paths.ts';
-import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey } from './records.ts';
+} from '../../core/keys.ts';
+import { changeAccount } from '../container-changes.ts';
+import { objectKeys, readAccount, readObject } from '../replace-object.ts';
+import { firstEntry } from '../scans.ts';
+import type { Step, Steps } from '../step.ts';
+import { audienceOf, groupsOf, isName } from '../../sharing/grants.ts';
+import { pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey } from '../../sharing/records.ts';
 import { ShareQueries } from './share-queries.ts';
 import { changeSharing, removeAudience, removePath } from './share-steps.ts';
 

@@ -14,11 +14,11 @@ import { BLOCK_BYTES, hasPieces, isSameBlock, type Piece } from '../core/pieces.
 import type { ObjectRecord } from '../core/records.ts';
 import { type Healer, isDamageError, pieceReport } from '../damage/healer.ts';
 import { examineRange, type HashedRange, objectsIn } from '../damage/snapshot-ranges.ts';
-import { UploadedBlocks } from '../damage/uploaded-blocks.ts';
-import { AllocatedBlocks, hashBlocks, pageRanges } from '../data/block-hashing.ts';
-import { blockAt, ContentReader } from '../data/content-reader.ts';
-import { md5Mismatch } from '../data/conversion.ts';
-import type { ScanCalls } from '../data/scanned-content.ts';
+import { UploadedBlocks } from './uploaded-blocks.ts';
+import { AllocatedBlocks, hashBlocks, pageRanges } from './block-hashing.ts';
+import { blockAt, ContentReader } from './content-reader.ts';
+import { md5Mismatch } from './conversion.ts';
+import type { ScanCalls } from './scanned-content.ts';
 
 /** A smaller read counts as this size, which also limits the operations per second. */
 const MIN_READ_BYTES = 64 << 10;

@@ -2,14 +2,14 @@
  * The parts of steps that change bucket claims and configurations. A claim makes a container reachable by its name
  * alone, for anonymous clients and other accounts. It lasts as long as its container.
  */
-import { ArchipelagoError, supports } from '../../base/index.ts';
-import type { Refused, Request } from '../calls.ts';
-import { containerEntry, containerOf } from '../codec.ts';
-import { bucketKey, configurationKey, containerKey } from '../core/keys.ts';
-import type { ContainerRecord, ConfigurationKind } from '../core/records.ts';
-import type { Step } from '../index/step.ts';
-import type { ContainerName } from '../sharing/records.ts';
-import type { ConfigurationName } from './calls.ts';
+import { ArchipelagoError, supports } from '../../../base/index.ts';
+import type { Refused, Request } from '../../calls.ts';
+import { containerEntry, containerOf } from '../../codec.ts';
+import { bucketKey, configurationKey, containerKey } from '../../core/keys.ts';
+import type { ContainerRecord, ConfigurationKind } from '../../core/records.ts';
+import type { Step } from '../step.ts';
+import type { ContainerName } from '../../sharing/records.ts';
+import type { ConfigurationName } from '../../buckets/calls.ts';
 import {
   type Configuration,
   claimantOf,
@@ -17,7 +17,7 @@ import {
   configurationEntry,
   configurationOf,
   revisionOf,
-} from './records.ts';
+} from '../../buckets/records.ts';
 
 /** Each account has its own `snapshots`, and an unsigned request for one of the other names is Swift's. */
 export const RESERVED_BUCKETS: ReadonlySet<string> = new Set(['snapshots', 'v1', 'auth', 'info', 'healthcheck']);

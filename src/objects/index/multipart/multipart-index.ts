@@ -1,21 +1,29 @@
 /** The index owner's side of multipart uploads. A completion is an ordinary commit; see `checkCompletion`. */
-import { ArchipelagoError, assert } from '../../base/index.ts';
-import type { TableEntry } from '../../mapper/index.ts';
-import type { Attempt, Refused, Request } from '../calls.ts';
-import { containerOf } from '../codec.ts';
-import { containerKey, listKey, type ObjectKey } from '../core/keys.ts';
-import { enforceLimit } from '../index/account-counts.ts';
-import { newPieceKeys } from '../index/hash-index.ts';
-import type { ObjectService } from '../index/object-service.ts';
-import { enforceAccountQuota, enforceContainerQuota } from '../index/quotas.ts';
-import { readAccount } from '../index/replace-object.ts';
-import { refusal } from '../index/results.ts';
-import { entryPages } from '../index/scans.ts';
-import type { Step } from '../index/step.ts';
-import { objectEntry, objectOf } from '../object-codec.ts';
-import { pendingIn } from '../pending/records.ts';
-import type { MultipartCalls } from './calls.ts';
-import { MULTIPART_LIMITS, parseUploadKey, partKey, uploadEntry, uploadKey, uploadOf, uploadsOf } from './records.ts';
+import { ArchipelagoError, assert } from '../../../base/index.ts';
+import type { TableEntry } from '../../../mapper/index.ts';
+import type { Attempt, Refused, Request } from '../../calls.ts';
+import { containerOf } from '../../codec.ts';
+import { containerKey, listKey, type ObjectKey } from '../../core/keys.ts';
+import { enforceLimit } from '../account-counts.ts';
+import { newPieceKeys } from '../hash-index.ts';
+import type { ObjectService } from '../object-service.ts';
+import { enforceAccountQuota, enforceContainerQuota } from '../quotas.ts';
+import { readAccount } from '../replace-object.ts';
+import { refusal } from '../results.ts';
+import { entryPages } from '../scans.ts';
+import type { Step } from '../step.ts';
+import { objectEntry, objectOf } from '../../object-codec.ts';
+import { pendingIn } from '../../pending/records.ts';
+import type { MultipartCalls } from '../../multipart/calls.ts';
+import {
+  MULTIPART_LIMITS,
+  parseUploadKey,
+  partKey,
+  uploadEntry,
+  uploadKey,
+  uploadOf,
+  uploadsOf,
+} from '../../multipart/records.ts';
 import { checkCompletion, countUploads, endUpload, readCompleted, UploadsRemain, uploadKeys } from './upload-steps.ts';
 
 const NO_METADATA = { snapshot: null, contentType: '', headers: {}, deleteAt: null };
