@@ -1,13 +1,14 @@
 /**
  * Backups of a 10 GiB volume with 2 GiB of random data, compared with restic on the same image as a sparse file. The
- * second backup follows a rewrite of 1 % of the allocated 4 MiB blocks. Both backups are then restored on a new cluster
- * and compared byte for byte, and a restore with a damaged chunk must fail. Times include the start of each program.
+ * second backup follows a rewrite of 1 % of the allocated 4 MiB blocks, and the third one of 1 % of the allocated 4 KiB
+ * pages, at random. The first and the last backup are then restored on a new cluster and compared byte for byte, and a
+ * restore with a damaged chunk must fail. Times include the start of each program.
  *
  * Arguments: `--target directory|minio` (default: both), `--data M` and `--size M` in MiB (default 2048 and 10240).
  * Needs restic and qemu-img, and `minio` (conda-forge's minio-server) on the PATH.
  */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -26,6 +27,7 @@ import { startMinio, whenUp } from './support/objects/s3-peers.ts';
 import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
+const PAGE_BYTES = 4096;
 const AT_MOST_TWO_PERCENT = { of: 'ours', limit: 2 } as const;
 
 interface Setup {
@@ -85,17 +87,17 @@ async function createBucket({ endpoint, accessKey, secretKey }: Awaited<ReturnTy
   return { target: 's3://backups/ours', repository: `s3:${endpoint}/backups/restic` };
 }
 
-/** Returns the ids of the two backups, whose images are `0.raw` and `1.raw`. */
+/** Returns the ids of the first and the last backup, whose images are `0.raw` and `1.raw`. */
 async function backUp(cluster: BenchCluster, setup: Setup, results: BenchResult[]): Promise<string[]> {
   const { kind, directory, sizeBytes, dataBytes } = setup;
   const image = join(directory, '1.raw');
   const restic = (...args: string[]) =>
     execute('restic', ['--repo', setup.repository, '--cache-dir', join(directory, 'cache'), '--quiet', ...args]);
-  const round = async (offsets: readonly number[]) => {
+  const round = async (offsets: readonly number[], lengthBytes = BLOCK_BYTES) => {
     const file = await open(image, 'r+');
     await withNbd(cluster.uri(0, 'disk'), async (disk) => {
       for (const offset of offsets) {
-        const data = randomBytes(BLOCK_BYTES);
+        const data = randomBytes(lengthBytes);
         await Promise.all([disk.write(offset, data), file.write(data, 0, data.length, offset)]);
       }
       await Promise.all([disk.flush(), file.sync()]);
@@ -121,7 +123,13 @@ async function backUp(cluster: BenchCluster, setup: Setup, results: BenchResult[
     figure(`${kind}: data read`, (100 * second.readBytes) / dataBytes, null, '%', AT_MOST_TWO_PERCENT),
     figure(`${kind}: data sent`, (100 * second.transferredBytes) / dataBytes, null, '%', AT_MOST_TWO_PERCENT),
   );
-  return [first.id, second.id];
+  const randomPage = () => offsets[randomInt(offsets.length)]! + randomInt(BLOCK_BYTES / PAGE_BYTES) * PAGE_BYTES;
+  const third = await round(Array.from({ length: dataBytes / PAGE_BYTES / 100 }, randomPage), PAGE_BYTES);
+  results.push(
+    figure(`${kind}: backup of scattered changes`, third.ours, third.peer, 's', null),
+    figure(`${kind}: data sent for them`, (100 * third.transferredBytes) / dataBytes, null, '%', null),
+  );
+  return [first.id, third.id];
 }
 
 async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string[], results: BenchResult[]) {
@@ -130,7 +138,15 @@ async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string
     const [seconds] = await timed(() => restoreAs(id, id));
     const image = join(setup.directory, `${place}.raw`);
     await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(0, id)]);
-    results.push(figure(`${setup.kind}: restore of backup ${place + 1}, identical`, seconds, null, 's', null));
+    results.push(
+      figure(
+        `${setup.kind}: restore of the ${place === 0 ? 'first' : 'last'} backup, identical`,
+        seconds,
+        null,
+        's',
+        null,
+      ),
+    );
   }
   const damaged = await withTarget(setup.target, { clock: systemClock }, async (target) => {
     const { table } = (await readManifest(target, ids[0]!))!;

@@ -1,0 +1,15 @@
+/**
+ * The loads of `disks` on this checkout and on the latest release, in alternating turns.
+ *
+ * It takes the arguments of `disks`. The release comes from the git history, and gets the read helper too.
+ */
+import { run as execute } from '../chaos/process/programs.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../test/support/released.ts';
+import { run as runDisks } from './disks.ts';
+import type { BenchResult } from './main.ts';
+
+export async function run(args: readonly string[]): Promise<BenchResult[]> {
+  const release = await earlierVersion(PREVIOUS_LEVEL);
+  await execute('sh', ['scripts/build-read-helper.sh', '--if-possible'], { directory: release });
+  return runDisks(['--only', 'file,forwarded,ceph', '--no-peers', '--against', release, ...args]);
+}
