@@ -80,9 +80,13 @@ async function* examineHost(clock: Clock, paths: typeof GANETI_PATHS): AsyncGene
     yield error('ganeti', `${subject} cannot reach its node at ${socket}.`, sentence(view.message), remedy);
     return;
   }
-  // A node of version 0.3 has no diagnostics, which the check of the nodes reports.
-  const configFile = (await request('diagnostics').catch(() => null))?.configFile;
-  if (configFile && pathExists(configFile)) yield* checkAlias(new NbdAlias(loadConfig(configFile)), configFile);
+  const diagnostics = await request('diagnostics').catch((cause) => ArchipelagoError.from(cause, 'the request failed'));
+  if (diagnostics instanceof ArchipelagoError) {
+    const remedy = 'Run this command again, after an upgrade of the node if it is older.';
+    yield record('ganeti', 'The common NBD socket was not checked.', sentence(diagnostics.message), remedy);
+  } else if (diagnostics.configFile && pathExists(diagnostics.configFile)) {
+    yield* checkAlias(new NbdAlias(loadConfig(diagnostics.configFile)), diagnostics.configFile);
+  }
   if (config !== null && view.quorum) yield* await checkOrphans(request, config);
 }
 
