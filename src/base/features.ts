@@ -118,6 +118,8 @@ export const FEATURES = {
   accountLimits: 5,
   /** Pending hashmap uploads. */
   pendingUploads: 5,
+  /** On NFS, a fence is safe even if another program of the host has the block open. */
+  linkFences: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -17,6 +17,7 @@ export interface StoreRole {
   readonly takeovers?: Turns;
   readonly servesGuests?: false;
   readonly usesReadHelper?: true;
+  readonly allowsLinkFences?: () => boolean;
   readonly errorDescriptor?: number | undefined;
 }
 

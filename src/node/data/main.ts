@@ -3,7 +3,7 @@
  * control process starts it, sends it the registry state and stops it. It never outlives the control process.
  */
 import { Socket } from 'node:net';
-import { type Log, Turns } from '../../base/index.ts';
+import { type Log, Turns, supports } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { SharedMount } from '../../cluster/membership/shared-mount.ts';
 import {
@@ -109,8 +109,15 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   becomeDaemonProcess(log);
   const takeovers = new Turns();
   const errorDescriptor = front.storeDescriptor;
+  const allowsLinkFences = () => supports(data().notices.level, 'linkFences');
   const [store, identity] = await Promise.all([
-    openStore(config, storeExists, log, { reserve: 'maintain', takeovers, usesReadHelper: true, errorDescriptor }),
+    openStore(config, storeExists, log, {
+      reserve: 'maintain',
+      takeovers,
+      usesReadHelper: true,
+      errorDescriptor,
+      allowsLinkFences,
+    }),
     loadOrCreateIdentity(config.identityFile),
     endLeftoverIndex({ config, clock: systemClock, log }),
   ]);

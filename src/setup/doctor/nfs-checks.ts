@@ -50,8 +50,7 @@ export function checkNfsNeighbors({ path }: Pick<Mount, 'path'>, nodeCount: numb
     warning(
       'store',
       `${nodeCount} nodes of this host share the NFS mount ${path}.`,
-      'NFS cannot atomically replace a file that its own host has open. If the cluster has other hosts, a network ' +
-        'partition during a takeover can lose a block.',
+      'NFS cannot remove a file that its own host has open, so a paused node can delay a takeover by its neighbor.',
       'Run one node on each host.',
     ),
   ];
