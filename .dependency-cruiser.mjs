@@ -1,9 +1,10 @@
 /** The import rules of docs/design/architecture.md. Tests, benchmarks and the chaos harness may import any file. */
 
 const STORAGE = ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects'];
+const CLIENTS = ['images', 'backup', 'integrations', 'object-client'];
 const below = (layer) => STORAGE.slice(0, STORAGE.indexOf(layer));
 
-/** Each layer with the other layers that it may import. The list has no cycle: a layer names only earlier ones. */
+/** Each layer with the other layers that it may import. The lists have no cycle: a layer names only earlier ones. */
 const COMPONENTS = {
   base: [],
   terminal: ['base'],
@@ -16,32 +17,33 @@ const COMPONENTS = {
   volume: below('volume'),
   objects: below('objects'),
   api: ['base'],
-  'gateway/sockets': ['base', 'api'],
-  'gateway/nbd': ['base', 'volume', 'gateway/sockets'],
-  'gateway/dashboard': ['base', 'api', 'gateway/sockets'],
-  'gateway/admin': ['base', 'api', 'gateway/sockets', 'gateway/dashboard'],
-  'gateway/object-http': ['base', 'api', 'objects', 'gateway/sockets'],
+  nbd: ['base'],
+  sockets: ['base', 'api'],
+  images: ['base', 'terminal', 'nbd'],
+  backup: ['base', 'api', 'nbd'],
+  integrations: ['base', 'terminal', 'api', 'nbd', 'sockets'],
+  'object-client': ['base'],
+  'gateway/nbd': ['base', 'volume', 'nbd', 'sockets'],
+  'gateway/dashboard': ['base', 'terminal', 'api', 'sockets'],
+  'gateway/admin': ['base', 'api', 'sockets', 'gateway/dashboard'],
+  'gateway/object-http': ['base', 'api', 'objects', 'sockets'],
   'gateway/s3': ['base', 'objects', 'gateway/object-http'],
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
-  images: ['base', 'terminal', 'volume', 'gateway/nbd'],
-  backup: ['base', 'api', 'gateway/nbd'],
-  integrations: ['base', 'terminal', 'api', 'gateway/sockets', 'gateway/nbd'],
-  'object-client': ['base'],
-  'gateway/cli': [
-    'base',
-    'terminal',
-    'api',
-    'gateway/nbd',
-    'gateway/dashboard',
-    'images',
-    'backup',
-    'integrations',
-    'object-client',
-  ],
+  'gateway/cli': [...CLIENTS, 'base', 'terminal', 'api', 'nbd', 'gateway/nbd', 'gateway/dashboard'],
 };
 
-/** `node` assembles the components into processes. */
-const LAYERS = { ...COMPONENTS, node: Object.keys(COMPONENTS) };
+/** The components that every layer of a node may import. */
+const FOUNDATION = [...STORAGE, 'rpc', 'terminal', 'api', 'nbd', 'sockets'];
+const NODE_LAYERS = {
+  daemon: [...FOUNDATION, 'integrations', 'gateway/nbd'],
+  cluster: [...FOUNDATION, 'daemon', 'gateway/object-http'],
+  recovery: [...FOUNDATION, 'daemon', 'cluster', 'gateway/cli'],
+  services: [...FOUNDATION, ...CLIENTS, 'daemon', 'cluster', 'recovery', 'gateway/(admin|nbd|object-http)'],
+  setup: [...FOUNDATION, 'daemon', 'cluster', 'services', 'integrations', 'gateway/cli'],
+};
+
+/** `node` assembles all of them into processes. */
+const LAYERS = { ...COMPONENTS, ...NODE_LAYERS, node: Object.keys({ ...COMPONENTS, ...NODE_LAYERS }) };
 
 /**
  * Layers that export their interface from an index.ts. The other layers are imported file by file, so that a command
@@ -62,6 +64,13 @@ const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
 export default {
   forbidden: [
     ...layerRules,
+    {
+      name: 'gateway-types-only',
+      comment: 'The lower layers of a node pass on messages and results of the gateways, but run none of their code.',
+      severity: 'error',
+      from: { path: '^src/(daemon|cluster|recovery)/' },
+      to: { path: '^src/gateway/', dependencyTypesNot: ['type-only'] },
+    },
     {
       name: 'known-layer',
       comment: 'Every file of src belongs to a layer. A new folder needs a line in COMPONENTS.',

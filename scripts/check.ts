@@ -13,6 +13,7 @@ const STEPS: readonly { name: string; command: string; args: readonly string[] }
     command: 'depcruise',
     args: ['--config', '.dependency-cruiser.mjs', ...SOURCES],
   },
+  { name: 'cycles between folders', command: process.execPath, args: ['scripts/folder-cycles.ts'] },
   { name: 'unused code (knip)', command: 'knip', args: ['--treat-config-hints-as-errors'] },
 ];
 

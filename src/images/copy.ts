@@ -3,7 +3,7 @@
  * requests are in flight, and memory is bounded.
  */
 import { ArchipelagoError, assert } from '../base/index.ts';
-import type { Extent } from '../volume/index.ts';
+import type { NbdExtent } from '../nbd/client.ts';
 
 /** Size of one read. */
 const PIECE_BYTES = 1024 * 1024;
@@ -24,7 +24,7 @@ export interface ImageSource {
   /** Maximum read size; unlimited if absent. */
   readonly maxRequestBytes?: number;
   /** Returns the extents from an offset, covering at least one byte and at most `lengthBytes`. */
-  extents?(offsetBytes: number, lengthBytes: number): Promise<Extent[]>;
+  extents?(offsetBytes: number, lengthBytes: number): Promise<NbdExtent[]>;
   /**
    * A short read means the end of the source. Calls have ascending offsets and may overlap in time. `into`, if given,
    * is a large enough buffer that saves an allocation.

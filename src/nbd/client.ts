@@ -4,11 +4,16 @@
  */
 import type { Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
-import type { Extent } from '../volume/index.ts';
 import { type ExportInfo, negotiate } from './client-handshake.ts';
 import * as nbd from './protocol.ts';
 import { SocketReader } from './socket-reader.ts';
 import { type NbdTarget, parseNbdUri } from './uri.ts';
+
+/** A run of bytes of an export. Those that are not allocated read as zeros. */
+export interface NbdExtent {
+  readonly lengthBytes: number;
+  readonly allocated: boolean;
+}
 
 /** The longest zero, trim or block status request: a round number below 4 GiB. */
 const MAX_RANGE_BYTES = 1024 * 1024 * 1024;
@@ -29,7 +34,7 @@ interface Pending {
   readonly data: Uint8Array;
   /** The bytes of a read that have been received. */
   arrivedBytes: number;
-  extents: Extent[];
+  extents: NbdExtent[];
   error: ArchipelagoError | null;
   readonly resolve: () => void;
   readonly reject: (error: ArchipelagoError) => void;
@@ -129,7 +134,7 @@ export class NbdClient {
   }
 
   /** Returns extents from `offsetBytes` on, which cover at least one byte and at most `lengthBytes`. */
-  async extents(offsetBytes: number, lengthBytes: number): Promise<Extent[]> {
+  async extents(offsetBytes: number, lengthBytes: number): Promise<NbdExtent[]> {
     const length = Math.min(lengthBytes, MAX_RANGE_BYTES);
     if (this.info.allocationId === null) return [{ lengthBytes: length, allocated: true }];
     const done = await this.request(nbd.CMD_BLOCK_STATUS, 0, offsetBytes, length, EMPTY);
@@ -373,7 +378,7 @@ function header(command: number, flags: number, cookie: number, offset: number, 
  * Clips extents to `length` bytes, because a server may describe more than was requested. Merges adjacent extents with
  * the same state.
  */
-function clip(extents: readonly Extent[], length: number): Extent[] {
+function clip(extents: readonly NbdExtent[], length: number): NbdExtent[] {
   const kept: { lengthBytes: number; allocated: boolean }[] = [];
   let rest = length;
   for (const { lengthBytes, allocated } of extents) {
