@@ -1,4 +1,6 @@
 /** More NBD clients, and more unsynced block objects, than the daemon's file descriptor limit allows. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
@@ -8,6 +10,8 @@ import { eventually } from '../support/wait.ts';
 
 const BLOCK_BYTES = 65_536;
 const BLOCKS = 300;
+
+const readLog = (directory: string, node: string) => readFileSync(join(directory, node, 'node.log'), 'utf8');
 
 daemonTest('clients beyond the file descriptor limit are refused, and attached clients keep working', async () => {
   const cluster = await prepareCluster(atTestEnd);
@@ -29,7 +33,7 @@ daemonTest('clients beyond the file descriptor limit are refused, and attached c
   for (let block = 0; block < BLOCKS; block++)
     await first.write(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES, 1 + (block % 255)));
   await first.flush();
-  expect(cluster.logTails()).toContain('too many are connected');
+  expect(readLog(cluster.directory, 'n1')).toContain('too many are connected');
   expect((await cluster.info('disk')).clients).toBe(1 + others.length);
   for (const client of others) await client.close();
   await eventually('the other clients have disconnected', async () => (await cluster.info('disk')).clients === 1);
@@ -63,5 +67,5 @@ daemonTest('unflushed writes to more blocks than descriptors survive migrations 
   for (let block = 0; block < BLOCKS; block++)
     expect(page(block, round).equals(await reader.read(block * BLOCK_BYTES, 4096)), `block ${block}`).toBe(true);
   await reader.close();
-  expect(cluster.logTails()).not.toContain('EMFILE');
+  for (const node of ['n1', 'n2', 'n3']) expect(readLog(cluster.directory, node)).not.toContain('EMFILE');
 });

@@ -2,7 +2,7 @@
  * The merge of partial blocks, step by step: what it copies, when, and its order relative to syncs, records, snapshot
  * points and guest I/O.
  */
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import {
   ArchipelagoError,
@@ -190,14 +190,24 @@ test('guest writes during a merge are kept, before and after their sub-block is 
   expect((await clone.read(63 * SUB + 99, 2)).join()).toBe('1,3');
 });
 
+/** Returns the prototype of all block objects. Other files share it, so `write` is restored after the test. */
+function patchableWrites(clone: Clone) {
+  const objects = Object.getPrototypeOf(clone.map.store.object(3 as Generation, 0)) as WritableBlockObject;
+  const { write } = objects;
+  onTestFinished(() => {
+    objects.write = write;
+  });
+  return { objects, write };
+}
+
 test('copies are synced before the entry is recorded as plain', async () => {
   const clone = await Clone.make();
   await clone.write(0, 512, 2);
   const { store } = clone.map;
   const log: string[] = [];
-  const [object, sync, append] = [store.object.bind(store), store.sync.bind(store), store.appendJournal.bind(store)];
-  const { write } = Object.getPrototypeOf(object(3 as Generation, 0));
-  Object.getPrototypeOf(object(3 as Generation, 0)).write = function (...call: unknown[]) {
+  const [sync, append] = [store.sync.bind(store), store.appendJournal.bind(store)];
+  const { objects, write } = patchableWrites(clone);
+  objects.write = function (...call) {
     log.push('copy');
     return write.apply(this, call);
   };
@@ -223,8 +233,7 @@ test('sub-blocks that a failed change may have overwritten are copied again', as
   const clone = await Clone.make();
   await clone.write(0, 512, 2);
   await clone.turns(1 + 1 + 4);
-  const objects = Object.getPrototypeOf(clone.map.store.object(3 as Generation, 0)) as WritableBlockObject;
-  const { write } = objects;
+  const { objects, write } = patchableWrites(clone);
   objects.write = function (offset, data, waiter) {
     objects.write = write;
     write.call(this, offset, data, { storeDone: () => undefined });
