@@ -1,0 +1,103 @@
+/** Each step of the prune protocol. `interleavings.system.test.ts` tries every pair of pauses. */
+import { expect, it } from 'vitest';
+import { listNames, sha256 } from '../../src/backup/format.ts';
+import { removeBackups } from '../../src/backup/remove.ts';
+import type { Target } from '../../src/backup/target.ts';
+import { ArchipelagoError } from '../../src/base/index.ts';
+import { MemoryFiles, SteppedProcess } from './memory-target.ts';
+import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
+
+const IMAGE = Buffer.alloc(512, 7);
+const INCREMENTAL = { unchanged: new Map([[0, sha256(IMAGE)]]), changed: [] };
+const HOUR_MS = 3_600_000;
+
+async function start(image: Buffer = IMAGE) {
+  const files = new MemoryFiles();
+  const target = files.connect();
+  return { files, target, context: contextOf(target), id: await backUp(target, image) };
+}
+
+/** Also checks that no power failure leaves a manifest without its chunk. */
+async function expectOneBackup(files: MemoryFiles, when: string): Promise<void> {
+  const target = files.afterPowerFailure('').connect();
+  const ids = await listNames(target, 'manifests');
+  expect(ids, when).toHaveLength(1);
+  expect(await restoresAs(target, ids[0]!, IMAGE), when).toBe(true);
+  expect(await restoresAs(files.connect(), ids[0]!, IMAGE), when).toBe(true);
+}
+
+it.each([
+  ['removal', 0],
+  ['backup', 0],
+  ['backup', 25 * HOUR_MS],
+])('a backup gets the chunk that a removal frees, wherever the %s pauses (skew of %d ms)', async (paused, skewMs) => {
+  const { files: initial, id } = await start();
+  for (let requests = 1, isDone = false; !isDone; requests++) {
+    const files = new MemoryFiles(initial.files);
+    const removal = new SteppedProcess(files, (target) => removeBackups([id], contextOf(target, skewMs)));
+    const backup = new SteppedProcess(files, (target) => backUp(target, IMAGE, INCREMENTAL));
+    const [first, second] = paused === 'removal' ? [removal, backup] : [backup, removal];
+    await first.advance(requests);
+    isDone = first.isDone;
+    await second.advance();
+    await first.advance();
+    await expectOneBackup(files, `after ${requests} requests`);
+  }
+});
+
+it('a prune finds a pending manifest that is published at any moment', async () => {
+  const { files: initial, id } = await start();
+  for (let requests = 1, isDone = false; !isDone; requests++) {
+    const files = new MemoryFiles(initial.files);
+    const move = (from: string, to: string) => files.files.set(to, files.files.get(from)!).delete(from);
+    move(`manifests/${id}`, `pending/${id}`);
+    const prune = new SteppedProcess(files, (target) => removeBackups([], contextOf(target, 23 * HOUR_MS)));
+    await prune.advance(requests);
+    isDone = prune.isDone;
+    move(`pending/${id}`, `manifests/${id}`);
+    await prune.advance();
+    await expectOneBackup(files, `after ${requests} requests`);
+  }
+});
+
+it('a deletion that timed out stays announced until its file is gone', async () => {
+  const { files, target, context, id } = await start();
+  const late: string[] = [];
+  const remove: Target['remove'] = async (key) => {
+    if (!key.startsWith('chunks/')) return target.remove(key);
+    late.push(key);
+    throw new ArchipelagoError('timeout', 'no response');
+  };
+  await expect(removeBackups([id], contextOf({ ...target, remove }))).rejects.toThrow('no response');
+  await backUp(target, IMAGE);
+  await removeBackups([], contextOf(target, 25 * HOUR_MS));
+  expect(await listNames(target, 'deleting')).toHaveLength(1);
+  await target.remove(late[0]!);
+  await removeBackups([], context);
+  expect(await listNames(target, 'deleting')).toEqual([]);
+  await expectOneBackup(files, 'at the end');
+});
+
+it('a prune spares the uploads of a backup until its heartbeat expires', async () => {
+  const { target, id } = await start();
+  await target.write(`running/${id}`, Buffer.alloc(0));
+  expect(await removeBackups([id], contextOf(target, 5 * 60_000))).toMatchObject({ removedChunks: 0 });
+  expect(await removeBackups([], contextOf(target, HOUR_MS))).toMatchObject({ removedChunks: 1, freedBytes: 1 });
+});
+
+it('a prune of a full target shortens its lists, and deletes nothing unannounced', async () => {
+  const { target, id } = await start(imageOf(1, 2, 3));
+  const withLimit = (bytes: number) => {
+    const write: Target['write'] = (key, content) =>
+      content.length < bytes ? target.write(key, content) : Promise.reject(new ArchipelagoError('no-space', 'full'));
+    return contextOf({ ...target, write });
+  };
+  await expect(removeBackups([id], withLimit(0))).rejects.toMatchObject({ code: 'no-space' });
+  expect(await removeBackups([], withLimit(1))).toMatchObject({ removedChunks: 3 });
+});
+
+it('a cancelled removal removes nothing', async () => {
+  const { files, context, id } = await start();
+  await expect(removeBackups([id], { ...context, signal: AbortSignal.abort() })).rejects.toThrow('aborted');
+  await expectOneBackup(files, 'at the end');
+});
