@@ -3,7 +3,8 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AtEnd } from '../../chaos/process/ending.ts';
-import { nbdUri, run, startServer, stopServer } from '../support/processes.ts';
+import { unixNbdUri } from '../../src/nbd/uri.ts';
+import { run, startServer, stopServer } from '../support/processes.ts';
 import { type Access, type Backend, type Disk, nbdTarget, type Snapshot } from './backend.ts';
 
 const EXPORT = 'disk';
@@ -26,7 +27,7 @@ abstract class FilePeer implements Access, Backend {
   protected abstract snapshot(image: string): Promise<Snapshot>;
 
   uri({ name }: Disk): string {
-    return nbdUri(`${name}.sock`, EXPORT);
+    return unixNbdUri(`${name}.sock`, EXPORT);
   }
 
   target(disk: Disk) {

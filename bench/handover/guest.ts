@@ -5,10 +5,11 @@ import { bootSector } from '../../chaos/process/qemu/guest.ts';
 import type { Disk } from '../../chaos/process/qemu/machine.ts';
 import { TravellingGuest } from '../../chaos/process/qemu/travel.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
+import { unixNbdUri } from '../../src/nbd/uri.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { withNbd } from '../support/nbd.ts';
-import { type BenchCluster, type ClusterNode, nbdUri, run, startServer, stopServer } from '../support/processes.ts';
+import { type BenchCluster, type ClusterNode, run, startServer, stopServer } from '../support/processes.ts';
 
 const SIZE = 1 << 30;
 /** The number of writes that the guest makes on each host. */
@@ -30,7 +31,7 @@ export async function measureGuest(
   try {
     const shared: Disk = { socket: `${peer}.sock`, exportName: '' };
     await withNbd(cluster.uri(0, 'guest'), (client) => client.write(0, bootSector()));
-    await withNbd(nbdUri(`${peer}.sock`), (client) => client.write(0, bootSector()));
+    await withNbd(unixNbdUri(`${peer}.sock`), (client) => client.write(0, bootSector()));
     const guest = await TravellingGuest.boot(ending.add, directory, 'ours', diskAt(cluster.nodes[0] as ClusterNode));
     const other = await TravellingGuest.boot(ending.add, directory, 'peer', shared);
     const [ours, theirs]: [number[], number[]] = [[], []];

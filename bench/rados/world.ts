@@ -4,10 +4,11 @@ import { once } from 'node:events';
 import { dirname, join } from 'node:path';
 import { type Cluster, prepareCluster } from '../../chaos/process/cluster.ts';
 import { run } from '../../chaos/process/programs.ts';
+import { unixNbdUri } from '../../src/nbd/uri.ts';
 import { buildBinding, RBD_POOL, startBenchCeph } from '../support/ceph.ts';
 import { runFio, type Target } from '../support/fio.ts';
 import type { Undoing } from '../support/interruptible.ts';
-import { nbdUri, startServer } from '../support/processes.ts';
+import { startServer } from '../support/processes.ts';
 
 /** The node that owns and serves the volumes, unless a case chooses another. */
 export const HOME = 'n1';
@@ -83,7 +84,7 @@ export class World {
     );
     const kill = () => killed(server);
     this.atEnd(kill);
-    return { uri: nbdUri(socket), kill };
+    return { uri: unixNbdUri(socket), kill };
   }
 
   rbd(...args: readonly string[]): Promise<string> {

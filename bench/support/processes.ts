@@ -9,6 +9,7 @@ import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { nodePaths } from '../../src/daemon/layout.ts';
 import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/daemon/processes.ts';
+import { unixNbdUri } from '../../src/nbd/uri.ts';
 
 const LAUNCHER = join(import.meta.dirname, '../../bin/archipelago.js');
 const execute = promisify(execFile);
@@ -143,12 +144,8 @@ export class BenchCluster {
   }
 
   uri(node: number, volume: string): string {
-    return nbdUri((this.nodes[node] as ClusterNode).nbdSocket, volume);
+    return unixNbdUri((this.nodes[node] as ClusterNode).nbdSocket, volume);
   }
-}
-
-export function nbdUri(socket: string, name = ''): string {
-  return `nbd+unix:///${encodeURIComponent(name)}?socket=${socket}`;
 }
 
 export function median(values: readonly number[]): number {

@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs';
 import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ArchipelagoError, isOutOfSpace, isSystemError } from '../base/index.ts';
+import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../base/index.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import type { FileEntry, Target } from './target.ts';
@@ -24,10 +24,10 @@ export class DirectoryTarget implements Target {
     return this.guard('creating', '', async (root) => {
       const first = await mkdir(root, { recursive: true, mode: 0o700 });
       for (let path = root; first !== undefined && path.length >= first.length; path = dirname(path))
-        await syncDirectory(dirname(path));
+        await syncIfSupported(dirname(path));
       await this.refuseLostManifests();
       for (const directory of directories) await this.makeDirectory(join(root, directory));
-      await syncDirectory(root);
+      await syncIfSupported(root);
     });
   }
 
@@ -86,7 +86,7 @@ export class DirectoryTarget implements Target {
   }
 
   async sync(directory: string): Promise<void> {
-    await this.guard('syncing', directory, (path) => this.unlessMissing(syncDirectory(path)));
+    await this.guard('syncing', directory, (path) => this.unlessMissing(syncIfSupported(path)));
   }
 
   /** If a missing directory of manifests counted as empty, a prune would delete all chunks. */
@@ -173,14 +173,11 @@ export class DirectoryTarget implements Target {
   }
 }
 
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
+async function syncIfSupported(directory: string): Promise<void> {
   try {
-    await directory.sync();
+    await syncDirectory(directory);
   } catch (error) {
     // Some network file systems change directories synchronously, and refuse this call.
     if (!isSystemError(error, 'EINVAL')) throw error;
-  } finally {
-    await directory.close();
   }
 }

@@ -78,6 +78,11 @@ export async function forEachBounded<Item>(
   if (failed !== null) throw (failed as { readonly error: unknown }).error;
 }
 
+/** Like `Promise.all`, but rejects only when all operations have ended, and so have released their buffers. */
+export async function settleAll(operations: readonly (Promise<unknown> | null)[]): Promise<void> {
+  for (const result of await Promise.allSettled(operations)) if (result.status === 'rejected') throw result.reason;
+}
+
 /** Yields consecutive slices of at most `size` items. */
 export function* batchesOf<Item>(items: readonly Item[], size: number): Iterable<Item[]> {
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);

@@ -1,4 +1,5 @@
 export { AssertionFailure, assert, broken, unreachable } from './assert.ts';
+export { BoundedMap } from './bounded-map.ts';
 export {
   concatBytes,
   crc32,
@@ -13,9 +14,10 @@ export {
 } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
-export { batchesOf, CoalescedRuns, forEachBounded, SerialQueue, takeAll } from './concurrency.ts';
+export { batchesOf, CoalescedRuns, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { FEATURES, type FeatureAtLevelOf, levelTooLow, requireFeature, supports } from './features.ts';
+export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
 export {
   frontUnitOf,
   HOST_DIRECTORY,
@@ -60,12 +62,12 @@ export {
   volumeNameProblem,
   zoneProblem,
 } from './names.ts';
-export { pathExists } from './path-exists.ts';
 export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
-export { abbreviate, escapeJsonControls, NOT_IN_XML } from './text.ts';
+export { abbreviate, escapeJsonControls, NOT_IN_XML, plural } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
+export { RateLimiter, TokenBucket } from './token-bucket.ts';
 export { nextTurn, Turns } from './turns.ts';
 export { pause, type RetryOptions, retryUntil, withTimeout } from './waiting.ts';

@@ -1,4 +1,4 @@
-/** Limits on untrusted text in errors, logs and JSON output. */
+/** Text for errors, logs and JSON output: limits on untrusted text, and plurals. */
 
 /**
  * The characters that `JSON.stringify` leaves unescaped although a terminal interprets or hides them: DEL, C1, format
@@ -21,3 +21,8 @@ export function abbreviate(text: string, maxLength: number): string {
 
 /** Matches a character outside XML 1.0's `Char`. Not even a character reference can represent it. */
 export const NOT_IN_XML = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
+
+/** Returns "1 volume" or "2 volumes". Results of registry commands contain this text, so its form must not change. */
+export function plural(count: number, noun: string, nouns = `${noun}s`): string {
+  return `${count} ${count === 1 ? noun : nouns}`;
+}

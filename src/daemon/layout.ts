@@ -7,21 +7,10 @@
  *   DIR/<name>/            one node: node.toml, identity.key, raft/, admin.sock, nbd.sock, node.log, node.pid,
  *                          and `removed` once it has been removed
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
-import { ArchipelagoError, pathExists } from '../base/index.ts';
+import { ArchipelagoError, pathExists, writeAtomically } from '../base/index.ts';
 
 export const STORE_KINDS = ['file', 'memory', 'rados'] as const;
 export type StoreKind = (typeof STORE_KINDS)[number];
@@ -165,24 +154,4 @@ export function removeClusterFile(directory: string): void {
 /** Resolves symbolic links in the longest existing prefix of an absolute path. */
 export function resolvedPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : join(resolvedPath(dirname(path)), basename(path));
-}
-
-/** Replaces a file atomically: readers see the old or the new content, even after a power failure. */
-export function writeAtomically(path: string, content: string): void {
-  mkdirSync(dirname(path), { recursive: true });
-  const temporary = `${path}.${process.pid}.new`;
-  const file = openSync(temporary, 'w');
-  try {
-    writeFileSync(file, content);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(temporary, path);
-  const directory = openSync(dirname(path), 'r');
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
 }

@@ -6,9 +6,9 @@
  */
 import { lstatSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, hostPaths, type Log, pathExists, serviceNodes } from '../base/index.ts';
+import { ArchipelagoError, hostPaths, type Log, pathExists, serviceNodes, writeAtomically } from '../base/index.ts';
 import { loadConfig, type NodeConfig } from './config.ts';
-import { nodePaths, resolvedPath, writeAtomically } from './layout.ts';
+import { nodePaths, resolvedPath } from './layout.ts';
 
 export const NBD_ALIAS = '/run/archipelago/nbd.sock';
 

@@ -1,8 +1,7 @@
 /** Tracks daemon processes. Pids are reused, so `node.pid` also stores the process's start time and the boot id. */
 import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { ArchipelagoError, isSystemError, pathExists, permissionHint } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, pathExists, permissionHint, writeAtomically } from '../base/index.ts';
 import { bootId } from './boot-id.ts';
-import { writeAtomically } from './layout.ts';
 
 export interface ProcessIdentity {
   pid: number;

@@ -8,7 +8,7 @@ import { createWriteStream } from 'node:fs';
 import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, type Clock, isSystemError } from '../base/index.ts';
+import { ArchipelagoError, type Clock, isSystemError, syncDirectory } from '../base/index.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { formatSize } from '../terminal/sizes.ts';
 import { type ConvertOptions, convert } from './convert.ts';
@@ -142,8 +142,7 @@ async function createTemporarySibling(path: string, destination: string): Promis
 async function replace(written: string, path: string): Promise<void> {
   try {
     await rename(written, path);
-    const directory = await open(dirname(path));
-    await directory.sync().finally(() => directory.close());
+    await syncDirectory(dirname(path));
   } catch (error) {
     throw ArchipelagoError.from(error, `renaming the image to ${path}`);
   }

@@ -5,7 +5,7 @@
  *
  * The code between two awaits is atomic.
  */
-import { ArchipelagoError, assert, type Generation, type PageRef, SerialQueue } from '../base/index.ts';
+import { ArchipelagoError, assert, type Generation, type PageRef, SerialQueue, settleAll } from '../base/index.ts';
 import type { Takeover, VolumeStore } from '../blocker/index.ts';
 import type { CheckpointPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
@@ -365,9 +365,7 @@ export class OpenLog<Change extends ContentChange> {
       encodeHeader(this.options.volume, this.options.epoch, { ...header, root: checkpoint.root }),
       synced,
     );
-    // Either may fail first; wait until both have settled.
-    for (const result of await Promise.allSettled([synced, written]))
-      if (result.status === 'rejected') throw result.reason;
+    await settleAll([synced, written]);
     this.unfinishedCheckpoint = null;
     this.content.written(checkpoint);
     this.journal.checkpointed(header.segment);

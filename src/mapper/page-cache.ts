@@ -3,7 +3,7 @@
  * Stored pages are immutable, so all trees share one copy of their bytes: however many clones of an image are opened,
  * each page of its map is read once.
  */
-import { crc32, type PageRef } from '../base/index.ts';
+import { BoundedMap, crc32, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { LoadedPages } from './core/loaded-pages.ts';
 
@@ -14,19 +14,17 @@ const STORED_BYTES = 32 << 20;
 
 export class PageCache {
   readonly loaded = new LoadedPages();
-  private readonly storedLimit: number;
-  /** Encoded pages, least recently used first. */
-  private readonly stored = new Map<string, Uint8Array>();
-  private storedBytes = 0;
+  /** Encoded pages. */
+  private readonly stored: BoundedMap<string, Uint8Array>;
   private readonly inFlight = new Map<string, Promise<Uint8Array>>();
 
   constructor(storedLimitBytes = STORED_BYTES) {
-    this.storedLimit = storedLimitBytes;
+    this.stored = new BoundedMap(storedLimitBytes, (page) => page.byteLength);
   }
 
   /** Size of the cached encoded pages. */
   get bytes(): number {
-    return this.storedBytes;
+    return this.stored.weight;
   }
 
   /**
@@ -35,19 +33,15 @@ export class PageCache {
    */
   read(store: Pick<BlockStore, 'readPage'>, ref: PageRef): Promise<Uint8Array> {
     const key = `${ref.generation}/${ref.sequence}`;
-    const known = this.stored.get(key);
-    if (known !== undefined) {
-      this.stored.delete(key);
-      this.stored.set(key, known);
-      return Promise.resolve(known);
-    }
-    const under = this.inFlight.get(key);
-    if (under !== undefined) return under;
+    const known = this.stored.touch(key);
+    if (known !== undefined) return Promise.resolve(known);
+    const running = this.inFlight.get(key);
+    if (running !== undefined) return running;
     const read = store
       .readPage(ref.generation, ref.sequence)
       .then((bytes) => {
         // Do not cache a damaged page, because an operator may restore it.
-        if (crc32(bytes) === ref.checksum) this.keep(key, bytes);
+        if (crc32(bytes) === ref.checksum) this.stored.set(key, bytes);
         return bytes;
       })
       .finally(() => this.inFlight.delete(key));
@@ -63,15 +57,5 @@ export class PageCache {
   /** Evicts decoded pages above the limit, as far as possible. */
   shrink(): void {
     if (this.loaded.bytes > LOADED_BYTES) this.loaded.evict(LOADED_BYTES);
-  }
-
-  private keep(key: string, bytes: Uint8Array): void {
-    this.stored.set(key, bytes);
-    this.storedBytes += bytes.byteLength;
-    for (const [oldest, { byteLength }] of this.stored) {
-      if (this.storedBytes <= this.storedLimit) return;
-      this.stored.delete(oldest);
-      this.storedBytes -= byteLength;
-    }
   }
 }

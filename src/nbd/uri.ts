@@ -28,7 +28,7 @@ export function parseNbdUri(uri: string): NbdTarget {
 }
 
 /** The URI of an export behind a Unix socket. */
-export function unixNbdUri(socket: string, exportName: string): string {
+export function unixNbdUri(socket: string, exportName = ''): string {
   return `nbd+unix:///${encodeURIComponent(exportName)}?socket=${encodeURIComponent(socket).replaceAll('%2F', '/')}`;
 }
 

@@ -5,7 +5,7 @@
 import { chmod, link, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
-import { ArchipelagoError, isSystemError } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, syncDirectory } from '../base/index.ts';
 
 export interface Identity {
   readonly peerId: string;
@@ -90,15 +90,6 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
     await file.sync();
   } finally {
     await file.close();
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
 

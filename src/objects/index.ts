@@ -1,10 +1,9 @@
 export { parseAccessKey, type Signer, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
-export type { Identity } from './core/identity.ts';
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
-export { RateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
+export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
 export { decodeRules, encodeRules, isCount, isText, listOf, shape } from './buckets/stored-rules.ts';
 export type {
   Committed,
@@ -27,6 +26,7 @@ export type { Metadata } from './core/copies.ts';
 export { MerkleHash } from './core/hashes.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';
 export { HEADER_LIMITS, swiftHeadersProblem } from './core/headers.ts';
+export type { Identity } from './core/identity.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { AccountLimits, LimitRefusal } from './core/limits.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
@@ -60,12 +60,13 @@ export { DigestThreads } from './data/digest-threads.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
 export { GatewayGenerations } from './data/gateway-generations.ts';
 export { HashmapPages, type HashmapPagesOptions } from './data/hashmaps.ts';
+export type { ObjectRange } from './data/map-calls.ts';
 export { mapRanges } from './data/map-ranges.ts';
 export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
+export type { StoredObject } from './data/stored-object.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
-export type { ObjectRange } from './data/map-calls.ts';
 export { featureCheck, type IndexRequest, IndexRequests } from './index-requests.ts';
 export {
   currentExpiry,
@@ -150,7 +151,6 @@ export { setAccountQuota } from './operations/quotas.ts';
 export { countRequest } from './operations/rate-limit.ts';
 export * from './operations/sharing.ts';
 export { ObjectError, type ObjectErrorReason, type VirtualContainers } from './operations/types.ts';
-export type { StoredObject } from './data/stored-object.ts';
 export * from './operations/versions.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export type { CannedAcl } from './policy/canned-acls.ts';

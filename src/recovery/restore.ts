@@ -3,9 +3,9 @@
  * or the registry backup in the store, whichever is newer. The node's Raft log is built in a temporary directory and
  * renamed at the end, so an interrupted restore can simply be repeated.
  */
-import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, isSystemError, pathExists, silentLog } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, pathExists, silentLog, syncDirectoryBlocking } from '../base/index.ts';
 import type { NodeStore } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { lockDirectory } from '../daemon/lock.ts';
@@ -147,9 +147,7 @@ async function createRaftLog(
     await storage.close();
   }
   renameSync(directory, raftDirectory);
-  const home = openSync(dirname(raftDirectory), 'r');
-  fsyncSync(home);
-  closeSync(home);
+  syncDirectoryBlocking(dirname(raftDirectory));
   return incarnation;
 }
 

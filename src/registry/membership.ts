@@ -3,7 +3,7 @@
  * `src/cluster/membership/membership.ts`.
  */
 import { z } from 'zod';
-import { FEATURES, type LivenessEpoch, refuseProblem, supports, zoneProblem } from '../base/index.ts';
+import { FEATURES, type LivenessEpoch, plural, refuseProblem, supports, zoneProblem } from '../base/index.ts';
 import { command } from './command.ts';
 import { dropStickyHolds } from './holds.ts';
 import { FIRST_LEVEL, supportsLevel, versionOf } from './levels.ts';
@@ -164,12 +164,12 @@ export const membershipCommands = {
       const held = state.volumesOf(name).length;
       // Check even after a drain: the node may have acquired another volume since.
       if (held > 0 && !force)
-        throw refusal('in-use', `node ${quote(name)} holds ${held} volume${held === 1 ? '' : 's'}`, 'drain it first');
+        throw refusal('in-use', `node ${quote(name)} holds ${plural(held, 'volume')}`, 'drain it first');
       // Until its lease expires, the node may still serve clients, so its volumes must not be taken over.
       if (held > 0 && record?.alive) {
         throw refusal(
           'in-use',
-          `node ${quote(name)} holds ${held} volume${held === 1 ? '' : 's'}, and its lease is not over`,
+          `node ${quote(name)} holds ${plural(held, 'volume')}, and its lease is not over`,
           'wait until it has expired',
         );
       }

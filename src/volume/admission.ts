@@ -9,8 +9,8 @@ import { abandonedError, changes, IO_FLUSH, type VolumeIo } from './device.ts';
 import type { RemoteVolume } from './forwarding/remote-volume.ts';
 import type { SentSequences } from './forwarding/sequences.ts';
 import { HeldIo } from './held-io.ts';
+import type { Grant, Tokens } from './limits/io-budget.ts';
 import { Throttle } from './limits/throttle.ts';
-import type { Grant, Tokens } from './limits/token-bucket.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 
 /** The current state of the volume, as far as admission needs it. */

@@ -6,7 +6,7 @@ import type { Link } from '../net/index.ts';
 import type { Command, CommandValues } from '../registry/index.ts';
 import type { CompletedChanges, DedupWindows } from './forwarding/sequences.ts';
 import type { Lease } from './lease.ts';
-import type { IoBudget } from './limits/token-bucket.ts';
+import type { IoBudget } from './limits/io-budget.ts';
 import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
 import type { BlockBudget } from './serving/block-budget.ts';

@@ -3,7 +3,7 @@
  * that includes its epoch. If I/O depends on the outcome, the volume stays stopped until the command has been applied
  * on this node.
  */
-import { ArchipelagoError, pause } from '../base/index.ts';
+import { ArchipelagoError, pause, plural } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
@@ -61,7 +61,7 @@ export function refuseClients(
 ): void {
   if (clients === 0) return;
   const hint = `detach them first; ${otherWay}`;
-  throw new ArchipelagoError('in-use', `${kind} '${name}' has ${clients} attached client${clients === 1 ? '' : 's'}`, {
+  throw new ArchipelagoError('in-use', `${kind} '${name}' has ${plural(clients, 'attached client')}`, {
     hint,
   });
 }

@@ -25,7 +25,7 @@ import { RemoteVolume } from './forwarding/remote-volume.ts';
 import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
 import { handOverVolume } from './handover.ts';
 import { OwnershipLease, type SealCheck } from './lease.ts';
-import { type Grant, IoBudget, type Tokens } from './limits/token-bucket.ts';
+import { type Grant, IoBudget, type Tokens } from './limits/io-budget.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';

@@ -6,6 +6,7 @@ import {
   type Clock,
   frontUnitOf,
   hostPaths,
+  plural,
   retryUntil,
   serviceNodes,
   unitOf,
@@ -123,7 +124,7 @@ export class MemberOperations {
       const clients = stats.reduce((sum, volume) => sum + volume.clients, 0);
       if (clients > 0) {
         const hint = 'attach them to another node first, or stop the node and then remove it';
-        throw new ArchipelagoError('in-use', `node ${name} has ${clients} attached client${clients === 1 ? '' : 's'}`, {
+        throw new ArchipelagoError('in-use', `node ${name} has ${plural(clients, 'attached client')}`, {
           hint,
         });
       }

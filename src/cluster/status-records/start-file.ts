@@ -4,9 +4,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { ArchipelagoError, pathExists } from '../../base/index.ts';
+import { ArchipelagoError, pathExists, writeAtomically } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
-import { writeAtomically } from '../../daemon/layout.ts';
 import type { Start } from './status-record.ts';
 
 const FORMAT_VERSION = 1;

@@ -3,10 +3,10 @@
  * can repeat at no cost are rate-limited and kept apart, so they neither fill the disk nor displace the changes.
  */
 import { type AuditEntry, type AuditView, MAX_AUDIT_ENTRIES } from '../../api/tokens.ts';
-import type { Clock, Log, Timer } from '../../base/index.ts';
+import { BoundedMap, type Clock, type Log, type Timer, TokenBucket } from '../../base/index.ts';
 
-const SOURCE_RATE = { burst: 60, perSecond: 1 };
-const NODE_RATE = { burst: 600, perSecond: 5 };
+const SOURCE_RATE = { perSecond: 1, burstMs: 60_000 };
+const NODE_RATE = { perSecond: 5, burstMs: 120_000 };
 /** Beyond this, the least recently active source is forgotten. */
 const MAX_SOURCES = 1024;
 const SUMMARY_INTERVAL_MS = 5000;
@@ -30,8 +30,8 @@ export class AuditLog {
     limitedChanges: [] as AuditEntry[],
     refusals: [] as AuditEntry[],
   };
-  private readonly nodeBucket = new TokenBucket(NODE_RATE);
-  private readonly sources = new Map<string, { readonly bucket: TokenBucket; refusals: number }>();
+  private readonly nodeBucket = new TokenBucket(NODE_RATE.perSecond, NODE_RATE.burstMs);
+  private readonly sources = new BoundedMap<string, { readonly bucket: TokenBucket; refusals: number }>(MAX_SOURCES);
   private suppressed = 0;
   private summary: { readonly timer: Timer; readonly sources: Map<string, number>; suppressed: number } | null = null;
 
@@ -44,7 +44,7 @@ export class AuditLog {
     const { kind, role, ...logged } = entry;
     const state = source === null ? null : this.stateOf(source);
     if (state !== null && kind === 'refusal') state.refusals++;
-    if (state !== null && !(state.bucket.take(clock.nowMs()) && this.nodeBucket.take(clock.nowMs()))) {
+    if (state !== null && !(state.bucket.tryTake(1, clock.nowMs()) && this.nodeBucket.tryTake(1, clock.nowMs()))) {
       this.suppress(source!);
       return;
     }
@@ -91,29 +91,7 @@ export class AuditLog {
 
   private stateOf(source: string) {
     const { sources } = this;
-    const state = sources.get(source) ?? { bucket: new TokenBucket(SOURCE_RATE), refusals: 0 };
-    sources.delete(source);
-    if (sources.size >= MAX_SOURCES) sources.delete(sources.keys().next().value!);
-    sources.set(source, state);
-    return state;
-  }
-}
-
-class TokenBucket {
-  private readonly rate: { readonly burst: number; readonly perSecond: number };
-  private available = 0;
-  private updatedMs = Number.NEGATIVE_INFINITY;
-
-  constructor(rate: TokenBucket['rate']) {
-    this.rate = rate;
-  }
-
-  take(nowMs: number): boolean {
-    const { burst, perSecond } = this.rate;
-    this.available = Math.min(burst, this.available + ((nowMs - this.updatedMs) * perSecond) / 1000);
-    this.updatedMs = nowMs;
-    if (this.available < 1) return false;
-    this.available--;
-    return true;
+    const { perSecond, burstMs } = SOURCE_RATE;
+    return sources.touch(source) ?? sources.set(source, { bucket: new TokenBucket(perSecond, burstMs), refusals: 0 });
   }
 }

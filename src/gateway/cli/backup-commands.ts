@@ -1,12 +1,12 @@
 /** `archipelago backup`: incremental backups of volumes. The implementation is imported lazily. */
 import { type Command, Option } from 'commander';
 import type { BackupRemoval, BackupVerification, BackupView } from '../../api/backup-views.ts';
+import { plural } from '../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import type { BackupCall } from './backup-runner.ts';
 import { addGroup, addLeaf, type CliSession, type Leaf } from './leaf.ts';
-import { counted } from './progress.ts';
 import { progressOption } from './transfer-commands.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -147,14 +147,14 @@ function verificationReport({ backups, chunks, readBytes }: BackupVerification):
     ...problems.map((problem) => `  ${visible(problem)}`),
     ...(damagedChunks > problems.length ? [`  and ${damagedChunks - problems.length} more`] : []),
   ]);
-  const amount = `${counted(backups.length, 'backup')} (${counted(chunks, 'chunk')}, ${formatSize(readBytes)})`;
+  const amount = `${plural(backups.length, 'backup')} (${plural(chunks, 'chunk')}, ${formatSize(readBytes)})`;
   return [...details, `Verified ${amount}: ${damaged.length || 'none'} damaged.`].join('\n');
 }
 
 function removalResult(removal: BackupRemoval): Result {
   const { removed, removedChunks, freedBytes, warnings } = removal;
   warn(warnings);
-  const backups = removed.length === 0 ? '' : `${counted(removed.length, 'backup')} and `;
-  const text = `Removed ${backups}${counted(removedChunks, 'unused chunk')}, which freed ${formatSize(freedBytes)}.`;
+  const backups = removed.length === 0 ? '' : `${plural(removed.length, 'backup')} and `;
+  const text = `Removed ${backups}${plural(removedChunks, 'unused chunk')}, which freed ${formatSize(freedBytes)}.`;
   return { json: removal, text };
 }

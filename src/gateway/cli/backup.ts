@@ -1,8 +1,7 @@
 /** `archipelago cluster backup`: writes a registry backup to a file. */
-import { open, rename, rm } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, writeAtomically } from '../../base/index.ts';
 import { descriptorOf } from '../../images/locations.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
@@ -29,7 +28,7 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
         process.stdout.write(bytes);
         return null;
       }
-      await replaceFile(file, bytes);
+      saveBackup(file, bytes);
       const { volumes, snapshots, index, savedAt } = view;
       const text =
         `Wrote ${visible(file)}: ${volumes} volumes and ${snapshots} snapshots as of ` +
@@ -39,21 +38,10 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
   });
 }
 
-/** Replaces a file atomically: readers see the old or the new content, even after a power failure. */
-async function replaceFile(file: string, bytes: Uint8Array): Promise<void> {
-  const directory = dirname(resolve(file));
-  const written = join(directory, `.archipelago-${process.pid}.new`);
+function saveBackup(file: string, bytes: Uint8Array): void {
   try {
-    const handle = await open(written, 'w', 0o600);
-    await handle
-      .writeFile(bytes)
-      .then(() => handle.sync())
-      .finally(() => handle.close());
-    await rename(written, file);
-    const entry = await open(directory);
-    await entry.sync().finally(() => entry.close());
+    writeAtomically(file, bytes, { mode: 0o600, createsDirectory: false });
   } catch (error) {
-    await rm(written, { force: true });
     if (isSystemError(error, 'ENOENT'))
       throw new ArchipelagoError('not-found', `the directory of ${file} does not exist`, { cause: error });
     throw ArchipelagoError.from(error, `writing ${file}`);

@@ -5,6 +5,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { currentContext, isRemote, refuseRemote } from '../../api/locate.ts';
+import { plural } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import type { Doctor } from './doctor.ts';
 import { parseTimeout } from './durations.ts';
@@ -169,7 +170,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
       const node = call.args[0]!;
       const job = { kind: 'drain', target: node };
       const view = await withJobProgress('Draining', call, job, call.api('drainNode', { body: { node } }));
-      return { json: view, text: `Moved ${view.moved} volume${view.moved === 1 ? '' : 's'} off ${view.node}.` };
+      return { json: view, text: `Moved ${plural(view.moved, 'volume')} off ${view.node}.` };
     },
   });
   return cluster;

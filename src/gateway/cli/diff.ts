@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { Output } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { plural } from '../../base/index.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -77,7 +78,7 @@ function tablePrinter(): Printer {
       bytes += length;
       return header + line([String(offset), String(length), zero ? 'zeros' : 'data']);
     },
-    end: () => (count === 0 ? 'No differences.\n' : `${count} extent${count === 1 ? '' : 's'}, ${bytes} bytes.\n`),
+    end: () => (count === 0 ? 'No differences.\n' : `${plural(count, 'extent')}, ${bytes} bytes.\n`),
   };
 }
 

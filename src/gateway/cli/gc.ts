@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { AdoptionView, GcView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, plural } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
@@ -145,11 +145,7 @@ async function waitForCycle(
 }
 
 function freedText({ freedBytes, freedObjects }: { freedBytes: number; freedObjects: number }): string {
-  return `${formatSize(freedBytes)} in ${freedObjects} object${freedObjects === 1 ? '' : 's'}`;
-}
-
-function removalsText(count: number): string {
-  return `${count} removal${count === 1 ? '' : 's'}`;
+  return `${formatSize(freedBytes)} in ${plural(freedObjects, 'object')}`;
 }
 
 function runningText({ running, unresponsiveNodes }: GcView): string {
@@ -168,11 +164,11 @@ function gcReport(view: GcView): string {
       ? 'none yet'
       : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ` +
         `${last.error?.message ?? `${freedText(last)} freed`}` +
-        (last.removals === undefined ? '' : ` after ${removalsText(last.removals)}`);
+        (last.removals === undefined ? '' : ` after ${plural(last.removals, 'removal')}`);
   return sheet([
     ['running', runningText(view)],
-    ...(pendingRemovals === 0 ? [] : [['pending', removalsText(pendingRemovals)] as const]),
+    ...(pendingRemovals === 0 ? [] : [['pending', plural(pendingRemovals, 'removal')] as const]),
     ['last', before],
-    ['total', `${freedText({ freedBytes, freedObjects })} freed by ${cycles} cycle${cycles === 1 ? '' : 's'}`],
+    ['total', `${freedText({ freedBytes, freedObjects })} freed by ${plural(cycles, 'cycle')}`],
   ]);
 }

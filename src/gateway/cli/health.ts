@@ -2,7 +2,7 @@
 
 import type { ClusterView, NodeView } from '../../api/admin.ts';
 import { majorityZone } from '../../api/zones.ts';
-import { hostPaths, serviceNodes, supports, unitOf } from '../../base/index.ts';
+import { hostPaths, plural, serviceNodes, supports, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
 /** Fraction of free space below which the store counts as nearly full. */
@@ -145,5 +145,5 @@ function upgradeLines({ level, latestLevel }: ClusterView): string[] {
 }
 
 function count(number: number, what: string): string {
-  return number === 1 ? `1 ${what} is` : `${number} ${what}s are`;
+  return plural(number, `${what} is`, `${what}s are`);
 }

@@ -1,6 +1,6 @@
 /** The `archipelago objects` commands of tenants. Their implementations are imported lazily. */
 import { type Command, Option } from 'commander';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, plural } from '../../base/index.ts';
 import { parseLocation } from '../../object-client/location.ts';
 import type { ChangeOptions } from '../../object-client/objects/change.ts';
 import type { ContainerView, ObjectView } from '../../object-client/objects/list.ts';
@@ -11,7 +11,7 @@ import { visible } from '../../terminal/text.ts';
 import { formatTime } from '../../terminal/times.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { CREDENTIALS, connected } from './object-session.ts';
-import { counted, interruptible, progressOf } from './progress.ts';
+import { interruptible, progressOf } from './progress.ts';
 
 interface ChangeFlags {
   recursive?: true;
@@ -74,7 +74,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
     ],
     async run(call) {
       const copied = await copy(call, false);
-      return { json: { copied }, text: `Copied ${counted(copied, 'object')}.` };
+      return { json: { copied }, text: `Copied ${plural(copied, 'object')}.` };
     },
   });
   addLeaf<ChangeFlags>(objects, session, {
@@ -86,7 +86,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
     examples: ['objects mv object:/demo/photos/new object:/demo/photos/2026'],
     async run(call) {
       const moved = await copy(call, true);
-      return { json: { moved }, text: `Moved ${counted(moved, 'object')}.` };
+      return { json: { moved }, text: `Moved ${plural(moved, 'object')}.` };
     },
   });
   addLeaf<ChangeFlags>(objects, session, {
@@ -100,7 +100,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
       const location = parseLocation(call.args[0]!);
       const { removeObjects } = await import('../../object-client/objects/change.ts');
       const deleted = await change('Deleting', call, (gateway, options) => removeObjects(gateway, location, options));
-      return { json: { deleted }, text: `Deleted ${counted(deleted, call.options.versionId ? 'version' : 'object')}.` };
+      return { json: { deleted }, text: `Deleted ${plural(deleted, call.options.versionId ? 'version' : 'object')}.` };
     },
   });
 }

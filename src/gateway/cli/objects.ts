@@ -1,11 +1,12 @@
 /** `archipelago objects …`: checking and repairing the object index. */
 import { type Command, Option } from 'commander';
 import type { IndexCheckView } from '../../api/admin.ts';
+import { plural } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { addObjectFileCommands } from './object-files.ts';
-import { counted, withProgress } from './progress.ts';
+import { withProgress } from './progress.ts';
 import { describeSuspects } from './suspect-manifests.ts';
 
 /** `--json` lists up to 100. */
@@ -59,16 +60,16 @@ function withRecords<View>(title: string, call: CommandContext<object>, work: Pr
 
 function report(view: IndexCheckView, hasAccepted: boolean): string {
   const { ok, repaired, objects, pages, doubt } = view;
-  const size = `${counted(objects, 'object')} in ${counted(pages, 'page')}`;
+  const size = `${plural(objects, 'object')} in ${plural(pages, 'page')}`;
   const mark = hasAccepted ? 'The mark was removed.' : '`archipelago objects repair --i-accept-loss` removes the mark.';
   const doubts = doubt === null ? [] : [`A recovery marked the index as doubtful: ${visible(doubt)}. ${mark}`];
   if (ok) return [`The object index is intact: ${size}.`, ...doubts].join('\n');
   const problems = listed(view.problems.slice(0, SHOWN_PROBLEMS), view.problemCount);
   return [
-    `The object index ${repaired ? 'had' : 'has'} ${counted(view.problemCount, 'problem')}:\n${problems}`,
+    `The object index ${repaired ? 'had' : 'has'} ${plural(view.problemCount, 'problem')}:\n${problems}`,
     ...losses(view),
     ...doubts,
-    repaired ? `The object index is repaired, and has ${counted(objects, 'object')}.` : ADVICE,
+    repaired ? `The object index is repaired, and has ${plural(objects, 'object')}.` : ADVICE,
   ].join('\n\n');
 }
 
@@ -80,7 +81,7 @@ function losses({ repaired, lost, lostRecords, journalLost, ownerOnly, ownerOnly
       from ?? '(first)',
       to === null ? '(end)' : to === from ? '(only this one)' : to,
     ]);
-    const count = lostRecords === 0 ? '' : ` (up to ${counted(lostRecords, 'record')})`;
+    const count = lostRecords === 0 ? '' : ` (up to ${plural(lostRecords, 'record')})`;
     parts.push(
       `Lost key ranges${count}; changes in the journal survive:\n` +
         `${table(['RECORDS', 'FROM', 'UP TO, NOT INCLUDING'], rows)}`,

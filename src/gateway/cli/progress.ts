@@ -97,8 +97,6 @@ export async function withProgress<View>(
   }
 }
 
-export const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
-
 function lines(): Display {
   const print = (progress: State) => void process.stderr.write(`${JSON.stringify({ progress })}\n`);
   return { show: print, stop: print };

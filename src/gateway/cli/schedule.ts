@@ -2,10 +2,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_KEEP, type ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/location.ts';
-import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type Leaf } from './leaf.ts';
-import { counted } from './progress.ts';
 
 const POLL_MS = 200;
 /** A run outlasts an election and the restart of a node, and so does the wait for it. */
@@ -56,7 +55,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       if (!call.options.wait) return { json: started, text: `Started a run of schedule '${started.name}'.` };
       const view = await waitForRun(call, started);
       const { ok, succeeded, pruned } = view.lastRun!;
-      const summary = `Created ${counted(succeeded, nounOf(view))} and pruned ${pruned}.`;
+      const summary = `Created ${plural(succeeded, nounOf(view))} and pruned ${pruned}.`;
       return { json: view, text: [summary, ...failureReport(view)].join('\n\n'), exitStatus: ok ? 0 : 1 };
     },
   });
@@ -103,7 +102,7 @@ function createCommand(): Leaf<{ label: [string, string][]; cron: string; keep: 
       if (view.uncheckedNodes.length > 0 && !asJson)
         printDiagnostic(`warning: the target could not be checked on ${view.uncheckedNodes.join(', ')}`, 'warn');
       const text =
-        `Created schedule '${view.name}', which covers ${counted(view.volumes, 'volume')} now. ` +
+        `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now. ` +
         `The first run is at ${toSecond(view.nextRunAt)}.`;
       return { json: view, text };
     },
@@ -163,7 +162,7 @@ function stateOf({ runningSince, lastRun, overdue, pruningSuspended }: ScheduleV
 function failureReport({ name, lastRun }: ScheduleView): string[] {
   if (lastRun === null || lastRun.ok) return [];
   const { failed, succeeded, failures } = lastRun;
-  const extent = failed === 0 ? '' : ` for ${failed} of ${counted(failed + succeeded, 'volume')}`;
+  const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
   const errors = failures.map(({ volume, error: { message, hint } }) =>
     sheet(Object.entries({ volume, error: message, hint }).flatMap(([key, text]) => (text ? [[key, text]] : []))),
   );

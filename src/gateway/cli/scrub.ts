@@ -1,11 +1,11 @@
 /** `archipelago scrub …` and `archipelago volume hash`: verification of stored data. */
 import { type Command, Option } from 'commander';
 import type { ScrubView } from '../../api/admin.ts';
-import { ArchipelagoError, pause, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
-import { counted, progressOf, withProgress } from './progress.ts';
+import { progressOf, withProgress } from './progress.ts';
 import { checkedName } from './volume-names.ts';
 
 const POLL_MS = 200;
@@ -121,7 +121,7 @@ async function waitForRun({ api, clock, asJson }: CommandContext<object>, run: n
 }
 
 function summary({ objects, snapshots, bytes, damagedCount }: Findings): string {
-  const verified = `${counted(objects, 'object')} and ${counted(snapshots, 'snapshot')} (${formatSize(bytes)})`;
+  const verified = `${plural(objects, 'object')} and ${plural(snapshots, 'snapshot')} (${formatSize(bytes)})`;
   return `${verified} verified, ${damagedCount === 0 ? 'no damage' : `${damagedCount} damaged`}`;
 }
 
@@ -141,7 +141,7 @@ function damageTable({ damaged, damagedCount }: Findings): string[] {
 function report(findings: Findings): string {
   const { ok, unhashedSnapshots } = findings;
   const unhashed =
-    `Not verified: ${counted(unhashedSnapshots, 'snapshot')} without hashes. ` +
+    `Not verified: ${plural(unhashedSnapshots, 'snapshot')} without hashes. ` +
     '`archipelago volume hash` stores them.';
   const lines = [
     `${summary(findings)}.`,
@@ -158,10 +158,10 @@ function statusReport({ running, last, canceledAt, nextAt, damagedBlocks }: Scru
     ...(running?.error ? [['stalled', running.error.message] as [string, string]] : []),
     ['last', last === null ? 'none yet' : `scrub ${last.run}, ${last.finishedAt}: ${summary(last)}`],
     ...(last?.unhashedSnapshots
-      ? [['not hashed', counted(last.unhashedSnapshots, 'snapshot')] as [string, string]]
+      ? [['not hashed', plural(last.unhashedSnapshots, 'snapshot')] as [string, string]]
       : []),
     ...(damagedBlocks?.length || (damagedBlocks && last?.ok === false)
-      ? [['damaged now', counted(damagedBlocks.length, 'block')] as [string, string]]
+      ? [['damaged now', plural(damagedBlocks.length, 'block')] as [string, string]]
       : []),
     ['next', nextAt ?? 'not scheduled'],
   ];

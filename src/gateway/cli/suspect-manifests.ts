@@ -1,7 +1,7 @@
 /** The part of `objects check` that lists the manifests whose writers may not read their segments. */
 import type { IndexCheckView } from '../../api/admin.ts';
+import { plural } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
-import { counted } from './progress.ts';
 
 const ADVICE =
   'A presigned URL or a public copy of such a manifest discloses its segments. Ask an owner of the account to\n' +
@@ -17,7 +17,7 @@ export function describeSuspects({ suspectManifests = [], suspectManifestCount: 
     writerRemoved ? `${writer} (removed)` : (writer ?? '(anonymous)'),
   ]);
   return [
-    `\n\nFound ${counted(count, 'manifest')} whose writer may not read the segments:`,
+    `\n\nFound ${plural(count, 'manifest')} whose writer may not read the segments:`,
     table(['MANIFEST', 'VERSION', 'SEGMENTS', 'WRITER'], rows),
     ...(count > rows.length ? [`and ${count - rows.length} more`] : []),
     ADVICE,

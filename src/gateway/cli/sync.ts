@@ -1,12 +1,13 @@
 /** `archipelago sync`. Its implementation is imported lazily. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { plural } from '../../base/index.ts';
 import type { SyncResult } from '../../object-client/sync/run.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { CREDENTIALS, repeatable } from './object-session.ts';
-import { counted, interruptible, progressOf } from './progress.ts';
+import { interruptible, progressOf } from './progress.ts';
 import { progressForm, progressOption } from './transfer-commands.ts';
 
 interface SyncFlags {
@@ -69,7 +70,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
             const { confirm } = await import('../../terminal/confirm.ts');
             progress.stop();
             const [from, to] = args.map(visible);
-            const question = `${from} has none of the files in ${to}. Delete ${counted(deletions, 'file')}?`;
+            const question = `${from} has none of the files in ${to}. Delete ${plural(deletions, 'file')}?`;
             const isConfirmed = await confirm(question, signal);
             progress = startProgress();
             return isConfirmed;
@@ -91,10 +92,10 @@ function parseCount(text: string): number {
 }
 
 /** In a sentence, a size without a unit would read as a number of files. */
-const sizeWithUnit = (bytes: number): string => (bytes < 1000 ? counted(bytes, 'byte') : formatSize(bytes));
+const sizeWithUnit = (bytes: number): string => (bytes < 1000 ? plural(bytes, 'byte') : formatSize(bytes));
 
 function summaryOf({ files, bytes, transferredBytes, unchanged, deleted, skipped, dryRun, changes }: SyncResult) {
-  const copied = `${counted(files, 'file')} ${bytes < 1000 ? 'with' : 'of'} ${sizeWithUnit(bytes)}`;
+  const copied = `${plural(files, 'file')} ${bytes < 1000 ? 'with' : 'of'} ${sizeWithUnit(bytes)}`;
   const transferred = sizeWithUnit(transferredBytes);
   const counts = Object.entries({ unchanged, [dryRun ? 'to delete' : 'deleted']: deleted, skipped })
     .filter(([, count]) => count > 0)

@@ -9,6 +9,7 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
+import { plural } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -115,7 +116,7 @@ export function removalLine(volume: NonNullable<Output<'removeVolume'>>): string
 }
 
 export function entriesText(count: number): string {
-  return count === 1 ? '1 entry' : `${count} entries`;
+  return plural(count, 'entry', 'entries');
 }
 
 function trashText({ retentionMs, entries, allocatedBytes }: TrashView): string {

@@ -1,9 +1,8 @@
 /** What the phases of one GC cycle share: its options, its progress and its rate limit. */
-import { ArchipelagoError, type Clock, pause, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, RateLimiter, type VolumeId } from '../../base/index.ts';
 import type { BlockStore, CollectedKind, ObjectName } from '../../blocker/index.ts';
 import type { FreedSpace, GcCycleStart, SweepPosition, VolumeRecord } from '../../registry/index.ts';
 import type { ClosedLogs } from './closed-logs.ts';
-import { RateLimiter } from './rate-limiter.ts';
 
 /** Cost of reading or removing one log, in operations. */
 export const LOG_OPERATIONS = 4;

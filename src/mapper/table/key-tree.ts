@@ -1,5 +1,5 @@
 /** The keys of a table as of its last checkpoint: pages in the store, read on demand. */
-import { ArchipelagoError, type PageRef } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type BloomFilter, hashOf } from './core/bloom-filter.ts';
@@ -17,7 +17,7 @@ interface PageCaches {
   /** Keyed by the stored bytes, so an entry lives as long as the page cache holds them. */
   readonly pages: WeakMap<Uint8Array, TablePage>;
   /** Bloom filters of leaves that were read or written. */
-  readonly filters: Map<string, BloomFilter>;
+  readonly filters: BoundedMap<string, BloomFilter>;
 }
 
 /** A leaf and the key range that it covers. */
@@ -40,7 +40,7 @@ export class KeyTree {
     store: Pick<BlockStore, 'readPage'>,
     cache: PageCache,
     root: PageRef | null,
-    known: PageCaches = { pages: new WeakMap(), filters: new Map() },
+    known: PageCaches = { pages: new WeakMap(), filters: new BoundedMap(MAX_FILTERS) },
   ) {
     this.store = store;
     this.cache = cache;
@@ -91,9 +91,7 @@ export class KeyTree {
 
   /** Caches the Bloom filter of a leaf, which is about 1% of the leaf's size. */
   cacheFilter(ref: PageRef, filter: BloomFilter): void {
-    const { filters } = this.known;
-    filters.set(filterKey(ref), filter);
-    if (filters.size > MAX_FILTERS) filters.delete(filters.keys().next().value!);
+    this.known.filters.set(filterKey(ref), filter);
   }
 
   /**

@@ -30,6 +30,7 @@ import { S3 } from '../../gateway/s3/s3.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
+  AccountRateLimiter,
   Authentication,
   DamageRecord,
   DigestThreads,
@@ -37,7 +38,6 @@ import {
   GatewayGenerations,
   ObjectData,
   objectCalls,
-  RateLimiter,
 } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
@@ -51,7 +51,7 @@ const disks = Promise.withResolvers<DiskLayouts>();
 const tasks = new Tasks();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
-let rateLimiter: RateLimiter | undefined;
+let rateLimiter: AccountRateLimiter | undefined;
 let store: BlockStore | undefined;
 const damage: DamageRecord = new DamageRecord((command) => channel.request('changeDamage', command));
 let releaseGenerations = async (): Promise<void> => undefined;
@@ -130,7 +130,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const authentication = new Authentication(users, systemClock);
   const objects = config.objects!;
   if (objects.accountRequestsPerSecond !== null)
-    rateLimiter = new RateLimiter((budget) => send('takeRequests', { budget }), systemClock);
+    rateLimiter = new AccountRateLimiter((budget) => send('takeRequests', { budget }), systemClock);
   data.manifests.limitBytes = objects.documentMemoryBytes;
   const level = () => send('level', {});
   const core = { authentication, rateLimiter, index, data, virtual, level, clock: systemClock };

@@ -1,8 +1,8 @@
 /** The local folder of a download. No object name and no symbolic link inside it leads out of it. */
 import { lstatSync, renameSync } from 'node:fs';
-import { lstat, mkdir, open, readdir } from 'node:fs/promises';
+import { lstat, mkdir, readdir } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, syncDirectory } from '../../base/index.ts';
 import { checkExamined, unexaminedError, unlessMissing, versionOf } from './local-file.ts';
 import type { LocalEntry } from './local-tree.ts';
 import { isPartialName } from './partial-file.ts';
@@ -96,10 +96,7 @@ export class Destination {
     if (this.run.options.isDryRun) return;
     await this.run.forEach(
       [...this.changedFolders].map((path) => ({ path })),
-      async ({ path }) => {
-        const folder = await open(path, 'r');
-        await folder.sync().finally(() => folder.close());
-      },
+      ({ path }) => syncDirectory(path),
     );
   }
 

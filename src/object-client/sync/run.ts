@@ -1,5 +1,5 @@
 /** The state that the transfers of one `sync` share: options, buffers, progress, totals and failures. */
-import { ArchipelagoError, type Clock, forEachBounded, isOutOfSpace, nextTurn } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, forEachBounded, isOutOfSpace, nextTurn, plural } from '../../base/index.ts';
 import { Failures } from '../failures.ts';
 import { BLOCK_BYTES } from '../hashmap.ts';
 import { compileExclusions, type IsExcluded } from './exclusions.ts';
@@ -100,7 +100,7 @@ export class SyncRun {
   /** Throws if anything has failed so far. */
   checkFailures(consequence = ''): void {
     const { files, dryRun } = this.result;
-    const copied = `${files} other ${files === 1 ? 'file was' : 'files were'} copied`;
+    const copied = `${plural(files, 'other file was', 'other files were')} copied`;
     this.failures.check(files === 0 || dryRun ? '' : copied, consequence);
   }
 

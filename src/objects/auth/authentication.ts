@@ -1,11 +1,11 @@
 /** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token or signature. */
 import { createHash } from 'node:crypto';
-import type { Clock } from '../../base/index.ts';
+import { BoundedMap, type Clock } from '../../base/index.ts';
+import type { Identity } from '../core/identity.ts';
 import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
 import { KeyChecks } from './key-checks.ts';
 import { DUMMY_HASH, verifyGeneratedKey, verifyKey } from './keys.ts';
 import { fingerprintKey, readToken, signToken } from './tokens.ts';
-import type { Identity } from '../core/identity.ts';
 
 const TOKEN_TTL_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
@@ -57,12 +57,16 @@ export class Authentication {
   private readonly users: UserDirectory;
   private readonly clock: Clock;
   /** The expiry time of each verified key, by a digest that discloses neither the key nor its hash. */
-  private readonly verified = new Map<string, number>();
-  private readonly identified = new Map<string, { readonly identity: Identity; readonly untilMs: number }>();
+  private readonly verified = new BoundedMap<string, number>(MAX_REMEMBERED);
+  private readonly identified = new BoundedMap<string, { readonly identity: Identity; readonly untilMs: number }>(
+    MAX_REMEMBERED,
+  );
   /** By access key. */
-  private readonly signers = new Map<string, { readonly signer: Signer; readonly untilMs: number }>();
+  private readonly signers = new BoundedMap<string, { readonly signer: Signer; readonly untilMs: number }>(
+    MAX_REMEMBERED,
+  );
   /** Until when each account is known to have a user. */
-  private readonly openAccounts = new Map<string, number>();
+  private readonly openAccounts = new BoundedMap<string, number>(MAX_REMEMBERED);
   private readonly checks = new KeyChecks();
 
   constructor(users: UserDirectory, clock: Clock) {
@@ -99,7 +103,6 @@ export class Authentication {
       verifyKey(key, slowHash),
     );
     if (result !== true) return result;
-    if (this.verified.size >= MAX_REMEMBERED) this.verified.clear();
     this.verified.set(remembered, this.clock.nowMs() + REMEMBERED_MS);
     return true;
   }
@@ -113,7 +116,6 @@ export class Authentication {
     const known = this.identified.get(token ?? '');
     if (known !== undefined && known.untilMs > nowMs) return known.identity;
     const identity = await this.identifyAt(token, this.clock.wallMs());
-    if (this.identified.size >= MAX_REMEMBERED) this.identified.clear();
     if (identity !== null && token !== undefined)
       this.identified.set(token, { identity, untilMs: nowMs + REVOCATION_MS });
     return identity;
@@ -133,7 +135,6 @@ export class Authentication {
     const signer = await this.findSigner(accessKey);
     if (signer === null) return 'unknown';
     if (!isSignedWith(signer.secretKey)) return 'mismatch';
-    if (this.signers.size >= MAX_REMEMBERED) this.signers.clear();
     this.signers.set(accessKey, { signer, untilMs: nowMs + REVOCATION_MS });
     return signer;
   }
@@ -155,7 +156,6 @@ export class Authentication {
     const nowMs = this.clock.nowMs();
     if ((this.openAccounts.get(account) ?? 0) > nowMs) return true;
     if (!(await this.users.hasUsers(account))) return false;
-    if (this.openAccounts.size >= MAX_REMEMBERED) this.openAccounts.clear();
     this.openAccounts.set(account, nowMs + REVOCATION_MS);
     return true;
   }

@@ -1,9 +1,9 @@
 /**
  * The request rate limit per account. One process of a node keeps a token bucket for each account (`RequestBudgets`).
- * The gateway processes take requests from it in batches (`RateLimiter`), so the limit holds however a client's
+ * The gateway processes take requests from it in batches (`AccountRateLimiter`), so the limit holds however a client's
  * connections are spread over them.
  */
-import type { Clock } from '../../base/index.ts';
+import { BoundedMap, type Clock, TokenBucket } from '../../base/index.ts';
 
 /** Beyond this, the oldest entry is dropped. Only existing accounts get one. */
 const MAX_ACCOUNTS = 10_000;
@@ -20,7 +20,7 @@ export class RequestBudgets {
   private readonly perSecond: number;
   private readonly batch: number;
   private readonly clock: Clock;
-  private readonly buckets = new Map<string, { tokens: number; atMs: number }>();
+  private readonly buckets = new BoundedMap<string, TokenBucket>(MAX_ACCOUNTS);
 
   /** A bucket holds the requests of one second. */
   constructor(perSecond: number, processes: number, clock: Clock) {
@@ -32,11 +32,8 @@ export class RequestBudgets {
   take(budget: string): RequestGrant {
     const { perSecond, batch } = this;
     const nowMs = this.clock.nowMs();
-    const bucket = this.buckets.get(budget) ?? insert(this.buckets, budget, { tokens: perSecond, atMs: nowMs });
-    bucket.tokens = Math.min(perSecond, bucket.tokens + ((nowMs - bucket.atMs) * perSecond) / 1000);
-    bucket.atMs = nowMs;
-    if (bucket.tokens < batch) return { requests: 0, waitMs: ((batch - bucket.tokens) * 1000) / perSecond };
-    bucket.tokens -= batch;
+    const bucket = this.buckets.get(budget) ?? this.buckets.set(budget, new TokenBucket(perSecond, 1000));
+    if (!bucket.tryTake(batch, nowMs)) return { requests: 0, waitMs: bucket.waitMs(batch, nowMs) };
     return { requests: batch, waitMs: 0 };
   }
 }
@@ -49,12 +46,12 @@ interface Allowance {
   refill: Promise<boolean> | null;
 }
 
-export class RateLimiter {
+export class AccountRateLimiter {
   /** The number of refused requests. */
   refusals = 0;
   private readonly take: (budget: string) => Promise<RequestGrant>;
   private readonly clock: Clock;
-  private readonly allowances = new Map<string, Allowance>();
+  private readonly allowances = new BoundedMap<string, Allowance>(MAX_ACCOUNTS);
 
   constructor(take: (budget: string) => Promise<RequestGrant>, clock: Clock) {
     this.take = take;
@@ -64,7 +61,7 @@ export class RateLimiter {
   /** Counts a request. Returns false if the budget has none left. */
   async admit(budget: string): Promise<boolean> {
     const allowance =
-      this.allowances.get(budget) ?? insert(this.allowances, budget, { requests: 0, refusedUntilMs: 0, refill: null });
+      this.allowances.get(budget) ?? this.allowances.set(budget, { requests: 0, refusedUntilMs: 0, refill: null });
     while (allowance.requests === 0) {
       if (this.clock.nowMs() < allowance.refusedUntilMs || !(await this.refill(budget, allowance))) {
         this.refusals++;
@@ -87,10 +84,4 @@ export class RateLimiter {
       });
     return allowance.refill;
   }
-}
-
-function insert<Value>(map: Map<string, Value>, key: string, value: NoInfer<Value>): Value {
-  if (map.size >= MAX_ACCOUNTS) map.delete(map.keys().next().value!);
-  map.set(key, value);
-  return value;
 }

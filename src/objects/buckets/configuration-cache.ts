@@ -1,6 +1,7 @@
 /** A gateway's cache of configurations. An entry is used only for its own revision, so none is ever stale. */
 
-import type { ContainerRecord, ConfigurationKind } from '../core/records.ts';
+import { BoundedMap } from '../../base/index.ts';
+import type { ConfigurationKind, ContainerRecord } from '../core/records.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { BucketCalls, ConfigurationName } from './calls.ts';
 import type { Configuration } from './records.ts';
@@ -18,9 +19,7 @@ interface Entry extends Configuration {
 
 class ConfigurationCache {
   private readonly index: Pick<BucketCalls, 'configuration'>;
-  /** Oldest first. */
-  private readonly entries = new Map<string, Entry>();
-  private size = 0;
+  private readonly entries = new BoundedMap<string, Entry>(CAPACITY, ({ text }) => text.length + OVERHEAD);
 
   constructor(index: Pick<BucketCalls, 'configuration'>) {
     this.index = index;
@@ -38,22 +37,8 @@ class ConfigurationCache {
 
   private async load(key: string, name: ConfigurationName): Promise<Entry | null> {
     const stored = await this.index.configuration(name);
-    this.drop(key);
-    if (stored === null) return null;
-    const entry = { ...stored, parsed: new WeakMap() };
-    this.entries.set(key, entry);
-    this.size += entry.text.length + OVERHEAD;
-    for (const oldest of this.entries.keys()) {
-      if (this.size <= CAPACITY) break;
-      this.drop(oldest);
-    }
-    return entry;
-  }
-
-  private drop(key: string): void {
-    const entry = this.entries.get(key);
-    if (entry !== undefined) this.size -= entry.text.length + OVERHEAD;
     this.entries.delete(key);
+    return stored && this.entries.set(key, { ...stored, parsed: new WeakMap() });
   }
 }
 

@@ -3,9 +3,9 @@
  * the damaged blocks of which it finds an intact copy.
  */
 import { createHash } from 'node:crypto';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, type Clock, RateLimiter } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
-import { type PageCache, RateLimiter } from '../../mapper/index.ts';
+import type { PageCache } from '../../mapper/index.ts';
 import type { DamageReport } from '../../registry/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { HashmapCalls, PieceCalls } from '../calls.ts';
@@ -14,11 +14,11 @@ import { BLOCK_BYTES, hasPieces, isSameBlock, type Piece } from '../core/pieces.
 import type { ObjectRecord } from '../core/records.ts';
 import { type Healer, isDamageError, pieceReport } from '../damage/healer.ts';
 import { examineRange, type HashedRange, objectsIn } from '../damage/snapshot-ranges.ts';
-import { UploadedBlocks } from './uploaded-blocks.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges } from './block-hashing.ts';
 import { blockAt, ContentReader } from './content-reader.ts';
 import { md5Mismatch } from './conversion.ts';
 import type { ScanCalls } from './scanned-content.ts';
+import { UploadedBlocks } from './uploaded-blocks.ts';
 
 /** A smaller read counts as this size, which also limits the operations per second. */
 const MIN_READ_BYTES = 64 << 10;
@@ -55,7 +55,7 @@ export class Verifier {
   private readonly reader: ContentReader;
   private readonly limiter: RateLimiter;
   private readonly uploaded: UploadedBlocks;
-  private readonly intact = new Set<string>();
+  private readonly intact = new BoundedMap<string, true>(MAX_REMEMBERED);
 
   constructor(options: VerifierOptions) {
     this.options = options;
@@ -110,7 +110,7 @@ export class Verifier {
     if (entry?.isHealed === false && (piece.sha256 === null || piece.sha256 !== entry.sha256))
       await healer.clear(block);
     if (piece.sha256 !== null) await healer.offer(piece.sha256, block);
-    this.remember(id);
+    this.intact.set(id, true);
     return null;
   }
 
@@ -176,7 +176,7 @@ export class Verifier {
       }
     }
     if (problem !== null) return { ...INTACT, problem, blocks: damaged };
-    if (!isUnhashed && offset === 0) this.remember(hashmapPrefix(map));
+    if (!isUnhashed && offset === 0) this.intact.set(hashmapPrefix(map), true);
     return { ...INTACT, isUnhashed };
   }
 
@@ -227,11 +227,6 @@ export class Verifier {
         if (isRetry) return error;
       }
     }
-  }
-
-  private remember(id: string): void {
-    if (this.intact.size >= MAX_REMEMBERED) this.intact.clear();
-    this.intact.add(id);
   }
 }
 

@@ -8,8 +8,9 @@ import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
-import type { RateLimiter } from '../auth/rate-limit.ts';
+import type { AccountRateLimiter } from '../auth/rate-limit.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
+import type { Identity } from '../core/identity.ts';
 import type { ListQuery } from '../core/listing.ts';
 import type { ObjectData } from '../data/object-data.ts';
 import type { ConditionKey, ConditionValues } from '../policy/conditions.ts';
@@ -27,12 +28,11 @@ import type { SharingChange } from '../sharing/calls.ts';
 import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
-import type { Identity } from '../core/identity.ts';
 
 export interface ObjectCore {
   readonly authentication: Authentication;
   /** Absent without a rate limit. */
-  readonly rateLimiter?: RateLimiter | undefined;
+  readonly rateLimiter?: AccountRateLimiter | undefined;
   /** The owner of the object index, which has the records. The bytes go straight to the store through `data`. */
   readonly index: ObjectCalls;
   readonly data: ObjectData;

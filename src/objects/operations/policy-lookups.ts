@@ -1,5 +1,5 @@
 /** Finds the policy that applies to a request. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap } from '../../base/index.ts';
 import type { Resource } from '../auth/authorize.ts';
 import { readConfiguration } from '../buckets/configuration-cache.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
@@ -34,14 +34,14 @@ export function parseStoredPolicy(text: string): Policy {
  * The containers in which a gateway has found a policy after an upload without a lookup. The commit of each further
  * such upload would be refused too. This is only a hint.
  */
-const guarded = new WeakMap<ObjectCalls, Set<string>>();
+const guarded = new WeakMap<ObjectCalls, BoundedMap<string, true>>();
 
 export const isKnownToHavePolicy = (index: ObjectCalls, { account, container }: Resource): boolean =>
   guarded.get(index)?.has(`${account}/${container}`) ?? false;
 
 export function rememberPolicy(index: ObjectCalls, { account, container }: Resource, isPresent: boolean): void {
-  const known = guarded.get(index) ?? new Set();
-  if (known.size >= MAX_REMEMBERED) known.clear();
-  if (isPresent) guarded.set(index, known.add(`${account}/${container}`));
+  const known = guarded.get(index) ?? new BoundedMap<string, true>(MAX_REMEMBERED);
+  guarded.set(index, known);
+  if (isPresent) known.set(`${account}/${container}`, true);
   else known.delete(`${account}/${container}`);
 }

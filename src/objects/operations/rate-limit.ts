@@ -2,11 +2,11 @@
  * Which budget a request uses. It is counted only after its credentials have been verified, so that no client can use
  * up the budget of an account by naming it.
  */
-import type { RateLimiter } from '../auth/rate-limit.ts';
+import type { AccountRateLimiter } from '../auth/rate-limit.ts';
 import { ObjectError } from './types.ts';
 
 interface LimitedCore {
-  readonly rateLimiter?: RateLimiter | undefined;
+  readonly rateLimiter?: AccountRateLimiter | undefined;
 }
 
 /** For a request by a user of the account, or with a temporary URL of it. Must be called once for each request. */

@@ -2,7 +2,7 @@
  * One run of the scrub: objects with their older versions, then snapshots, then the users of damaged blocks. It holds
  * no data against GC. A failed read therefore counts as damage only if the holder of the data still exists afterwards.
  */
-import { abbreviate, type Log, type VolumeId } from '../../base/index.ts';
+import { abbreviate, BoundedMap, type Log, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import { type BlockSearch, searchFor } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
@@ -20,9 +20,9 @@ import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
 import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
 import { describeCopiedDamage } from '../damage/samples.ts';
-import { positionAfter } from '../index/content-scan.ts';
-import { type Advance, type Verdict, Verifier, type VerifierOptions } from '../data/verifier.ts';
 import { contentsFrom, type ScannedContent } from '../data/scanned-content.ts';
+import { type Advance, type Verdict, Verifier, type VerifierOptions } from '../data/verifier.ts';
+import { positionAfter } from '../index/content-scan.ts';
 
 /** With these limits, the progress fits into one registry command. The log names all damaged items. */
 const MAX_DAMAGED_JSON_BYTES = 40 << 10;
@@ -52,7 +52,7 @@ export class Scrub {
   private readonly verifier: Verifier;
   private progress: ScrubProgress;
   /** The keys of the damaged blocks that this process has recorded as in use. */
-  private readonly recorded = new Set<string>();
+  private readonly recorded = new BoundedMap<string, true>(MAX_DAMAGE_ENTRIES);
 
   constructor(options: ScrubOptions, from: ScrubProgress) {
     this.options = options;
@@ -135,8 +135,7 @@ export class Scrub {
 
   private unrecorded<Block extends ObjectName>(blocks: readonly Block[]): Block[] {
     const { recorded } = this;
-    if (recorded.size > MAX_DAMAGE_ENTRIES) recorded.clear();
-    return blocks.filter((block) => !recorded.has(damageKey(block)) && recorded.add(damageKey(block)));
+    return blocks.filter((block) => !recorded.has(damageKey(block)) && recorded.set(damageKey(block), true));
   }
 
   /** A block on record is intact if an operator has restored it, or if its healing was interrupted. */

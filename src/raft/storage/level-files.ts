@@ -1,8 +1,8 @@
 /** The files under the storage: a LevelDB database and the watermark file in one directory. Simulators replace them. */
-import { closeSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Level } from 'level';
-import { pathExists } from '../../base/index.ts';
+import { pathExists, syncDirectoryBlocking } from '../../base/index.ts';
 import { corrupt } from './records.ts';
 import { type Database, openFailure } from './recovery.ts';
 import { type Mark, type Marks, Watermark } from './watermark.ts';
@@ -33,13 +33,7 @@ export async function openLevelFiles(directory: string): Promise<LevelFiles> {
     hadMark,
     openMark: (create) => Watermark.open(markPath, create),
     syncDirectories: () => {
-      for (const each of [directory, dirname(directory)]) syncDirectory(each);
+      for (const each of [directory, dirname(directory)]) syncDirectoryBlocking(each);
     },
   };
-}
-
-function syncDirectory(path: string): void {
-  const descriptor = openSync(path, 'r');
-  fsyncSync(descriptor);
-  closeSync(descriptor);
 }

@@ -1,5 +1,5 @@
 /** Keeps a purge from removing part of an account whose locked versions would have to stay. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, plural } from '../../base/index.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 
 /** Throws if one of the containers has locked versions. The error says until when. */
@@ -18,17 +18,15 @@ export async function refuseLocked(files: IndexCaller, account: string, containe
     if (versions > before) locked.push(container);
   }
   if (versions === 0) return;
-  const others = locked.length > 1 ? ` and ${counted(locked.length - 1, 'other')}` : '';
+  const others = locked.length > 1 ? ` and ${plural(locked.length - 1, 'other')}` : '';
   const reasons = [
     ...(untilMs > 0 ? [`the last retention ends at ${new Date(untilMs).toISOString()}`] : []),
-    ...(legalHolds > 0 ? [`a legal hold is on ${counted(legalHolds, 'version')}`] : []),
+    ...(legalHolds > 0 ? [`a legal hold is on ${plural(legalHolds, 'version')}`] : []),
   ];
-  const where = `${counted(versions, 'version')} in container '${locked[0]}'${others}`;
+  const where = `${plural(versions, 'version')} in container '${locked[0]}'${others}`;
   throw new ArchipelagoError(
     'conflict',
     `account '${account}' cannot be purged, because object lock protects ${where}: ${reasons.join(', and ')}`,
     { hint: 'wait for the retention to end; an S3 client can remove legal holds and bypass governance retention' },
   );
 }
-
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -4,7 +4,7 @@
  */
 
 import type { PurgeView } from '../../api/admin.ts';
-import { ArchipelagoError, pause, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, pause, plural, retryUntil, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type AccountRecord,
@@ -260,7 +260,7 @@ function describeRemains(record: AccountRecord | null, volumes: number, trashed 
     volume: volumes,
     'trashed volume': trashed,
   });
-  const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? '' : 's'}`));
+  const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : plural(count, noun)));
   return [...parts, ...(Object.keys(record?.headers ?? {}).length > 0 ? ['metadata'] : [])].join(', ');
 }
 

@@ -11,6 +11,7 @@ import { onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { unixNbdUri } from '../../nbd/uri.ts';
 import {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
@@ -23,7 +24,7 @@ import {
 } from '../../registry/index.ts';
 import { retryCleanup } from '../volumes/cleanup.ts';
 import { disconnectClients } from '../volumes/clients.ts';
-import { nbdUri, takeSnapshot } from '../volumes/handlers.ts';
+import { takeSnapshot } from '../volumes/handlers.ts';
 import type { Imports } from '../volumes/imports.ts';
 import { removeIfUnused } from './sweeper.ts';
 
@@ -49,7 +50,7 @@ export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig
       const { value, job } = await imports.begin({ ...volume, labels }, 'restore');
       // By id, so that a rename cannot redirect the data. Below level 3, a node may not accept an id.
       const uri = supports(cluster.registry.level, 'volumeIds')
-        ? nbdUri(`id:${value.id}`, config.nbd.socket)
+        ? unixNbdUri(config.nbd.socket, `id:${value.id}`)
         : value.uri;
       return { value: { uri }, job };
     },
@@ -161,7 +162,7 @@ class BackupSessions {
       size: snapshot.sizeBytes,
       blockSize: snapshot.blockSizeBytes,
       blocks: snapshot.root?.blocks ?? 0,
-      uri: nbdUri(`id:${snapshot.id}`, config.nbd.socket),
+      uri: unixNbdUri(config.nbd.socket, `id:${snapshot.id}`),
       snapshot: identityOf(snapshot),
       bases: bases.map((base) => ({ backup: base.labels[baseLabel]!, snapshot: identityOf(base) })),
     };

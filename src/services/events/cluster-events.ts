@@ -1,11 +1,11 @@
 /** The events of nodes, the cluster, GC, the scrub and credentials. */
-import { abbreviate } from '../../base/index.ts';
+import { abbreviate, plural } from '../../base/index.ts';
+import type { LostOwner } from '../../cluster/history-messages.ts';
 import type { RegistryChange, VolumeRecord } from '../../registry/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
-import { counted, type Describers, type Description } from './description.ts';
+import type { Describers, Description } from './description.ts';
 import type { LostOwners } from './lost-owners.ts';
 import { isVisible } from './volume-events.ts';
-import type { LostOwner } from '../../cluster/history-messages.ts';
 
 const MAX_ERROR_CHARACTERS = 500;
 
@@ -27,7 +27,7 @@ export function describeVoters(voters: readonly string[], previous: readonly str
   ];
   return {
     type: 'cluster.voters',
-    message: `${changes.join(', and ')}; the cluster has ${counted(voters.length, 'voter')}`,
+    message: `${changes.join(', and ')}; the cluster has ${plural(voters.length, 'voter')}`,
     nodes: [...added, ...dropped],
     details: { voters: voters.join(' ') },
   };
@@ -47,7 +47,7 @@ function recordLosses(changes: readonly RegistryChange[], cause: LostOwner['caus
 }
 
 function nodeEvent(type: Description['type'], node: string, sentence: string, volumes: VolumeRecord[]): Description {
-  const loss = volumes.length === 0 ? '' : `, and it lost the ownership of ${counted(volumes.length, 'volume')}`;
+  const loss = volumes.length === 0 ? '' : `, and it lost the ownership of ${plural(volumes.length, 'volume')}`;
   return { type, message: sentence + loss, nodes: [node], volumes, details: { volumeCount: volumes.length } };
 }
 
@@ -100,7 +100,7 @@ const NODE_EVENTS = {
 } satisfies Partial<Describers>;
 
 function freedText(bytes: number, objects: number): string {
-  return objects === 0 ? 'nothing' : `${formatSize(bytes)} in ${counted(objects, 'object')}`;
+  return objects === 0 ? 'nothing' : `${formatSize(bytes)} in ${plural(objects, 'object')}`;
 }
 
 const MAINTENANCE_EVENTS = {
@@ -124,7 +124,7 @@ const MAINTENANCE_EVENTS = {
   },
   finishRemovals: ({ command: { ids, outcome, node, freedBytes, freedObjects }, value: { cycle } }) => {
     const event = { nodes: [node], details: { cycle, freedBytes, freedObjects } };
-    const subject = `Garbage collection after ${counted(ids.length, 'removal')}`;
+    const subject = `Garbage collection after ${plural(ids.length, 'removal')}`;
     if (outcome === 'cancelled') return { ...event, type: 'gc.cancelled', message: `${subject} was cancelled` };
     if (outcome === 'failed') return { ...event, type: 'gc.failed', message: `${subject} failed; a full scan follows` };
     return { ...event, type: 'gc.finished', message: `${subject} freed ${freedText(freedBytes, freedObjects)}` };
@@ -139,7 +139,7 @@ const MAINTENANCE_EVENTS = {
   },
   finishScrub: ({ command: { run, findings } }) => {
     const { bytes, damagedCount } = findings;
-    const outcome = damagedCount === 0 ? 'no damage' : counted(damagedCount, 'damaged item');
+    const outcome = damagedCount === 0 ? 'no damage' : plural(damagedCount, 'damaged item');
     return {
       type: damagedCount === 0 ? 'scrub.finished' : 'scrub.damaged',
       message: `Scrub ${run} verified ${formatSize(bytes)} and found ${outcome}`,
@@ -151,7 +151,7 @@ const MAINTENANCE_EVENTS = {
       ? null
       : {
           type: 'scrub.blocksDamaged',
-          message: `Damage was found in ${counted(blocks, 'block')}`,
+          message: `Damage was found in ${plural(blocks, 'block')}`,
           details: { blocks },
         },
   keepDamage: null,
@@ -160,7 +160,7 @@ const MAINTENANCE_EVENTS = {
       ? null
       : {
           type: 'scrub.blocksHealed',
-          message: `Damage was healed in ${counted(blocks, 'block')}`,
+          message: `Damage was healed in ${plural(blocks, 'block')}`,
           details: { blocks },
         },
   cancelScrub: ({ command: { run } }) => ({

@@ -32,7 +32,3 @@ export function fieldsOf({ type, message, volumes = [], nodes = [], details }: D
   const named = volumes.slice(0, MAX_EVENT_VOLUMES).map(({ id, name }) => ({ id: String(id), name }));
   return { type, message, volumes: named, nodes: [...nodes], ...details };
 }
-
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}

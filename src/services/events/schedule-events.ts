@@ -1,6 +1,8 @@
 /** The events of schedules and their runs. */
+
+import { plural } from '../../base/index.ts';
 import type { Schedule } from '../../registry/index.ts';
-import { counted, type Describers, type Description } from './description.ts';
+import type { Describers, Description } from './description.ts';
 
 const scheduleEvent =
   (type: Description['type'], predicate: string) =>
@@ -20,11 +22,11 @@ export const SCHEDULE_EVENTS = {
     const details = { schedule: name, succeeded, failed, pruned };
     const [first] = failures;
     if (first === undefined) {
-      const created = counted(succeeded, target === null ? 'snapshot' : 'backup');
+      const created = plural(succeeded, target === null ? 'snapshot' : 'backup');
       const message = `Schedule ${name} created ${created} and pruned ${pruned}`;
       return { type: 'schedule.finished', message, details };
     }
-    const extent = failed === 0 ? '' : ` for ${failed} of ${counted(succeeded + failed, 'volume')}`;
+    const extent = failed === 0 ? '' : ` for ${failed} of ${plural(succeeded + failed, 'volume')}`;
     const cause = `${first.volume === null ? '' : `${first.volume}: `}${first.error.message}`;
     return { type: 'schedule.failed', message: `Schedule ${name} failed${extent}: ${cause}`, details };
   },

@@ -1,11 +1,12 @@
 /** The events of volumes and snapshots. The object index, its snapshots and unfinished imports have none. */
 import { isDeepStrictEqual } from 'node:util';
+import { plural } from '../../base/index.ts';
+import type { LostOwner } from '../../cluster/history-messages.ts';
 import { type AppliedCommand, type Command, isHidden, type VolumeRecord } from '../../registry/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { describeBackup, isBackupLabel } from './backup-events.ts';
-import { counted, type Describers, type Description, type DescriptionContext } from './description.ts';
-import type { LostOwner } from '../../cluster/history-messages.ts';
+import type { Describers, Description, DescriptionContext } from './description.ts';
 
 /** The maximum number of changed labels that an event names. */
 const MAX_LABELS = 8;
@@ -68,7 +69,7 @@ const labelled = onVolume(({ volume, previous, registry }) => {
   if (keys.every((key) => isBackupLabel(volume, key))) return describeBackup(registry, volume, keys);
   const labels = keys.slice(0, MAX_LABELS).map((key) => [key, after.get(key) ?? null] as const);
   const parts = labels.map(([key, value]) => (value === null ? `${key} removed` : `${key}=${value}`));
-  if (keys.length > MAX_LABELS) parts.push(`and ${counted(keys.length - MAX_LABELS, 'other')}`);
+  if (keys.length > MAX_LABELS) parts.push(`and ${plural(keys.length - MAX_LABELS, 'other')}`);
   return {
     type: 'volume.labelled',
     message: `The labels of ${volume.name} were changed: ${parts.join(', ')}`,
@@ -152,7 +153,7 @@ export const VOLUME_EVENTS = {
   }),
   snapshotGroup: ({ value: snapshots }, { registry }) => {
     const { id, name } = snapshots[0]!;
-    const others = snapshots.length > 1 ? `, together with ${counted(snapshots.length - 1, 'other')}` : '';
+    const others = snapshots.length > 1 ? `, together with ${plural(snapshots.length - 1, 'other')}` : '';
     return {
       type: 'volume.snapshotted',
       message: `Group snapshot ${name} was taken${others}`,

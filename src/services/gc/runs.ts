@@ -1,9 +1,9 @@
 /** Runs GC cycles in the index process for the control process: one full scan and one scoped cycle at a time. */
-import { ArchipelagoError, type Clock, type Log, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, RateLimiter, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { CycleProgress, GcResult, RemovalsResult } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { ClosedLogs, GcCycle, RateLimiter } from '../../mapper/index.ts';
+import { ClosedLogs, GcCycle } from '../../mapper/index.ts';
 import type { GcCycleStart, Removal, VolumeRecord } from '../../registry/index.ts';
 
 export interface GcRunsOptions {

@@ -8,6 +8,7 @@ import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
+import { unixNbdUri } from '../../nbd/uri.ts';
 import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
 import { acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
@@ -77,9 +78,9 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
       const exportName = supports(registry.level, 'volumeIds') ? name : record.name;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
       const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
-      const commonUri = nbdAlias && nbdUri(exportName, nbdAlias);
+      const commonUri = nbdAlias && unixNbdUri(nbdAlias, exportName);
       return {
-        uri: format(localUriFor(query.format ?? 'uri', nbdUri(exportName, nbdSocket), commonUri)),
+        uri: format(localUriFor(query.format ?? 'uri', unixNbdUri(nbdSocket, exportName), commonUri)),
         ...(commonUri !== undefined && { commonUri: commonUri && format(commonUri) }),
         ...(nbdAddress !== undefined && {
           tcpUri: format(`${nbdTls ? 'nbds' : 'nbd'}://${nbdAddress}/${encodeURIComponent(exportName)}`),
@@ -195,8 +196,4 @@ async function checkVolume(cluster: ClusterAccess, name: string, job: JobControl
     { retryOn: isStale },
   );
   return { name: record.name, ok: problems.length === 0, blocks, pages, problems };
-}
-
-export function nbdUri(name: string, socket: string): string {
-  return `nbd+unix:///${encodeURIComponent(name)}?socket=${encodeURIComponent(socket).replaceAll('%2F', '/')}`;
 }

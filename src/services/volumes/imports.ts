@@ -9,9 +9,10 @@ import { type Job, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { unixNbdUri } from '../../nbd/uri.ts';
 import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
 import { disconnectClients } from './clients.ts';
-import { createVolume, nbdUri } from './handlers.ts';
+import { createVolume } from './handlers.ts';
 import { viewVolume } from './lists.ts';
 import { volumeView } from './views.ts';
 
@@ -62,7 +63,7 @@ export class Imports {
     });
     const entry: OpenImport = { id: record.id, finishing: null, job, end: ended.resolve };
     this.open.set(name, entry);
-    return { value: { ...volumeView(cluster.registry, record), uri: nbdUri(name, this.config.nbd.socket) }, job };
+    return { value: { ...volumeView(cluster.registry, record), uri: unixNbdUri(this.config.nbd.socket, name) }, job };
   }
 
   async finish(name: string): Promise<VolumeView> {

@@ -3,9 +3,9 @@
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ArchipelagoError, frontUnitOf, UNIT_DIRECTORY, unitOf } from '../../base/index.ts';
+import { ArchipelagoError, frontUnitOf, UNIT_DIRECTORY, unitOf, writeAtomically } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { resolvedPath, writeAtomically } from '../../daemon/layout.ts';
+import { resolvedPath } from '../../daemon/layout.ts';
 import type { SystemUser } from '../../daemon/users.ts';
 import { listeners } from '../local/ports.ts';
 import { configuredFiles } from './configured-files.ts';

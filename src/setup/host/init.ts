@@ -14,9 +14,10 @@ import {
   nodeNameProblem,
   refuseProblem,
   supports,
+  writeAtomically,
 } from '../../base/index.ts';
 import { loadConfig, type NodeConfig, parseConfig } from '../../daemon/config.ts';
-import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../../daemon/layout.ts';
+import { type NodePaths, nodePaths, readDirectoryFile } from '../../daemon/layout.ts';
 import { lockDirectory } from '../../daemon/lock.ts';
 import { refuseRemoved } from '../../daemon/start-checks.ts';
 import { requireServiceHost } from '../../daemon/systemd.ts';

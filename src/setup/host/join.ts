@@ -17,6 +17,7 @@ import {
   refuseProblem,
   serviceStartCommand,
   unitOf,
+  writeAtomically,
 } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
 import { decodeToken, type JoinResponse, type Token } from '../../cluster/joining.ts';
@@ -28,7 +29,6 @@ import {
   nodeNames,
   nodePaths,
   readDirectoryFile,
-  writeAtomically,
   writeDirectoryFile,
 } from '../../daemon/layout.ts';
 import { lockDirectory } from '../../daemon/lock.ts';

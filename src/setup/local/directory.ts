@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { stringify } from 'smol-toml';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, writeAtomically } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import {
   type DirectoryFile,
@@ -12,7 +12,6 @@ import {
   readDirectoryFile,
   type StoreKind,
   storeDirectory,
-  writeAtomically,
   writeDirectoryFile,
 } from '../../daemon/layout.ts';
 import type { CephOptions } from '../../gateway/cli/cluster.ts';

@@ -16,7 +16,7 @@ import {
 import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
-import type { Grant, Tokens } from '../limits/token-bucket.ts';
+import type { Grant, Tokens } from '../limits/io-budget.ts';
 import { isWithinShare } from './credit.ts';
 import type { SentSequences } from './sequences.ts';
 import {

@@ -18,7 +18,7 @@ import {
 } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
-import type { Grant, Tokens } from '../limits/token-bucket.ts';
+import type { Grant, Tokens } from '../limits/io-budget.ts';
 import { type CompletedChanges, SEQUENCE_WINDOW } from './sequences.ts';
 
 // Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup

@@ -7,7 +7,7 @@ import type { ArchipelagoError, Clock } from '../../base/index.ts';
 import type { IoLimits } from '../../registry/index.ts';
 import { abandonedError, IO_ZERO, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
-import { type Grant, MIN_BURST_MS, type Tokens } from './token-bucket.ts';
+import { type Grant, MIN_BURST_MS, type Tokens } from './io-budget.ts';
 
 /** How often waiting requests are checked for a timeout or a lost client, and a failed grant is retried. */
 const CHECK_INTERVAL_MS = 100;

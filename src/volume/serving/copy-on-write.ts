@@ -3,7 +3,7 @@
  * It locks only its own range, widened to the sub-blocks that it copies, until its journal record is appended. Other
  * I/O and other copies of the block continue meanwhile. Queued writes that would wait for the lock join the change.
  */
-import { EMPTY } from '../../base/index.ts';
+import { EMPTY, settleAll } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
 import { type OpenMap, SUB_BLOCKS } from '../../mapper/index.ts';
 import { BufferPool } from '../buffer-pool.ts';
@@ -11,7 +11,7 @@ import { IO_WRITE, type VolumeIo } from '../device.ts';
 import type { Block, BlockTask } from './block.ts';
 import { GrowingObject } from './growing-object.ts';
 import type { BlockChange } from './own-object.ts';
-import { hasSubBlock, isPresent, settleAll, withoutWritten } from './partial-blocks.ts';
+import { hasSubBlock, isPresent, withoutWritten } from './partial-blocks.ts';
 
 /** Shared by all volumes. A new buffer for each copy would cause frequent full garbage collections. */
 const buffers = new BufferPool();

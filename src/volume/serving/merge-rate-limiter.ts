@@ -2,7 +2,7 @@
  * Limits the merging of partial blocks to a number of bytes per second, for all volumes of a process together. Unused
  * time does not accumulate.
  */
-import { type Clock, pause } from '../../base/index.ts';
+import { type Clock, pause, RateLimiter } from '../../base/index.ts';
 import type { MergeRateLimiter } from './merge.ts';
 
 /** Pause between two scans of a map's partial blocks. A block that gains no sub-block for this long is examined. */
@@ -10,19 +10,15 @@ const PAUSE_MS = 10_000;
 
 export class ClockedMergeRateLimiter implements MergeRateLimiter {
   private readonly clock: Clock;
-  private readonly bytesPerSecond: number;
-  private freeFromMs = 0;
+  private readonly limiter: RateLimiter;
 
   constructor(clock: Clock, bytesPerSecond: number) {
     this.clock = clock;
-    this.bytesPerSecond = bytesPerSecond;
+    this.limiter = new RateLimiter(clock, bytesPerSecond, 0);
   }
 
   take(bytes: number): Promise<void> {
-    const nowMs = this.clock.nowMs();
-    const fromMs = Math.max(nowMs, this.freeFromMs);
-    this.freeFromMs = fromMs + (bytes / this.bytesPerSecond) * 1000;
-    return fromMs === nowMs ? Promise.resolve() : pause(this.clock, fromMs - nowMs);
+    return this.limiter.take(bytes);
   }
 
   pause(): Promise<void> {

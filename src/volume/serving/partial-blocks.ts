@@ -2,7 +2,7 @@
  * Sub-block arithmetic, and reads of partial copy-on-write blocks. The block's own object holds some sub-blocks, and
  * its base holds the rest.
  */
-import { assert, isZero } from '../../base/index.ts';
+import { assert, isZero, settleAll } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
 import { type PartialEntry, SUB_BLOCKS } from '../../mapper/index.ts';
 
@@ -119,11 +119,6 @@ export async function readComposed(
     at = to;
   }
   await settleAll(reads);
-}
-
-/** Like `Promise.all`, but rejects only when all operations have ended: the store owns their buffers until then. */
-export async function settleAll(operations: readonly (Promise<void> | null)[]): Promise<void> {
-  for (const result of await Promise.allSettled(operations)) if (result.status === 'rejected') throw result.reason;
 }
 
 export interface DataRun {

@@ -4,7 +4,7 @@
  * growing set, so a block that has half of its sub-blocks is completed instead, and starts small after the next
  * snapshot. The block is held exclusively meanwhile.
  */
-import { assert, EMPTY } from '../../base/index.ts';
+import { assert, EMPTY, settleAll } from '../../base/index.ts';
 import { storeCall } from '../../blocker/index.ts';
 import { type OpenMap, type PartialEntry, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
@@ -17,7 +17,6 @@ import {
   isHalf,
   type Presence,
   readComposed,
-  settleAll,
   withSubBlocks,
 } from './partial-blocks.ts';
 

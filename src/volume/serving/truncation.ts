@@ -3,10 +3,9 @@
  * client, so the normal I/O path handles fencing, hot regions, the lease and the end of the ownership. Each function is
  * idempotent. No other operation may stop the volume during a call.
  */
-import { ArchipelagoError, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, type Generation, settleAll } from '../../base/index.ts';
 import { END, MISSING, PARTIAL, type PagedTree } from '../../mapper/index.ts';
 import { IO_FLUSH, IO_ZERO, type IoKind, VolumeIo } from '../device.ts';
-import { settleAll } from './partial-blocks.ts';
 import type { ServedVolume } from './served-volume.ts';
 
 /** The blocks that one batch empties concurrently, and the entries that it examines. */

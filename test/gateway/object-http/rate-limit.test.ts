@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { Prng } from '../../../src/base/index.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
-import { RateLimiter, RequestBudgets } from '../../../src/objects/index.ts';
+import { AccountRateLimiter, RequestBudgets } from '../../../src/objects/index.ts';
 import { failure, s3World } from '../s3/world.ts';
 import { type RequestHeaders, send } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
@@ -18,7 +18,12 @@ function newNode(perSecond: number, processes: number, clock = new ManualClock()
     counts.calls++;
     return budgets.take(budget);
   };
-  return { clock, budgets, counts, limiters: Array.from({ length: processes }, () => new RateLimiter(take, clock)) };
+  return {
+    clock,
+    budgets,
+    counts,
+    limiters: Array.from({ length: processes }, () => new AccountRateLimiter(take, clock)),
+  };
 }
 
 const admitted = async (requests: Promise<boolean>[]) => (await Promise.all(requests)).filter(Boolean).length;

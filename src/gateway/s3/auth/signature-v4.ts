@@ -1,11 +1,13 @@
 /** AWS signature version 4: in the `Authorization` header, in a presigned URL, on chunks, and on a form's policy. */
 import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
+import { BoundedMap } from '../../../base/index.ts';
 import { firstHeader } from '../../object-http/exchange.ts';
 import { S3Error } from '../errors.ts';
 import { canonicalPaths, canonicalQuery } from './canonical.ts';
 import {
   AMZ_PREFIX,
   CDN_REQUEST_ID,
+  CONTENT_SHA256,
   checkExpiry,
   checkRequestTime,
   encodingsOf,
@@ -15,7 +17,6 @@ import {
   type Signature,
   type SignedRequest,
   signedValue,
-  CONTENT_SHA256,
   UNSIGNED_PAYLOAD,
 } from './signed-request.ts';
 
@@ -168,7 +169,7 @@ function refuseUnsignedHeaders({ headers }: SignedRequest, signed: ReadonlySet<s
  * Deriving a key costs four HMACs, and an HMAC is eight times faster with a `KeyObject` than with bytes. An entry is
  * found only with its secret key, so none can outlive a revocation.
  */
-const signingKeys = new Map<string, KeyObject>();
+const signingKeys = new BoundedMap<string, KeyObject>(MAX_SIGNING_KEYS);
 
 function signingKey(secretKey: string, scope: string): KeyObject {
   const id = `${secretKey}/${scope}`;
@@ -176,7 +177,6 @@ function signingKey(secretKey: string, scope: string): KeyObject {
   if (key !== undefined) return key;
   key = createSecretKey(`AWS4${secretKey}`, 'utf8');
   for (const part of scope.split('/')) key = createSecretKey(createHmac('sha256', key).update(part).digest());
-  if (signingKeys.size >= MAX_SIGNING_KEYS) signingKeys.clear();
   signingKeys.set(id, key);
   return key;
 }

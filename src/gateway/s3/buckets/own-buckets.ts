@@ -4,7 +4,7 @@
  * A stale entry directs a request to the caller's own account, where it fails with `NoSuchBucket`. The bucket of
  * another account is never remembered, because its name may pass to a third tenant.
  */
-import type { Clock } from '../../../base/index.ts';
+import { BoundedMap, type Clock } from '../../../base/index.ts';
 
 const REMEMBERED_MS = 1000;
 const MAX_REMEMBERED = 10_000;
@@ -12,7 +12,7 @@ const MAX_REMEMBERED = 10_000;
 export class OwnBuckets {
   private readonly clock: Clock;
   /** By `ACCOUNT/BUCKET`. */
-  private readonly untilMs = new Map<string, number>();
+  private readonly untilMs = new BoundedMap<string, number>(MAX_REMEMBERED);
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -23,7 +23,6 @@ export class OwnBuckets {
   }
 
   remember(account: string, bucket: string): void {
-    if (this.untilMs.size >= MAX_REMEMBERED) this.untilMs.clear();
     this.untilMs.set(`${account}/${bucket}`, this.clock.nowMs() + REMEMBERED_MS);
   }
 

@@ -2,18 +2,13 @@
  * Applies one bucket's rules to the entries that a scan has returned. A scan only selects candidates: the step that
  * removes one reads the rules' revision, the version and all that its expiry depends on again.
  */
+
+import { settleAll } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { containerOf } from '../../codec.ts';
 import { containerKey, type ObjectKey, objectKey, placeOf } from '../../core/keys.ts';
 import type { ContainerRecord, ObjectRecord } from '../../core/records.ts';
 import { numberOf } from '../../core/versions.ts';
-import type { ObjectService } from '../object-service.ts';
-import { OldVersions } from '../old-versions.ts';
-import { bury, replaceObject } from '../replace-object.ts';
-import { parseUploadKey, uploadKey, uploadOf } from '../../multipart/records.ts';
-import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
-import { objectOf } from '../../object-codec.ts';
-import { historyKey, historyOf, oldVersionOf, type VersionHistory, versionKey } from '../../version-codec.ts';
 import {
   candidateOf,
   currentExpiry,
@@ -23,6 +18,13 @@ import {
   noncurrentExpiry,
   uploadExpiry,
 } from '../../lifecycle/rules.ts';
+import { parseUploadKey, uploadKey, uploadOf } from '../../multipart/records.ts';
+import { objectOf } from '../../object-codec.ts';
+import { historyKey, historyOf, oldVersionOf, type VersionHistory, versionKey } from '../../version-codec.ts';
+import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
+import type { ObjectService } from '../object-service.ts';
+import { OldVersions } from '../old-versions.ts';
+import { bury, replaceObject } from '../replace-object.ts';
 
 export interface Judgement {
   readonly rules: readonly LifecycleRule[];
@@ -103,6 +105,7 @@ export class Expirations {
         if (!version.isMarker && kept.length < mostKept) kept.push(number);
       }
     }
+    // Object lock refuses a step without failing it.
     await settleAll(removals.map((remove) => remove()));
     return newer;
   }
@@ -167,10 +170,4 @@ export class Expirations {
   private isDue(expiry: Expiry | null): boolean {
     return expiry !== null && expiry.atMs <= this.judgement.presentMs();
   }
-}
-
-/** A failure is reported only when no step is in flight any more. Object lock refuses a step without failing it. */
-async function settleAll(steps: readonly Promise<unknown>[]): Promise<void> {
-  await Promise.allSettled(steps);
-  await Promise.all(steps);
 }

@@ -3,20 +3,20 @@
  * other. An index without rules costs one empty scan for each run, and is never changed.
  */
 import { crc32 } from 'node:zlib';
-import { type Log, nextTurn } from '../../../base/index.ts';
+import { BoundedMap, type Log, nextTurn } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { configurationOf } from '../../buckets/records.ts';
 import { containerOf } from '../../codec.ts';
 import { configurationKey, containerKey, LIFECYCLE_PROGRESS, objectsOf, placeOf, prefixEnd } from '../../core/keys.ts';
 import type { ContainerRecord } from '../../core/records.ts';
-import type { ObjectService } from '../object-service.ts';
-import { UPLOADS } from '../../multipart/records.ts';
-import type { ContainerName } from '../../sharing/records.ts';
-import { VERSIONS } from '../../version-codec.ts';
-import { Expirations, type NewerVersions } from './expirations.ts';
 import { progressEntry, progressOf } from '../../lifecycle/progress.ts';
 import { DAY_MS, decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } from '../../lifecycle/time.ts';
+import { UPLOADS } from '../../multipart/records.ts';
+import type { ContainerName } from '../../sharing/records.ts';
+import { VERSIONS } from '../../version-codec.ts';
+import type { ObjectService } from '../object-service.ts';
+import { Expirations, type NewerVersions } from './expirations.ts';
 
 /** The key prefix of all lifecycle configurations. */
 const CONFIGURATIONS = configurationKey('lifecycle', { account: '', container: '' }).subarray(0, -1);
@@ -54,7 +54,7 @@ export class LifecycleWalk {
   private readonly log: Log;
   /** In the order of their turns. */
   private readonly walks = new Map<string, Walk>();
-  private readonly rests = new Map<string, Occasion & { readonly untilMs: number }>();
+  private readonly rests = new BoundedMap<string, Occasion & { readonly untilMs: number }>(MAX_RESTS);
   private search: Uint8Array = CONFIGURATIONS;
   private isLoaded = false;
   /** Null while there are no rules. */
@@ -170,7 +170,6 @@ export class LifecycleWalk {
     this.rests.delete(id);
     if (restMs === null) this.walks.set(id, walk);
     else this.rests.set(id, { checksum: walk.checksum, day: walk.day, untilMs: this.service.clock.nowMs() + restMs });
-    if (this.rests.size > MAX_RESTS) this.rests.delete(this.rests.keys().next().value!);
   }
 
   /** Returns true if the walk has more. */
