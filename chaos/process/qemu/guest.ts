@@ -112,6 +112,13 @@ export function resumingBootSector(): Buffer {
   return sector;
 }
 
+/** Like `resumingBootSector`, but the guest powers off after one write, so its disk counts its boots. */
+export function oneWriteBootSector(): Buffer {
+  const sector = resumingBootSector();
+  sector.write('90909090', sector.indexOf('0f8465ff', 0, 'hex'), 'hex'); // `jz next` becomes `times 4 nop`
+  return sector;
+}
+
 function assemble(listing: string): Buffer {
   const code = listing.split('\n').map((line) => (line.split('|')[0] as string).replaceAll(' ', ''));
   const sector = Buffer.alloc(SECTOR_BYTES);

@@ -1,15 +1,14 @@
 /**
- * docs/guides/devices.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node.
+ * docs/guides/volumes.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node.
  */
-import { copyFileSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { buildPackage, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import { HOST_TOOLS, Hosts } from '../support/hosts.ts';
 
-const GUIDE = readFileSync(join(import.meta.dirname, '../../../docs/guides/devices.md'), 'utf8');
-const firstCommandsOf = (heading: string) => GUIDE.split(`\n## ${heading}\n`)[1]!.split('```')[1]!;
+const [MOUNT_VOLUME, MOUNT_SNAPSHOT] = blocksOf('docs/guides/volumes.md', 'sh', 'Mount a volume');
 
 requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('a packaged host', () => {
   it('mounts volumes and snapshots as the guide says, and serves disks to Ganeti', async () => {
@@ -20,9 +19,9 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('a packaged host', () => {
       apt-get install --yes /tmp/archipelago.deb
       archipelago cluster init --listen ${host.address} --store-directory /srv/store`);
 
-    expect(await host.run(firstCommandsOf('Mapping a volume'))).toContain('/srv/web');
+    expect(await host.run(MOUNT_VOLUME!)).toContain('/srv/web');
     await host.run('systemctl enable --now archipelago-map@web; echo synced | dd of=/srv/web/file conv=fsync');
-    await host.run(firstCommandsOf('Snapshots and read-only mounts'));
+    await host.run(MOUNT_SNAPSHOT!);
     expect(await host.run('cat /mnt/monday/file')).toBe('synced');
 
     await host.run('archipelago ganeti install');

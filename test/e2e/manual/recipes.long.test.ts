@@ -1,7 +1,4 @@
-/**
- * Runs the recipes of docs/guides/security.md and docs/getting-started/from-rbd.md from those pages, with a guest that
- * reports each write.
- */
+/** Runs the guides' recipes for LUKS and for a migration from RBD, with a guest that reports each write. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -14,6 +11,7 @@ import {
 } from '../../../chaos/process/qemu/guest.ts';
 import { Machine } from '../../../chaos/process/qemu/machine.ts';
 import { filesBelow } from '../../../chaos/process/store-files.ts';
+import { blocksOf, readPage } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 import { pipeline, qemuIo, temporaryDirectory } from '../support/clients.ts';
@@ -25,10 +23,8 @@ const MIB = 2 ** 20;
 /** The guest writes one sector after the other, and stays below this. */
 const WRITTEN_MIB = 256;
 
-function blocksOf(page: string, language: string): string[] {
-  const text = readFileSync(join(import.meta.dirname, '../../../docs', page), 'utf8');
-  return Array.from(text.matchAll(new RegExp(`^ *\`\`\`${language}\n(.*?)^ *\`\`\`$`, 'gms')), ([, block]) => block!);
-}
+const SECURITY = 'docs/guides/security.md';
+const rbdBlocks = (language: string) => blocksOf('docs/guides/volumes.md', language, 'Migrate from RBD');
 
 async function type(cluster: Cluster, directory: string, script: string): Promise<string> {
   const ended = await pipeline(cluster, `set -e; cd "$1"\n${script}`, directory);
@@ -79,10 +75,11 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
   it('for LUKS leaves no plain text in the store, and a clone opens with the same key', async () => {
     const [cluster, directory] = [await startCluster({ nodes: 1 }), temporaryDirectory()];
     await writeImage(join(directory, 'image.qcow2'), 'qcow2', directory);
-    const [steps, options] = blocksOf('guides/security.md', 'sh');
+    const [steps] = blocksOf(SECURITY, 'sh', 'Encryption at rest');
+    const [, options] = /`(-object secret.*?)`/.exec(readPage(SECURITY))!;
     const typed = await type(cluster, directory, `{\n${steps}} >&2\nprintf '%s\\n' ${options}`);
-    const key = join(directory, 'web.key');
-    const disk = { options: typed.trim().replace('web.key', key).split('\n') };
+    const key = join(directory, 'vault.key');
+    const disk = { options: typed.trim().replace('vault.key', key).split('\n') };
     const machine = await Machine.start(atTestEnd, directory, 'guest', disk, null);
     await writesMore(machine);
     const writes = await stop(machine);
@@ -91,9 +88,9 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
     const filesWith = (text: Buffer) => store.filter((file) => readFileSync(file).includes(text));
     expect(filesWith(Buffer.from('LUKS\xba\xbe', 'latin1'))).not.toEqual([]);
     expect([sectorOf(1), Buffer.alloc(SECTOR_BYTES, 0x33)].flatMap(filesWith)).toEqual([]);
-    expect((await cluster.info('web')).allocatedBytes).toBeGreaterThanOrEqual(1024 * MIB);
+    expect((await cluster.info('vault')).allocatedBytes).toBeGreaterThanOrEqual(1024 * MIB);
 
-    await cluster.json('volume', 'snapshot', 'web', 'monday');
+    await cluster.json('volume', 'snapshot', 'vault', 'monday');
     await cluster.json('volume', 'clone', 'monday', 'copy');
     const { uri } = await cluster.json<{ uri: string }>('volume', 'uri', 'copy', '--format', 'qemu');
     await expectWrites(
@@ -113,13 +110,9 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
     const machine = await Machine.start(atTestEnd, directory, 'guest', { options }, null);
     await writesMore(machine);
 
-    const typed = await type(
-      cluster,
-      directory,
-      blocksOf('getting-started/from-rbd.md', 'sh').join('').replace('rbd:vms/web', image),
-    );
+    const typed = await type(cluster, directory, rbdBlocks('sh').join('').replace('rbd:vms/web', image));
     const volume = typed.trim().split('\n').at(-1)!;
-    const [start, complete, close] = blocksOf('getting-started/from-rbd.md', 'json');
+    const [start, complete, close] = rbdBlocks('json');
     const send = async (block: string) => {
       for (const line of block.trim().split('\n')) {
         const command = JSON.parse(line.replace('VOLUME', volume));

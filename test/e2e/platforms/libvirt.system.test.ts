@@ -2,29 +2,23 @@
  * The hypervisor's group has access to the disks but not to the cluster. libvirt runs a guest as a user of that group,
  * and migrates it to another node. Two libvirt daemons represent two hosts.
  */
-import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { LEAVE_DEVICES } from '../../../chaos/process/hosts.ts';
 import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../../../chaos/process/qemu/guest.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
-import { run, runBeside, runToEnd } from '../support/processes.ts';
+import { as, HYPERVISORS, startLibvirt } from '../support/libvirt.ts';
+import { runToEnd } from '../support/processes.ts';
 import { eventually } from '../support/wait.ts';
 
-/** Debian's id of the user `nobody` and its group. The two groups below have no members. */
-const NOBODY = 65_534;
-const [HYPERVISORS, OTHERS] = ['nogroup', 'games'];
+/** A group without members. */
+const OTHERS = 'games';
 /** The number of writes that the guest completes on each host. */
 const STAY = 50;
-
-/** Returns setpriv arguments that run a command as an unprivileged user who is only in `group`. */
-function as(group: string, ...command: string[]): string[] {
-  return ['--reuid', `${NOBODY}`, '--regid', group, '--clear-groups', ...command];
-}
 
 async function sizeSeenBy(group: string, socket: string): Promise<string> {
   const { status, stdout, stderr } = await runToEnd(
@@ -39,26 +33,6 @@ function configurer(cluster: Cluster, node: string): { file: string; configure: 
   const file = join(cluster.directory, node, 'node.toml');
   const before = readFileSync(file, 'utf8');
   return { file, configure: (lines) => writeFileSync(file, `${before}\n${lines}\n`) };
-}
-
-/** Starts an unprivileged libvirt daemon, whose guests end with it. Returns its URI and a function that runs virsh. */
-async function startLibvirt(directory: string, place: number) {
-  const home = join(directory, `host-${place}`);
-  mkdirSync(join(home, 'libvirt'), { recursive: true });
-  // Without distinct UUIDs, the two daemons would detect that they run on the same host.
-  writeFileSync(join(home, 'libvirt', 'libvirtd.conf'), `host_uuid = "6d0e9d5a-4f0c-4b7e-9a53-00000000000${place}"\n`);
-  for (const each of [home, join(home, 'libvirt')]) chownSync(each, NOBODY, NOBODY);
-  const environment = { HOME: home, XDG_RUNTIME_DIR: home, XDG_CONFIG_HOME: home, XDG_CACHE_HOME: home };
-  // The shell stays root, because a process that changes its user is no longer killed with its parent.
-  const daemon = ['sh', '-c', `${LEAVE_DEVICES}; setpriv "$@" & wait`, 'sh', ...as(HYPERVISORS, 'libvirtd')];
-  void runBeside('unshare', ['--pid', '--mount-proc', '--kill-child', '--fork', ...daemon], { environment });
-  const uri = `qemu:///session?socket=${join(home, 'libvirt', 'libvirt-sock')}`;
-  const virsh = (...command: string[]) => run('virsh', ['--connect', uri, ...command]);
-  await eventually(
-    `libvirt responds on host ${place}`,
-    async () => (await runToEnd('virsh', ['--connect', uri, 'list'])).status === 0,
-  );
-  return { uri, virsh };
 }
 
 /** Writes a domain definition with the disk element that `volume uri` prints for the node. */

@@ -2,13 +2,14 @@
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { run } from '../../../chaos/process/programs.ts';
+import { blocksOf } from '../../support/manual.ts';
 
-const GUIDE = readFileSync(new URL('../../../docs/guides/nbd-tls.md', import.meta.url), 'utf8');
+const GUIDE = 'docs/guides/virtual-machines.md';
 
 /** The port is below those of a local cluster, whose loopback address `host` must be. The node must be restarted. */
 export async function configureTls(clusterDirectory: string, host: string) {
   const block = (language: string) =>
-    GUIDE.split(`\`\`\`${language}\n`)[1]!.split('```')[0]!.replaceAll('10.0.0.1', host).replace('10809', '19989');
+    blocksOf(GUIDE, language, 'NBD over TLS')[0]!.replaceAll('10.0.0.1', host).replace('10809', '19989');
   const [directory, node] = [join(dirname(clusterDirectory), 'pki'), join(clusterDirectory, 'n1')];
   mkdirSync(directory);
   await run('sh', ['-ec', `cd "$0"\n${block('sh')}`, directory]);
