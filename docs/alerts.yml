@@ -224,7 +224,7 @@ groups:
         annotations:
           summary: The last success of the schedule {{ $labels.schedule }} in {{ $labels.job }} is too old
           description: Two runs have been due since. The command `archipelago schedule ls` shows the cause.
-          runbook: docs/guides/schedules.md#failures
+          runbook: docs/reference/data-protection.md#schedule-states
 
       - alert: ArchipelagoScheduleFails
         expr: >-
@@ -235,7 +235,7 @@ groups:
         annotations:
           summary: The last run of the schedule {{ $labels.schedule }} in {{ $labels.job }} failed or found no volume
           description: The command `archipelago schedule ls` shows the cause.
-          runbook: docs/guides/schedules.md#failures
+          runbook: docs/reference/data-protection.md#schedule-states
 
       - alert: ArchipelagoTwoVersions
         expr: count by (job) (count by (job, version) (archipelago_build_info)) > 1

@@ -30,7 +30,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       'By default the user has full access to the account.',
     options: [
       new Option('--user <name>', 'user name').default(FIRST_USER),
-      new Option('--operator', 'create a cluster operator, with access to all accounts and snapshots'),
+      new Option('--operator', 'create a superuser, with access to all accounts and snapshots'),
       new Option('--member', 'limit the user to what ACLs, bucket policies and shares grant').conflicts('operator'),
       new Option(
         '--reuse',
@@ -87,7 +87,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     usage: 'rm <user>',
     summary: 'Remove a user, or purge an account',
     details:
-      `${USER_SYNTAX} An account without users keeps its objects and volumes, and only operators can access it. ` +
+      `${USER_SYNTAX} An account without users keeps its objects and volumes, and only superusers can access it. ` +
       '--purge takes an account name only; it is safe to interrupt and repeat.',
     options: [
       userOption(),

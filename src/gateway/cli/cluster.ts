@@ -147,7 +147,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
     summary: "Hold a node's NBD connections open across restarts",
     details:
       'Run the front as a separate service with the same configuration, and start it before `node start`. ' +
-      'See docs/guides/guests.md.',
+      'See docs/reference/nbd.md.',
     options: [configOption()],
     examples: ['node front --config /etc/archipelago/node.toml'],
     local: true,

@@ -1,4 +1,4 @@
-/** One-way synchronization between a local file or folder and objects. docs/guides/sync.md describes its rules. */
+/** One-way synchronization between a local file or folder and objects. docs/reference/sync.md has its rules. */
 import { realpath } from 'node:fs/promises';
 import { ArchipelagoError } from '../../base/index.ts';
 import { Container } from '../container.ts';

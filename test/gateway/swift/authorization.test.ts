@@ -1,6 +1,6 @@
 /**
  * Authorization through the real Swift handler, as a matrix of operation, principal and container ACL. The expectations
- * are tables taken from docs/guides/objects.md and Swift's TempAuth: they share no code with the implementation.
+ * are tables from docs/reference/permissions.md and Swift's TempAuth: they share no code with the implementation.
  * Temporary URLs have their own file.
  */
 import { describe, expect, it } from 'vitest';
