@@ -5,13 +5,13 @@
 import { randomInt } from 'node:crypto';
 import { EMPTY, type LivenessEpoch, Prng, silentLog } from '../../src/base/index.ts';
 import { ClusterLinks, type ClusterLinksOptions } from '../../src/cluster/cluster-links.ts';
-import { sendJoinRequest, type Token } from '../../src/cluster/joining.ts';
+import { type JoinToken, sendJoinRequest } from '../../src/cluster/joining.ts';
 import { NodeLeases } from '../../src/cluster/leases/leases.ts';
 import { StoreHosts } from '../../src/cluster/membership/store-hosts.ts';
 import { systemClock as clock } from '../../src/daemon/clock.ts';
 import type { NodeConfig } from '../../src/daemon/config.ts';
 import { VERSION } from '../../src/daemon/version.ts';
-import { ephemeralIdentity, type Identity, requestAsNonMember } from '../../src/net/index.ts';
+import { ephemeralIdentity, type PeerIdentity, requestAsNonMember } from '../../src/net/index.ts';
 import { configurationOf } from '../../src/raft/core/configuration.ts';
 import type { LogIndex, Term } from '../../src/raft/core/types.ts';
 import { RaftNode } from '../../src/raft/index.ts';
@@ -26,11 +26,11 @@ export class LightMember {
   /** How often the lease ended before it was renewed. */
   lapses = 0;
   private readonly config: NodeConfig;
-  private readonly identity: Identity;
+  private readonly identity: PeerIdentity;
   private links!: ClusterLinks;
   private raft: RaftNode | null = null;
 
-  private constructor(config: NodeConfig, identity: Identity) {
+  private constructor(config: NodeConfig, identity: PeerIdentity) {
     this.config = config;
     this.identity = identity;
   }
@@ -39,7 +39,7 @@ export class LightMember {
    * `config` is that of a founding member, with another name and address. Like `cluster join`, this does not listen:
    * the voters would repeat a handshake with every member that has not started.
    */
-  static async join(config: NodeConfig, token: Token): Promise<LightMember> {
+  static async join(config: NodeConfig, token: JoinToken): Promise<LightMember> {
     const identity = await ephemeralIdentity();
     const { cluster, invitation, secret } = token;
     const { peerId, addresses } = token.members[0]!;

@@ -71,8 +71,8 @@ const summaryView = (z: Zod) =>
     gcSuspended: z.boolean().describe('the cluster was recovered, and `gc adopt` has not run yet'),
   });
 
-export type BackupView = Infer<typeof backupView>;
-const backupView = (z: Zod) =>
+export type RegistryBackupView = Infer<typeof registryBackupView>;
+const registryBackupView = (z: Zod) =>
   z.object({
     clusterId: z.string(),
     incarnation: z.number().describe('how often the cluster was recovered from a stale registry'),
@@ -112,7 +112,7 @@ export const clusterOperations = {
     route: 'GET /v1/cluster/backup',
     summary: 'Download a backup of the registry, for disaster recovery',
     role: 'admin',
-    response: backupView,
+    response: registryBackupView,
   },
   drainNode: {
     route: 'POST /v1/node/drain',

@@ -4,7 +4,7 @@ import { hashOf, listChunks, shardOf } from './chunks.ts';
 import { PARALLEL_REQUESTS } from './context.ts';
 import { readDeletionLists } from './deletion-lists.ts';
 import { CHUNKS, DAMAGED, listNames } from './format.ts';
-import type { ChunkTable } from './manifest.ts';
+import type { ChunkHashes } from './manifest.ts';
 import type { Target } from './target.ts';
 
 /** Returns the names of the chunk files that are damaged, or that a prune may delete. */
@@ -14,7 +14,7 @@ export async function readUnusable(target: Target): Promise<Set<string>> {
 }
 
 /** Returns one index for each chunk without a usable file. The manifest must be in the target, pending or not. */
-export async function findMissingChunks(target: Target, table: ChunkTable, report: () => void): Promise<number[]> {
+export async function findMissingChunks(target: Target, table: ChunkHashes, report: () => void): Promise<number[]> {
   const missing = new Map<string, number>();
   for (const [index, hash] of table) missing.set(hash, index);
   // In this order: a deletion list disappears only after its deletions.
@@ -28,7 +28,7 @@ export async function findMissingChunks(target: Target, table: ChunkTable, repor
 }
 
 /** Includes reused files: the backup that wrote them may have been killed before its sync. */
-export function syncChunks(target: Target, table: ChunkTable): Promise<void> {
+export function syncChunks(target: Target, table: ChunkHashes): Promise<void> {
   const shards = new Set(Array.from(table.values(), shardOf));
   return forEachBounded([...shards, CHUNKS], PARALLEL_REQUESTS, (directory) => target.sync(directory));
 }

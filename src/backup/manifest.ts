@@ -28,11 +28,11 @@ const storedSchema = headerSchema.extend({ tableSha256: z.string() });
 export type Header = z.output<typeof headerSchema>;
 export type Geometry = Pick<Header, 'size' | 'chunkSize'>;
 /** The hash of each chunk by its index. All other chunks are zeros. */
-export type ChunkTable = Map<number, string>;
+export type ChunkHashes = Map<number, string>;
 
 export interface Manifest {
   readonly header: Header;
-  readonly table: ChunkTable;
+  readonly table: ChunkHashes;
 }
 
 export const viewOf = (header: Header): BackupView => viewSchema.parse(header);
@@ -94,8 +94,8 @@ function decodeHeader(content: Buffer, id: string, what: string) {
   return { header, rest: content.subarray(Buffer.byteLength(`${json}\n${checksum}\n`)) };
 }
 
-function decodeTable(content: Buffer, geometry: Geometry, what: string): ChunkTable {
-  const table: ChunkTable = new Map();
+function decodeTable(content: Buffer, geometry: Geometry, what: string): ChunkHashes {
+  const table: ChunkHashes = new Map();
   const text = content.toString('latin1');
   const line = /(\d{1,11}) [0-9a-f]{64}\n/y;
   for (let previous = -1; line.lastIndex < text.length; ) {

@@ -2,7 +2,7 @@
 import type { Output } from '../api/admin.ts';
 import { ArchipelagoError, MAX_BLOCK_BYTES } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
-import { type ChunkTable, chunkLength, MAX_CHUNKS, type Manifest, readManifest } from './manifest.ts';
+import { type ChunkHashes, chunkLength, MAX_CHUNKS, type Manifest, readManifest } from './manifest.ts';
 
 const DEFAULT_CHUNK_BYTES = 1024 ** 2;
 
@@ -12,7 +12,7 @@ export interface Plan {
   /** The id of the backup that provides `unchanged`. */
   readonly base: string | null;
   readonly chunkSize: number;
-  readonly unchanged: ChunkTable;
+  readonly unchanged: ChunkHashes;
   readonly changed: readonly number[];
 }
 
@@ -57,7 +57,7 @@ async function planChanges(
   chunkSize: number,
   { client, signal }: ClusterContext,
 ): Promise<Plan> {
-  const unchanged: ChunkTable = base?.table ?? new Map();
+  const unchanged: ChunkHashes = base?.table ?? new Map();
   const changed = new Set<number>();
   const addExtent = (offset: number, end: number, isZero: boolean) => {
     for (let index = Math.floor(offset / chunkSize); index * chunkSize < end; index++) {

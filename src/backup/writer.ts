@@ -9,12 +9,12 @@ import { findMissingChunks, readUnusable, syncChunks } from './completeness.ts';
 import { parallelChunks, type TargetContext } from './context.ts';
 import { listNames, MANIFESTS, PENDING, RUNNING, randomId, sha256, UNCONFIRMED } from './format.ts';
 import { withHeartbeat } from './heartbeat.ts';
-import { type ChunkTable, chunkLength, encodeManifest, type Header, totalLength } from './manifest.ts';
+import { type ChunkHashes, chunkLength, encodeManifest, type Header, totalLength } from './manifest.ts';
 
 export interface BackupSource {
   readonly header: Omit<Header, 'dataBytes'>;
   /** The chunks that the base's manifest provides. */
-  readonly unchanged: ChunkTable;
+  readonly unchanged: ChunkHashes;
   /** The indexes of the chunks to read. */
   readonly changed: readonly number[];
   read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array>;
@@ -25,7 +25,7 @@ export interface BackupSource {
 export class BackupWriter {
   private readonly source: BackupSource;
   private readonly context: TargetContext;
-  private readonly table: ChunkTable;
+  private readonly table: ChunkHashes;
   private totalBytes = 0;
   private readBytes = 0;
   private transferredBytes = 0;

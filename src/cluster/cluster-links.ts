@@ -4,11 +4,11 @@ import type { NodeConfig } from '../daemon/config.ts';
 import {
   type Handler,
   type HostAgreement,
-  type Identity,
   type Link,
   type LinkState,
   NetHost,
   type NonMemberService,
+  type PeerIdentity,
   type Responder,
 } from '../net/index.ts';
 import type { RaftTransport } from '../raft/index.ts';
@@ -30,7 +30,7 @@ export type Member = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
 
 export interface ClusterLinksOptions {
   readonly config: NodeConfig;
-  readonly identity: Identity;
+  readonly identity: PeerIdentity;
   readonly clock: Clock;
   readonly log: Log;
   readonly raftFrame: (from: string, frame: Uint8Array) => void;

@@ -28,9 +28,9 @@ const tokenSchema = z.strictObject({
   members: z.array(z.strictObject({ name: z.string(), peerId: z.string(), addresses: z.array(z.string()) })).min(1),
 });
 
-export type Token = z.output<typeof tokenSchema>;
+export type JoinToken = z.output<typeof tokenSchema>;
 
-export function encodeToken(token: Token): string {
+export function encodeToken(token: JoinToken): string {
   const body = concatBytes([Uint8Array.of(TOKEN_VERSION), Buffer.from(JSON.stringify(token))]);
   const checksum = Buffer.alloc(CRC_BYTES);
   checksum.writeUInt32BE(crc32(body));
@@ -38,7 +38,7 @@ export function encodeToken(token: Token): string {
 }
 
 /** Throws `invalid-argument` for a malformed or truncated token, and `unsupported-version` for a newer one. */
-export function decodeToken(text: string): Token {
+export function decodeToken(text: string): JoinToken {
   const damaged = (cause?: unknown) =>
     new ArchipelagoError('invalid-argument', 'the token is damaged or truncated', {
       cause,

@@ -52,12 +52,12 @@ import type {
   VolumeStats,
 } from '../volume/index.ts';
 import { type Attachments, FANOUT_METHODS, type NodeReport } from './fanout/methods.ts';
+import type { HistoryRequest, HistoryResponse } from './history-messages.ts';
 import { JOB_METHODS } from './job-methods.ts';
 import type { Standing } from './joining.ts';
+import type { KeptSnapshotQuery, MapReport, MapSource, RegistryBackupPart } from './recovery-messages.ts';
 import type { LeaderRecord } from './status-records/leader-record.ts';
 import type { StatusRecord } from './status-records/status-record.ts';
-import type { KeptSnapshotQuery, MapReport, MapSource, StoredPart } from './recovery-messages.ts';
-import type { HistoryRequest, HistoryResponse } from './history-messages.ts';
 
 export interface StartData {
   readonly config: NodeConfig;
@@ -232,10 +232,10 @@ const STORE_METHODS = {
   /** Returns the cluster's incarnation. */
   incarnation: method<None, number>(ESSENTIAL),
   /** These five access the parts of registry backups. `listCopies` returns the set of each part. */
-  writeCopy: method<StoredPart>(ESSENTIAL),
+  writeCopy: method<RegistryBackupPart>(ESSENTIAL),
   hasCopy: method<PartName, boolean>(ESSENTIAL),
   removeCopies: method<{ sets: readonly number[] }>(ESSENTIAL),
-  readCopies: method<None, StoredPart[]>(ESSENTIAL),
+  readCopies: method<None, RegistryBackupPart[]>(ESSENTIAL),
   listCopies: method<None, number[]>(ESSENTIAL),
   /** Lists all volumes that have a log in the store, including those that the registry lacks. */
   listLogs: method<None, VolumeId[]>(ESSENTIAL),

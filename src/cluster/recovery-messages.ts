@@ -29,7 +29,7 @@ export interface KeptSnapshotQuery {
 }
 
 /** A part as returned by the data process. */
-export interface StoredPart {
+export interface RegistryBackupPart {
   readonly set: number;
   readonly part: number;
   /** Base64. */

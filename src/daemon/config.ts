@@ -13,7 +13,7 @@ import {
   zoneProblem,
 } from '../base/index.ts';
 import type { AccountLimits } from '../objects/index.ts';
-import type { MutualTlsFiles } from '../sockets/certificates.ts';
+import type { MutualTlsFiles, TlsFiles } from '../sockets/certificates.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
 
@@ -315,11 +315,6 @@ export const nodeFileSchema = z.strictObject({
 });
 
 type NodeFile = z.output<typeof nodeFileSchema>;
-
-export interface TlsFiles {
-  certFile: string;
-  keyFile: string;
-}
 
 export interface HostPort {
   host: string;

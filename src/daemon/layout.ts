@@ -11,9 +11,9 @@ import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { ArchipelagoError, pathExists, writeAtomically } from '../base/index.ts';
+import type { StoreKind } from '../blocker/index.ts';
 
-export const STORE_KINDS = ['file', 'memory', 'rados'] as const;
-export type StoreKind = (typeof STORE_KINDS)[number];
+export const STORE_KINDS = ['file', 'memory', 'rados'] as const satisfies StoreKind[];
 export const NODE_COUNTS = [1, 3, 5, 7];
 
 const FORMAT_VERSION = 1;

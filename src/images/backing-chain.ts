@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
 import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
 import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, SIGNATURE_BYTES } from './formats.ts';
-import { type Extent, referencesOf } from './references.ts';
+import { referencesOf, type VmdkExtent } from './references.ts';
 
 /** Maximum length of a backing chain. A longer one is treated as a cycle. */
 const MAX_DEPTH = 64;
@@ -37,7 +37,7 @@ interface FileNode {
 const fileNode = (filename: string): FileNode => ({ driver: 'file', filename });
 
 /** One image of a backing chain, which is checked separately. */
-export interface Link {
+export interface ChainImage {
   readonly what: string;
   readonly tree: Tree;
   /** The file that has the image's data; null if there are several. */
@@ -45,7 +45,7 @@ export interface Link {
 }
 
 export class ImageTree {
-  readonly links: Link[] = [];
+  readonly links: ChainImage[] = [];
   /** Real path of the directory in which other files are allowed; null allows none. */
   private readonly allowedDirectory: string | null;
   /** Generated descriptors. They are unlinked, so that nothing is left behind. */
@@ -58,7 +58,7 @@ export class ImageTree {
   static async of(
     image: DiskImage,
     allowBacking: string | null,
-  ): Promise<{ tree: Tree; links: readonly Link[]; close(): Promise<void> }> {
+  ): Promise<{ tree: Tree; links: readonly ChainImage[]; close(): Promise<void> }> {
     const allowedDirectory =
       allowBacking === null ? null : await realPath(allowBacking, `the directory ${allowBacking}`);
     const whole = new ImageTree(allowedDirectory);
@@ -128,7 +128,7 @@ export class ImageTree {
   }
 
   /** Writes an equivalent descriptor with checked paths, so that QEMU opens only files that were validated. */
-  private async descriptor(image: DiskImage, extents: readonly Extent[]): Promise<string> {
+  private async descriptor(image: DiskImage, extents: readonly VmdkExtent[]): Promise<string> {
     const lines: string[] = [];
     for (const { sectors, kind, fileName, offset } of extents) {
       if (fileName === null) {

@@ -43,9 +43,9 @@ interface Outcome {
   discard?(): Promise<void>;
 }
 
-export type Destination = (ImageSink | ConvertedFile) & Outcome;
+export type ImageDestination = (ImageSink | ConvertedFile) & Outcome;
 
-export async function openDestination(options: DestinationOptions): Promise<Destination> {
+export async function openDestination(options: DestinationOptions): Promise<ImageDestination> {
   const { destination, format, sizeBytes, clock } = options;
   const descriptor = descriptorOf(destination, 1);
   const isElsewhere = isNbd(destination) || isRbd(destination);
@@ -96,7 +96,7 @@ async function openFile(
   path: string,
   inPlace: boolean,
   { destination, format }: DestinationOptions,
-): Promise<Destination> {
+): Promise<ImageDestination> {
   const written = inPlace ? path : await createTemporarySibling(path, destination);
   const discard = () => rm(written, { force: true });
   const hint = inPlace

@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import { type DiskImage, ImageTree, type Link } from './backing-chain.ts';
+import { type ChainImage, type DiskImage, ImageTree } from './backing-chain.ts';
 import { type ConvertOptions, convert } from './convert.ts';
 import type { ImageSource } from './copy.ts';
 import { nbdSource } from './endpoints.ts';
@@ -75,7 +75,7 @@ export async function sparseFile(
   return { sizeBytes, ...contentOf(image, what, dataBytes), close: async () => undefined };
 }
 
-async function checkComplete({ what, tree, dataPath }: Link, signal: AbortSignal): Promise<Content> {
+async function checkComplete({ what, tree, dataPath }: ChainImage, signal: AbortSignal): Promise<Content> {
   const image = optionsOf(tree);
   const { status, stderrText } = await check(image, signal);
   const complaint = stderrText.replaceAll(image, what).split('\n')[0]!;

@@ -27,11 +27,11 @@ export interface References {
   /** The external raw data file of a qcow2 image. */
   readonly dataFile: string | null;
   /** The extents that a VMDK descriptor lists. */
-  readonly extents: readonly Extent[] | null;
+  readonly extents: readonly VmdkExtent[] | null;
 }
 
 /** An extent line of a VMDK descriptor. `fileName` is null for a zero extent. */
-export interface Extent {
+export interface VmdkExtent {
   readonly sectors: string;
   readonly kind: string;
   readonly fileName: string | null;
@@ -103,7 +103,7 @@ async function vmdkReferences(file: FileHandle, what: string): Promise<Reference
 function descriptorReferences(bytes: Buffer, what: string): References {
   const text = bytes.toString('utf8');
   const lines = text.split(/\r?\n/).filter((line) => /^\s*(RW|RDONLY|NOACCESS)\s/i.test(line));
-  const extents = lines.map((line): Extent => {
+  const extents = lines.map((line): VmdkExtent => {
     const match = /^\s*\w+\s+(\d+)\s+(FLAT|SPARSE|ZERO|VMFS|VMFSSPARSE)(?:\s+"([^"]+)"(?:\s+(\d+))?)?\s*$/.exec(line);
     if (match === null || (match[2] === 'ZERO') !== (match[3] === undefined)) {
       throw new ArchipelagoError('invalid-argument', `${what} has an unsupported extent description: ${line.trim()}`);

@@ -20,7 +20,7 @@ const ITERATION_BYTES = 1024 * 1024;
 /** A hello is a few hundred bytes of JSON. A peer gets no more memory until its hello has been checked. */
 const HELLO_METADATA_BYTES = 4096;
 
-export class Channel {
+export class FrameChannel {
   readonly outbox = new Outbox();
   /** Whether anything was received or sent since the last `takeReceived` or `takeSent`. */
   private hasReceived = false;

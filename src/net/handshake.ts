@@ -14,7 +14,7 @@
  * has sent its own, which the other end will accept.
  */
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
-import type { Channel } from './channel.ts';
+import type { FrameChannel } from './channel.ts';
 import { KIND_HELLO, KIND_READY, KIND_REFUSED, ProtocolError, WIRE_VERSION } from './frame.ts';
 import type { HostAgreement, Limits, WireVersions } from './types.ts';
 
@@ -29,8 +29,8 @@ export interface Hello {
   cluster: string;
   versions: WireVersions;
   limits: PeerLimits;
-  /** See `HostAgreement`. */
-  told: unknown;
+  /** See `HostAgreement`. Its name on the wire is `told`. */
+  announcement: unknown;
 }
 
 /** This end's hello, and its check of the peer's. */
@@ -56,7 +56,7 @@ export interface HandshakeEnd {
 }
 
 /** Runs the dialer's side. The caller enforces the timeout by ending the channel. */
-export function handshakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
+export function handshakeAsDialer(channel: FrameChannel, ours: OurHello, end: HandshakeEnd): void {
   exchange(channel, end, (kind, metadata) => {
     const agreement = agree(ours, decodeHello(expect(KIND_HELLO, kind, metadata)));
     channel.send(KIND_READY, 0, 0, EMPTY);
@@ -66,7 +66,12 @@ export function handshakeAsDialer(channel: Channel, ours: OurHello, end: Handsha
 }
 
 /** Runs the listener's side. A valid HELLO gets no response if `accepts` returns false. */
-export function handshakeAsListener(channel: Channel, ours: OurHello, accepts: () => boolean, end: HandshakeEnd): void {
+export function handshakeAsListener(
+  channel: FrameChannel,
+  ours: OurHello,
+  accepts: () => boolean,
+  end: HandshakeEnd,
+): void {
   let agreement: Agreement | null = null;
   exchange(channel, end, (kind, metadata) => {
     if (agreement !== null) {
@@ -82,13 +87,13 @@ export function handshakeAsListener(channel: Channel, ours: OurHello, accepts: (
 }
 
 /** Sends the reason for a refusal. The peer then closes the connection. */
-function refuse(channel: Channel, error: ArchipelagoError): void {
+function refuse(channel: FrameChannel, error: ArchipelagoError): void {
   channel.send(KIND_REFUSED, 0, 0, encodeJson(error.toBody()));
 }
 
 /** Calls `step` with each frame until it returns an agreement or throws. */
 function exchange(
-  channel: Channel,
+  channel: FrameChannel,
   end: HandshakeEnd,
   step: (kind: number, metadata: Uint8Array) => Agreement | null,
 ): void {
@@ -144,7 +149,7 @@ function agree(ours: OurHello, theirs: Hello): Agreement {
       { hint: 'upgrade the older node' },
     );
   }
-  ours.check(theirs.told);
+  ours.check(theirs.announcement);
   return { version, peerLimits: theirs.limits };
 }
 
@@ -153,7 +158,7 @@ function helloBody(hello: Hello): object {
     cluster: hello.cluster,
     versions: [hello.versions.oldest, hello.versions.newest],
     limits: hello.limits,
-    told: hello.told,
+    told: hello.announcement,
   };
 }
 
@@ -179,7 +184,7 @@ function decodeHello(metadata: Uint8Array): Hello {
     cluster: cluster.slice(0, 200),
     versions: { oldest: counter(versions[0]), newest: counter(versions[1]) },
     limits: checked,
-    told,
+    announcement: told,
   };
 }
 

@@ -4,7 +4,7 @@
 import { randomInt } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, type Log, Prng, type Timer } from '../base/index.ts';
 import { abortConnection } from './abort.ts';
-import { Channel } from './channel.ts';
+import { FrameChannel } from './channel.ts';
 import { DialPacer, FALLBACK_RATE, RETRY_RATE } from './dial-pacer.ts';
 import { Dialer, type DialerContext, RefusedError } from './dialer.ts';
 import {
@@ -59,7 +59,7 @@ export class NetHost implements LinkContext, DialerContext {
   /** Current and former peers, and any for which a link was requested. A link lives as long as the host. */
   private readonly known = new Map<string, KnownPeer>();
   /** Channels with a handshake in progress, or with a refusal that is still being delivered. */
-  private readonly handshakes = new Set<Channel>();
+  private readonly handshakes = new Set<FrameChannel>();
   private node: Node | null = null;
   private timer: Timer | null = null;
   private stopping: Promise<void> | null = null;
@@ -88,8 +88,8 @@ export class NetHost implements LinkContext, DialerContext {
       cluster: options.clusterId,
       versions: options.wireVersions ?? OUR_WIRE_VERSIONS,
       limits: { maxPayloadBytes, maxMetadataBytes, maxOutstandingRequests, maxOutstandingBytes },
-      told: options.agreement?.told ?? null,
-      check: (told) => options.agreement?.check(told),
+      announcement: options.agreement?.announcement ?? null,
+      check: (announcement) => options.agreement?.check(announcement),
     };
   }
 
@@ -226,7 +226,7 @@ export class NetHost implements LinkContext, DialerContext {
    * A peer of wire version 1 may complete its attempt although ours has succeeded. Both ends then keep the connection
    * that the lower PeerId opened.
    */
-  private attach(link: PeerLink, channel: Channel, agreement: Agreement, dialledBy: string): void {
+  private attach(link: PeerLink, channel: FrameChannel, agreement: Agreement, dialledBy: string): void {
     const other = dialledBy === this.peerId ? link.peerId : this.peerId;
     if (link.connected && dialledBy > other)
       channel.end(new ArchipelagoError('unavailable', 'the link is already connected'));
@@ -283,18 +283,18 @@ export class NetHost implements LinkContext, DialerContext {
       link.dialer?.yieldToPeer(link);
       return true;
     };
-    const over = () => {
+    const endHandshake = () => {
       timer.cancel();
       this.untrack(channel);
       if (isAccepted) link.inboundHandshakes--;
     };
     handshakeAsListener(channel, this.hello, accepts, {
       agreed: (agreement) => {
-        over();
+        endHandshake();
         this.attach(link, channel, agreement, peerId);
       },
       failed: (error, refusedBy) => {
-        over();
+        endHandshake();
         if (refusedBy === 'us') this.linger(channel, error);
         else channel.end(error);
         // The peer abandons its attempt when it accepts ours.
@@ -305,18 +305,18 @@ export class NetHost implements LinkContext, DialerContext {
     });
   }
 
-  private track(opened: Opened): Channel {
-    const channel = new Channel(opened.stream, opened.connection);
+  private track(opened: Opened): FrameChannel {
+    const channel = new FrameChannel(opened.stream, opened.connection);
     this.handshakes.add(channel);
     return channel;
   }
 
-  private untrack(channel: Channel): void {
+  private untrack(channel: FrameChannel): void {
     this.handshakes.delete(channel);
   }
 
   /** Gives a refused peer time to read the reason. The peer then closes the connection. */
-  private linger(channel: Channel, error: ArchipelagoError): void {
+  private linger(channel: FrameChannel, error: ArchipelagoError): void {
     const end = () => {
       timer.cancel();
       this.handshakes.delete(channel);

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { ArchipelagoError, isSystemError, syncDirectory } from '../base/index.ts';
 
-export interface Identity {
+export interface PeerIdentity {
   readonly peerId: string;
   readonly privateKey: Ed25519PrivateKey;
 }
@@ -16,17 +16,17 @@ export interface Identity {
  * Reads the key at `path`, or creates one with mode 0600. Processes that start concurrently get the same key: the file
  * appears atomically, and the first creator wins.
  */
-export async function loadOrCreateIdentity(path: string): Promise<Identity> {
+export async function loadOrCreateIdentity(path: string): Promise<PeerIdentity> {
   return (await load(path)) ?? (await create(path)) ?? (await loadExisting(path));
 }
 
 /** Creates an identity that is not stored, for tests. */
-export async function ephemeralIdentity(): Promise<Identity> {
+export async function ephemeralIdentity(): Promise<PeerIdentity> {
   const { generateKeyPair } = await import('@libp2p/crypto/keys');
   return identify(await generateKeyPair('Ed25519'));
 }
 
-async function load(path: string): Promise<Identity | null> {
+async function load(path: string): Promise<PeerIdentity | null> {
   let bytes: Uint8Array;
   try {
     const { mode } = await stat(path);
@@ -55,14 +55,14 @@ function notAKey(path: string, cause: unknown): ArchipelagoError {
   });
 }
 
-async function loadExisting(path: string): Promise<Identity> {
+async function loadExisting(path: string): Promise<PeerIdentity> {
   const identity = await load(path);
   if (identity === null) throw new ArchipelagoError('io-error', `${path} vanished while it was read`);
   return identity;
 }
 
 /** Returns null if another process created the key first. */
-async function create(path: string): Promise<Identity | null> {
+async function create(path: string): Promise<PeerIdentity | null> {
   const { generateKeyPair, privateKeyToProtobuf } = await import('@libp2p/crypto/keys');
   const privateKey = await generateKeyPair('Ed25519');
   const temporary = `${path}.${process.pid}.new`;
@@ -93,7 +93,7 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
   }
 }
 
-async function identify(privateKey: Ed25519PrivateKey): Promise<Identity> {
+async function identify(privateKey: Ed25519PrivateKey): Promise<PeerIdentity> {
   const { peerIdFromPrivateKey } = await import('@libp2p/peer-id');
   return { peerId: peerIdFromPrivateKey(privateKey).toString(), privateKey };
 }

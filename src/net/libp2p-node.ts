@@ -11,7 +11,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { ArchipelagoError, type Clock, pause } from '../base/index.ts';
 import { abortConnection } from './abort.ts';
-import type { Identity } from './identity.ts';
+import type { PeerIdentity } from './identity.ts';
 import { guardFirstBytes } from './inbound-guard.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import { WINDOW_BYTES } from './yamux-stream.ts';
@@ -39,7 +39,7 @@ export interface Opened {
 }
 
 export interface NodeOptions {
-  identity: Identity;
+  identity: PeerIdentity;
   listen: string[];
   clock: Clock;
   isAllowed(peerId: string): boolean;

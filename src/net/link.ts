@@ -1,6 +1,6 @@
 /** The implementation of `Link`: a stable object that outlives its connections. */
 import { ArchipelagoError, assert, type Clock, EMPTY, type Log } from '../base/index.ts';
-import type { Channel } from './channel.ts';
+import type { FrameChannel } from './channel.ts';
 import type { Dialer } from './dialer.ts';
 import type { Agreement } from './handshake.ts';
 import { Session, type SessionOwner } from './session.ts';
@@ -275,7 +275,7 @@ export class PeerLink implements Link, SessionOwner {
    * Installs a connection after a successful handshake. It replaces any existing one: the peer would not have dialled
    * if that one were still alive.
    */
-  attach(channel: Channel, agreement: Agreement): void {
+  attach(channel: FrameChannel, agreement: Agreement): void {
     this.detach(new ArchipelagoError('unavailable', 'replaced by a new connection'));
     this.incarnation += 1;
     this.session = new Session(channel, agreement, this);

@@ -11,10 +11,10 @@
 import type { Connection } from '@libp2p/interface';
 import { ArchipelagoError, type Clock, type Log } from '../base/index.ts';
 import { abortConnection } from './abort.ts';
-import { Channel } from './channel.ts';
+import { FrameChannel } from './channel.ts';
 import { KIND_FAILURE, KIND_REPLY, KIND_REQUEST, ProtocolError } from './frame.ts';
 import { decodeError, encodeError } from './handshake.ts';
-import type { Identity } from './identity.ts';
+import type { PeerIdentity } from './identity.ts';
 import type { Node, Opened } from './libp2p-node.ts';
 
 /** The last component of the protocol name, where links have their traffic class. */
@@ -87,7 +87,7 @@ export class NonMemberServer {
       abortConnection(connection, new Error('the peer is not admitted'));
       return;
     }
-    const channel = new Channel(stream, connection);
+    const channel = new FrameChannel(stream, connection);
     let hasRequest = false;
     let ended = false;
     channel.listen(
@@ -119,7 +119,7 @@ export class NonMemberServer {
 
 /** The client side, for a process that has no host. It does not listen on any address. */
 export async function requestAsNonMember(
-  identity: Identity,
+  identity: PeerIdentity,
   purpose: string,
   request: OneShotRequest,
   clock: Clock,
@@ -169,13 +169,13 @@ export async function sendOneShot(
           },
         );
       });
-    return await exchange(new Channel(stream, connection), body, attempt.signal);
+    return await exchange(new FrameChannel(stream, connection), body, attempt.signal);
   } finally {
     timer.cancel();
   }
 }
 
-function exchange(channel: Channel, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+function exchange(channel: FrameChannel, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
   const done = new ArchipelagoError('unavailable', 'the request has completed');
   return new Promise((resolve, reject) => {
     signal.addEventListener('abort', () => channel.end(signal.reason as ArchipelagoError));

@@ -7,7 +7,7 @@
  * smaller of its own and the peer's limits, and disconnects a peer that exceeds them.
  */
 import { ArchipelagoError, assert, EMPTY } from '../base/index.ts';
-import type { Channel } from './channel.ts';
+import type { FrameChannel } from './channel.ts';
 import {
   type FrameHeader,
   IDLE_CLOSE_VERSION,
@@ -60,7 +60,7 @@ export class Session {
   readonly maxMetadataBytes: number;
   private readonly maxRequests: number;
   private readonly maxBytes: number;
-  private readonly channel: Channel;
+  private readonly channel: FrameChannel;
   private readonly owner: SessionOwner;
   private readonly pending = new Map<number, Pending>();
   private pendingBytes = 0;
@@ -76,7 +76,7 @@ export class Session {
   private readonly idle = new IdleClose();
   private ended = false;
 
-  constructor(channel: Channel, agreement: Agreement, owner: SessionOwner) {
+  constructor(channel: FrameChannel, agreement: Agreement, owner: SessionOwner) {
     const { peerLimits } = agreement;
     this.version = agreement.version;
     this.channel = channel;

@@ -1,6 +1,6 @@
 /** The public interface of `src/net`, and the limits that both ends of a link observe. */
 import { type ArchipelagoError, assert, type Clock, type Log } from '../base/index.ts';
-import type { Identity } from './identity.ts';
+import type { PeerIdentity } from './identity.ts';
 import type { NonMemberService } from './non-members.ts';
 
 /** Each traffic class has its own connection, so that heartbeats never queue behind block data. */
@@ -85,13 +85,13 @@ export const DEFAULT_TIMING: Timing = {
 
 export interface HostAgreement {
   /** The value that is sent to peers in the hello, as a few hundred bytes of JSON. */
-  readonly told: object;
-  /** Throws to refuse the peer; both ends see the error. `told` is null if the peer sent no such value. */
-  check(told: unknown): void;
+  readonly announcement: object;
+  /** Throws to refuse the peer; both ends see the error. `announcement` is null if the peer sent no such value. */
+  check(announcement: unknown): void;
 }
 
 export interface NetOptions {
-  identity: Identity;
+  identity: PeerIdentity;
   /** The multiaddrs to listen on. `/ip4/127.0.0.1/tcp/0` selects a free port. */
   listen: string[];
   /** Hosts of another cluster are refused. */

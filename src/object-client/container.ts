@@ -6,10 +6,10 @@ import type { Response } from './http.ts';
 import { formatLocation } from './location.ts';
 import {
   ACCOUNT_PREFIX,
+  type ClientSession,
   expectStatus,
   headerOf,
   jsonOf,
-  type Session,
   type StorageRequest,
   unexpectedResponse,
 } from './session.ts';
@@ -33,7 +33,7 @@ export interface RemoteObject {
   readonly headers: Response['headers'] | null;
 }
 
-export interface Listing {
+export interface RemoteListing {
   readonly objects: RemoteObject[];
   /** The listing has only what is shared with the user. */
   readonly isFiltered: boolean;
@@ -59,11 +59,11 @@ interface CopySource {
 
 export class Container {
   readonly name: string;
-  private readonly session: Session;
+  private readonly session: ClientSession;
   private readonly account: string;
   private readonly largeHashmaps = new SerialQueue();
 
-  constructor(session: Session, account: string, name: string) {
+  constructor(session: ClientSession, account: string, name: string) {
     this.session = session;
     this.account = account;
     this.name = name;
@@ -94,7 +94,7 @@ export class Container {
     await this.expect('', { method: 'PUT' }, 201, 202);
   }
 
-  async list(prefix: string): Promise<Listing> {
+  async list(prefix: string): Promise<RemoteListing> {
     const objects: RemoteObject[] = [];
     let isFiltered = false;
     const subject = this.describe(prefix);

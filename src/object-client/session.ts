@@ -39,20 +39,20 @@ export class QuotaError extends ArchipelagoError {}
 /** Authenticates, runs `work`, and closes the connections. */
 export async function withSession<Result>(
   { environment, clock, signal }: SessionOptions,
-  work: (session: Session) => Promise<Result>,
+  work: (session: ClientSession) => Promise<Result>,
 ): Promise<Result> {
   const credentials = credentialsOf(environment);
   const ca = environment.OS_CACERT ? await readAuthority(environment.OS_CACERT) : undefined;
   const http = new HttpClient({ clock, signal, ...(ca && { ca }) });
   try {
     const grant = await authenticate(http, credentials, { retries: FIRST_RETRIES });
-    return await work(new Session(http, credentials, grant, await readHashmapLimit(http, grant.root)));
+    return await work(new ClientSession(http, credentials, grant, await readHashmapLimit(http, grant.root)));
   } finally {
     http.close();
   }
 }
 
-export class Session {
+export class ClientSession {
   /** The user's own account. */
   readonly account: string;
   /** The number of blocks in the largest hashmap that the server accepts. */

@@ -3,7 +3,7 @@ import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { Container } from './container.ts';
 import { checkGrantees, type Group, listGroups, parseGrantees, withGrantees, withoutGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
-import { ACCOUNT_PREFIX, expectStatus, headerOf, type Session, toHeader } from './session.ts';
+import { ACCOUNT_PREFIX, type ClientSession, expectStatus, headerOf, toHeader } from './session.ts';
 
 const PARALLEL_LISTINGS = 16;
 
@@ -53,7 +53,7 @@ const hasGrantees = ({ read, write }: Pick<Share, 'read' | 'write'>): boolean =>
 
 /** A change that names nothing and revokes nothing only returns the share. */
 export async function changeShare(
-  session: Session,
+  session: ClientSession,
   location: ObjectLocation,
   given: ShareChange,
 ): Promise<ShareResult> {
@@ -83,7 +83,7 @@ export async function changeShare(
 }
 
 /** Returns the shares of the user's own account, and those of any account that name the user. */
-export async function listShares(session: Session): Promise<ShareListing> {
+export async function listShares(session: ClientSession): Promise<ShareListing> {
   const [sharers, groups] = await Promise.all([listRows(session, []), listGroups(session).catch(ignoreUnshared)]);
   const accounts = new Set([session.account, ...sharers.map(({ name }) => name.replace(ACCOUNT_PREFIX, ''))]);
   const containers = await listEach(
@@ -106,7 +106,7 @@ export async function listShares(session: Session): Promise<ShareListing> {
 }
 
 /** Lists several accounts or containers concurrently, and returns their rows in order. */
-async function listEach(session: Session, parents: readonly (readonly string[])[]) {
+async function listEach(session: ClientSession, parents: readonly (readonly string[])[]) {
   const listings: ShareRow[][] = [];
   await forEachBounded(parents.entries(), PARALLEL_LISTINGS, async ([index, parent]) => {
     listings[index] = await listRows(session, parent).catch(ignoreUnshared);
@@ -115,7 +115,7 @@ async function listEach(session: Session, parents: readonly (readonly string[])[
 }
 
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
-async function resolveGroups(session: Session, account: string, change: ShareChange): Promise<ShareChange> {
+async function resolveGroups(session: ClientSession, account: string, change: ShareChange): Promise<ShareChange> {
   const [read, write] = [checkGrantees(change.read), checkGrantees(change.write)];
   // This also rejects a user who is no owner, to whom every path would seem unshared.
   const groups = await listGroups(session, account);
@@ -132,7 +132,7 @@ function isGroupOf(account: string, name: string, grantees: readonly string[]): 
   return withoutGrantees([`${account}:${name.toLowerCase()}`], grantees).length === 0;
 }
 
-async function grant(session: Session, path: Path, change: ShareChange): Promise<void> {
+async function grant(session: ClientSession, path: Path, change: ShareChange): Promise<void> {
   const { read, write } = await getShare(session, path);
   await update(session, path, {
     ...(hasGrantees(change) && sharingHeader(withGrantees(read, change.read), withGrantees(write, change.write))),
@@ -140,7 +140,7 @@ async function grant(session: Session, path: Path, change: ShareChange): Promise
   });
 }
 
-async function revoke(session: Session, path: Path, share: Share, change: ShareChange): Promise<void> {
+async function revoke(session: ClientSession, path: Path, share: Share, change: ShareChange): Promise<void> {
   const removed = hasGrantees(change) || change.isPublic ? change : { ...share, isPublic: true };
   const [read, write] = [withoutGrantees(share.read, removed.read), withoutGrantees(share.write, removed.write)];
   const headers = {
@@ -155,14 +155,14 @@ function sharingHeader(read: readonly string[], write: readonly string[]) {
   return { 'x-object-sharing': toHeader(lists.map(([right, list]) => `${right}=${list.join(',')}`).join(';')) };
 }
 
-async function update(session: Session, path: Path, headers: Record<string, string>): Promise<void> {
+async function update(session: ClientSession, path: Path, headers: Record<string, string>): Promise<void> {
   const resource = [path.account, path.container, path.name];
   const response = await session.send({ method: 'POST', resource, query: { update: '' }, headers });
   expectStatus(formatLocation(path), response, 202);
 }
 
 /** A name sorts before all others that it is a prefix of, so the first row decides. */
-async function getShare(session: Session, path: Path): Promise<Share> {
+async function getShare(session: ClientSession, path: Path): Promise<Share> {
   const query = { shared: '', prefix: path.name, limit: '1' };
   const page = await session.list<ShareRow>(formatLocation(path), [path.account, path.container], query).next();
   const row: ShareRow | undefined = page.value?.rows[0];
@@ -170,7 +170,7 @@ async function getShare(session: Session, path: Path): Promise<Share> {
 }
 
 /** Like `getShare`, but also finds an object that S3's ACL has made public, which no listing shows. */
-async function getAccess(session: Session, path: Path): Promise<Share> {
+async function getAccess(session: ClientSession, path: Path): Promise<Share> {
   const share = await getShare(session, path);
   if (share.publicUrl !== null) return share;
   const resource = [path.account, path.container, path.name];
@@ -179,7 +179,7 @@ async function getAccess(session: Session, path: Path): Promise<Share> {
   return { ...share, publicUrl: headerOf(response, 'x-object-public') };
 }
 
-async function findParent(session: Session, path: Path): Promise<Share | null> {
+async function findParent(session: ClientSession, path: Path): Promise<Share | null> {
   const above = Array.from(path.name.matchAll(/\//g), ({ index }) => [index, index + 1]).flat();
   for (const length of above.filter((each) => each > 0 && each < path.name.length).reverse()) {
     const share = await getShare(session, { ...path, name: path.name.slice(0, length) });
@@ -188,7 +188,7 @@ async function findParent(session: Session, path: Path): Promise<Share | null> {
   return null;
 }
 
-async function exists(session: Session, { account, container, name }: Path): Promise<boolean> {
+async function exists(session: ClientSession, { account, container, name }: Path): Promise<boolean> {
   if ((await new Container(session, account, container).stat(name)) !== 'missing') return true;
   const query = { prefix: `${name}/`, limit: '1' };
   const page = await session.list(formatLocation({ account, container, name }), [account, container], query).next();
@@ -202,7 +202,7 @@ function shareOf(path: Path, { x_object_sharing: sharing = '', x_object_public: 
 }
 
 /** Lists the accounts, containers or paths that have shares. */
-async function listRows(session: Session, resource: readonly string[]): Promise<ShareRow[]> {
+async function listRows(session: ClientSession, resource: readonly string[]): Promise<ShareRow[]> {
   const query = resource.length > 0 ? { shared: '' } : {};
   const rows: ShareRow[] = [];
   for await (const page of session.list<ShareRow>(`object:/${resource.join('/')}`, resource, query))

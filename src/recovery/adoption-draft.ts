@@ -23,7 +23,7 @@ import type { Caller } from '../rpc/index.ts';
 import type { UserChange } from './registry-backup/newer-changes.ts';
 import { withoutTransientFields } from './registry-backup/update-known.ts';
 
-export interface Step {
+export interface AdoptionStep {
   readonly command:
     | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' | 'removeToken' }>
     | Extract<Command, { type: 'limit' | 'protect' | 'purgeTrash' | 'restoreFromTrash' | 'setTrashRetention' }>
@@ -32,13 +32,13 @@ export interface Step {
   readonly expected: VolumeId | null;
 }
 
-export interface Plan {
+export interface AdoptionSteps {
   /** Removals and updates. They run first and in order, because one may free a name for the next. */
-  readonly ordered: Step[];
+  readonly ordered: AdoptionStep[];
   /** New records, independent of each other. */
-  readonly additions: Step[];
+  readonly additions: AdoptionStep[];
   /** Labels for records in `additions` that are set later in the plan. They run last. */
-  readonly marks: Step[];
+  readonly marks: AdoptionStep[];
   /** Data that would be discarded without proof that it had been removed. The operator must accept these losses. */
   readonly losses: string[];
   readonly outcome: Required<
@@ -60,7 +60,7 @@ type Subject = Pick<VolumeRecord, 'id' | 'name' | 'kind'>;
 export class AdoptionDraft {
   /** The registry as it would be after the commands so far. */
   readonly registry = new Registry();
-  private readonly result: Plan = {
+  private readonly result: AdoptionSteps = {
     ordered: [],
     additions: [],
     marks: [],
@@ -83,7 +83,7 @@ export class AdoptionDraft {
     this.registry.load(options.registry.entries());
   }
 
-  finish(): Plan {
+  finish(): AdoptionSteps {
     const { registry, result } = this;
     const { adopted, changed, gone } = result.outcome;
     for (const record of registry.records()) {
@@ -96,13 +96,13 @@ export class AdoptionDraft {
   }
 
   /** Adds a command for an existing record or user, or for a new user. */
-  change<Type extends Step['command']['type']>(
-    command: Extract<Step['command'], { type: Type }>,
+  change<Type extends AdoptionStep['command']['type']>(
+    command: Extract<AdoptionStep['command'], { type: Type }>,
   ): Promise<CommandValues[Type]> {
     return this.apply<Type>(this.result.ordered, command);
   }
 
-  reportUser(user: Plan['outcome']['users'][number]): void {
+  reportUser(user: AdoptionSteps['outcome']['users'][number]): void {
     this.result.outcome.users.push(user);
   }
 
@@ -178,9 +178,9 @@ export class AdoptionDraft {
     else await this.change({ type: 'purgeTrash', entries: [{ id, removedAt: trashed.removedAt }], isExpiry: false });
   }
 
-  private async apply<Type extends Step['command']['type']>(
-    steps: Step[],
-    command: Extract<Step['command'], { type: Type }>,
+  private async apply<Type extends AdoptionStep['command']['type']>(
+    steps: AdoptionStep[],
+    command: Extract<AdoptionStep['command'], { type: Type }>,
   ): Promise<CommandValues[Type]> {
     const log = { propose: async (bytes: Uint8Array) => this.registry.apply(bytes, 0, 0).result };
     const value = await propose<Type>(log, command as never);

@@ -6,6 +6,7 @@
  * doubtful.
  */
 import { ArchipelagoError, MIN_BLOCK_BYTES, type VolumeId } from '../base/index.ts';
+import type { MapReport } from '../cluster/recovery-messages.ts';
 import type { SnapshotReferences } from '../objects/index.ts';
 import {
   DOUBT_LABEL,
@@ -22,7 +23,7 @@ import {
   type VolumeRecord,
   wasOpenedSinceRecovery,
 } from '../registry/index.ts';
-import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
+import { AdoptionDraft, type AdoptionSteps, type PlannerOptions } from './adoption-draft.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
 import { planAdoption } from './registry-backup/adoption-plan.ts';
 import { limitChanges } from './registry-backup/limit-changes.ts';
@@ -38,7 +39,6 @@ import {
 } from './registry-backup/newer-changes.ts';
 import { updateKnown } from './registry-backup/update-known.ts';
 import { TrashAdoption } from './trash-adoption.ts';
-import type { MapReport } from '../cluster/recovery-messages.ts';
 
 /** The block size assumed for a volume that is found by its log, which does not record it. */
 const DEFAULT_BLOCK_BYTES = 4 << 20;
@@ -74,7 +74,7 @@ export class AdoptionPlanner {
     this.registry = this.draft.registry;
   }
 
-  async plan({ backups, mayBeOutdated, since, withoutBase, usersLostSince }: Backups): Promise<Plan> {
+  async plan({ backups, mayBeOutdated, since, withoutBase, usersLostSince }: Backups): Promise<AdoptionSteps> {
     const { registry, draft } = this;
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
     const trash = new TrashAdoption(draft, this.options.request, backups);

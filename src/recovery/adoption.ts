@@ -8,16 +8,16 @@ import type { AdoptionView } from '../api/admin.ts';
 import { ArchipelagoError, batchesOf, type Clock } from '../base/index.ts';
 import type { BackupParts } from '../blocker/index.ts';
 import type { DataMethods } from '../cluster/protocol.ts';
+import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import { type Command, type CommandValues, logOf, type Registry } from '../registry/index.ts';
 import type { Caller } from '../rpc/index.ts';
-import type { Plan, Step } from './adoption-draft.ts';
+import type { AdoptionStep, AdoptionSteps } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
 import { baseSetOf, baseSetsUpTo, removeBases } from './registry-backup/base.ts';
 import type { States } from './registry-backup/newer-changes.ts';
 import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
-import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 /** Maximum number of commands in flight. */
 const PARALLEL = 64;
@@ -44,12 +44,14 @@ export interface AdoptionRequest {
 }
 
 /** A plan with its report. All lists are at the top level, so that they can be sent in batches. */
-export type FlatPlan = Omit<Plan, 'outcome'> & Plan['outcome'] & Pick<AdoptionView, 'copy' | 'problems'>;
+export type FlatPlan = Omit<AdoptionSteps, 'outcome'> &
+  AdoptionSteps['outcome'] &
+  Pick<AdoptionView, 'copy' | 'problems'>;
 
 /** `parts` are all parts of the registry backups in the store. Blocks the event loop for as long as it decodes them. */
 export async function computePlan(
   options: Omit<AdoptionOptions, 'propose'>,
-  parts: readonly StoredPart[],
+  parts: readonly RegistryBackupPart[],
 ): Promise<FlatPlan> {
   const { copy, problems, ...backups } = backupsIn([...parts, ...(await readCopies(options.localBases))], options);
   const { outcome, ...steps } = await new AdoptionPlanner(options, await options.request('listLogs', {})).plan(backups);
@@ -90,10 +92,10 @@ const NOTHING = {
 } satisfies Partial<AdoptionView>;
 
 function backupsIn(
-  parts: readonly StoredPart[],
+  parts: readonly RegistryBackupPart[],
   { registry, clusterId }: Pick<AdoptionOptions, 'registry' | 'clusterId'>,
 ): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
-  const earlierIn = (some: readonly StoredPart[]) => {
+  const earlierIn = (some: readonly RegistryBackupPart[]) => {
     const { backups, problems } = findBackups(some, clusterId);
     return { backups: backups.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
   };
@@ -132,8 +134,8 @@ function backupsIn(
  * Executes one step. A client may have attached since the plan was computed. The registry then refuses a removal, and
  * does not switch the volume to another log.
  */
-async function execute({ propose }: AdoptionOptions, { command, expected }: Step): Promise<void> {
-  const record = await propose<Step['command']['type']>(command);
+async function execute({ propose }: AdoptionOptions, { command, expected }: AdoptionStep): Promise<void> {
+  const record = await propose<AdoptionStep['command']['type']>(command);
   if (!('id' in record) || expected === null || logOf(record) === expected) return;
   throw new ArchipelagoError('conflict', `volume '${record.name}' changed during the adoption`, {
     hint: 'run `archipelago gc adopt` again',

@@ -31,12 +31,12 @@ import type { StatusRecords } from './other-nodes.ts';
 import type { UnconfirmedGrant } from './recovered-grants.ts';
 
 /** The surviving node's identity. It need not have been a member. */
-export type Identity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;
+export type SurvivorIdentity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;
 export type OtherNode = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
 
 export interface SurvivingNode {
   readonly config: Pick<NodeConfig, 'raftDirectory'>;
-  readonly self: Identity;
+  readonly self: SurvivorIdentity;
   /** The other members, which are removed permanently. */
   readonly others: readonly OtherNode[];
   /** Status records of this node and the others. None of them may be running. */

@@ -1,10 +1,10 @@
 /** Decides which grants of NBD clients survive a recovery, by the same rule as for tokens. */
 import { isDeepStrictEqual } from 'node:util';
 import type { VolumeId } from '../base/index.ts';
+import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { RevokedGrant } from '../gateway/cli/access.ts';
 import { newerStates } from './recovered-tokens.ts';
 import type { SavedState } from './registry-backup/newest-state.ts';
-import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 export interface UnconfirmedGrant extends RevokedGrant {
   readonly id: VolumeId;
@@ -13,7 +13,7 @@ export interface UnconfirmedGrant extends RevokedGrant {
 /** Returns the grants of `state` that may have been revoked or reduced since. */
 export function unconfirmedGrants(
   state: SavedState,
-  parts: readonly StoredPart[],
+  parts: readonly RegistryBackupPart[],
   incarnation: number,
 ): UnconfirmedGrant[] {
   const records = [...state.registry.records()];

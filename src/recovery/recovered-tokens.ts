@@ -2,15 +2,20 @@
  * Decides which admin API tokens survive a recovery. The recovered state may be older than a revocation. `token rm`
  * waits for the leader's registry backup in the store, so a token stays valid only if that backup confirms it.
  */
+
+import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { RecoveredTokens } from '../gateway/cli/token.ts';
 import type { Token } from '../registry/index.ts';
 import { baseSetOf } from './registry-backup/base.ts';
 import { isNewer, type SavedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
-import type { StoredPart } from '../cluster/recovery-messages.ts';
 
 /** Returns the tokens of `state` that must be revoked. `incarnation` is the store's, before this recovery. */
-export function unconfirmedTokens(state: SavedState, parts: readonly StoredPart[], incarnation: number): Token[] {
+export function unconfirmedTokens(
+  state: SavedState,
+  parts: readonly RegistryBackupPart[],
+  incarnation: number,
+): Token[] {
   const tokens = state.registry.tokens();
   if (tokens.length === 0) return [];
   const newer = newerStates(state, parts, incarnation);
@@ -19,7 +24,11 @@ export function unconfirmedTokens(state: SavedState, parts: readonly StoredPart[
 }
 
 /** Returns the store's backups that are newer than `state`, or null if the store can confirm nothing. */
-export function newerStates(state: SavedState, parts: readonly StoredPart[], incarnation: number): SavedState[] | null {
+export function newerStates(
+  state: SavedState,
+  parts: readonly RegistryBackupPart[],
+  incarnation: number,
+): SavedState[] | null {
   // A base is the starting point of a recovery, possibly an interrupted one, and may be a copy of this very state.
   const bases = new Set(Array.from({ length: incarnation + 1 }, (_, before) => baseSetOf(before + 1)));
   const { backups, problems } = findBackups(

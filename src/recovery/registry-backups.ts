@@ -1,10 +1,10 @@
 /** Reads and removes registry backups in the store for the control process. */
 import type { BackupParts } from '../blocker/index.ts';
+import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import { LAST_PART } from './registry-backup/sets.ts';
-import type { StoredPart } from '../cluster/recovery-messages.ts';
 
-export async function readCopies(copies: BackupParts): Promise<StoredPart[]> {
-  const parts: StoredPart[] = [];
+export async function readCopies(copies: BackupParts): Promise<RegistryBackupPart[]> {
+  const parts: RegistryBackupPart[] = [];
   for (const { set, part } of await copies.listParts()) {
     const bytes = await copies.readPart({ set, part });
     if (bytes !== null) parts.push({ set, part, bytes: Buffer.from(bytes).toString('base64') });

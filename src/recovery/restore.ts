@@ -15,7 +15,7 @@ import type { Restoration } from '../gateway/cli/restore.ts';
 import { loadOrCreateIdentity } from '../net/index.ts';
 import { LevelStorage, Survivor } from '../raft/index.ts';
 import { Registry } from '../registry/index.ts';
-import { type Identity, type OtherNode, startIncarnation } from './new-incarnation.ts';
+import { type OtherNode, type SurvivorIdentity, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
@@ -173,7 +173,7 @@ function readBackupFile(file: string, clusterId: string): SavedState {
 /**
  * Returns all former nodes, except this one if it still has its identity. Throws if its name belonged to another node.
  */
-function othersOf(self: Identity, registries: readonly Registry[]): OtherNode[] {
+function othersOf(self: SurvivorIdentity, registries: readonly Registry[]): OtherNode[] {
   const members = registries.flatMap((registry) => registry.nodes());
   const removed = registries.flatMap((registry) => registry.removedNodes());
   const namesake =

@@ -89,7 +89,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   x: 'removal',
 };
 
-export type Entry = {
+export type RegistryEntry = {
   readonly [Kind in keyof Entries]: { readonly kind: Kind; readonly value: Entries[Kind] };
 }[keyof Entries];
 
@@ -112,11 +112,11 @@ export function withMember(entries: readonly StoredEntry[], node: NodeRecord, le
 }
 
 /** Throws `unsupported-version` or `corrupt`, the latter also if the key does not match the value. */
-export function decodeEntry(key: string, bytes: Uint8Array): Entry {
+export function decodeEntry(key: string, bytes: Uint8Array): RegistryEntry {
   const what = `registry entry ${JSON.stringify(key)}`;
   const kind = KINDS[key.split('/', 1)[0] ?? ''];
   if (kind === undefined) throw corrupt(what, 'unknown kind of key');
-  const entry = { kind, value: unpack(FORMATS[kind].schema, bytes, what) } as Entry;
+  const entry = { kind, value: unpack(FORMATS[kind].schema, bytes, what) } as RegistryEntry;
   const own = keyOf(entry.kind, entry.value as never);
   if (own !== key) throw corrupt(what, `its value belongs to key ${JSON.stringify(own)}`);
   return entry;

@@ -5,7 +5,7 @@
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
 import type { DamageEntry } from './damage.ts';
-import { decodeEntry, type Entries, type Entry, encodeEntry, keyOf } from './entries.ts';
+import { decodeEntry, type Entries, encodeEntry, keyOf, type RegistryEntry } from './entries.ts';
 import { generationProblem } from './generations.ts';
 import { IdGroups } from './id-groups.ts';
 import { FIRST_LEVEL } from './levels.ts';
@@ -92,7 +92,7 @@ export class State {
    */
   static *load(entries: Iterable<StoredEntry>): Generator<void, State> {
     const state = new State();
-    const stored: Entry[] = [];
+    const stored: RegistryEntry[] = [];
     const volumes: StoredVolume[] = [];
     for (const { key, value } of entries) {
       const entry = decodeEntry(key, value);
@@ -129,7 +129,7 @@ export class State {
    * incrementally.
    */
   entries(): Iterable<StoredEntry> {
-    const all: Entry[] = [
+    const all: RegistryEntry[] = [
       { kind: 'counters', value: this.counters },
       { kind: 'collection', value: this.cycles },
       ...(this.trashRecord === null ? [] : [{ kind: 'trash', value: this.trashRecord } as const]),
@@ -535,7 +535,11 @@ export class State {
   }
 }
 
-function* encoded(entries: readonly Entry[], volumes: readonly StoredVolume[], level: number): Generator<StoredEntry> {
+function* encoded(
+  entries: readonly RegistryEntry[],
+  volumes: readonly StoredVolume[],
+  level: number,
+): Generator<StoredEntry> {
   for (const { kind, value } of entries)
     yield { key: keyOf(kind, value as never), value: encodeEntry(kind, value as never, level) };
   for (const value of volumes) yield { key: keyOf('volume', value), value: encodeEntry('volume', value, level) };

@@ -5,7 +5,7 @@
  */
 import { ArchipelagoError, type Clock, type ErrorBody } from '../base/index.ts';
 import { type Caller, dispatch, type Handlers, handlerOf, type MethodTable, type ParametersOf } from './methods.ts';
-import { Outbox, type Part, withParts } from './outbox.ts';
+import { IpcOutbox, type Part, withParts } from './outbox.ts';
 import { PendingCalls } from './pending-calls.ts';
 
 /** The interface that `process`, a forked child and `LinePort` share. */
@@ -35,7 +35,7 @@ export class Channel<Local, Remote extends MethodTable> {
   private readonly peer: string;
   private readonly pending: PendingCalls;
   private readonly methods: MethodTable;
-  private readonly outbox = new Outbox((message) => this.send(message));
+  private readonly outbox = new IpcOutbox((message) => this.send(message));
   /** The parts of the next request or notice. */
   private readonly parts: Part[] = [];
   private open = true;

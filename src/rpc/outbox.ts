@@ -22,7 +22,7 @@ interface Queued {
 
 type Lists = { readonly parameters: Readonly<Record<string, readonly unknown[]>> };
 
-export class Outbox {
+export class IpcOutbox {
   private readonly send: (message: object) => void;
   /** Empty unless a part is in flight. Like a socket's buffer, it grows while the peer is stalled. */
   private queue: Queued[] = [];

@@ -9,7 +9,7 @@ import { abandonedError, changes, IO_FLUSH, type VolumeIo } from './device.ts';
 import type { RemoteVolume } from './forwarding/remote-volume.ts';
 import type { SentSequences } from './forwarding/sequences.ts';
 import { HeldIo } from './held-io.ts';
-import type { Grant, Tokens } from './limits/io-budget.ts';
+import type { IoGrant, Tokens } from './limits/io-budget.ts';
 import { Throttle } from './limits/throttle.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 
@@ -23,7 +23,7 @@ export interface AdmittedVolume {
   /** The error for I/O that timed out in the queue. */
   readonly whyNotServed: ArchipelagoError;
   changeRefusal(node: string): ArchipelagoError | null;
-  grantTokens(wanted: Tokens): Grant;
+  grantTokens(wanted: Tokens): IoGrant;
 }
 
 export interface AdmissionOptions {

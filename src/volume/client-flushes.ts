@@ -12,20 +12,20 @@ export interface FlushedVolume {
   readonly record: VolumeRecord;
   readonly admission: { submit(io: VolumeIo): void };
   /** Called when a flush has failed because of the loss in the record. */
-  lossTold(lost: NonNullable<VolumeRecord['lostWrites']>): void;
+  recordLossReported(lost: NonNullable<VolumeRecord['lostWrites']>): void;
 }
 
 export class ClientFlushes {
   private readonly volume: FlushedVolume;
   /** Losses up to this epoch were reported to the client, or need not be. */
-  toldOf: Epoch;
+  reportedEpoch: Epoch;
   private readonly idle: ClientFlush[] = [];
 
-  /** `toldOf` is given for a client that reattaches. */
-  constructor(volume: FlushedVolume, toldOf?: Epoch) {
+  /** `reportedEpoch` is given for a client that reattaches. */
+  constructor(volume: FlushedVolume, reportedEpoch?: Epoch) {
     this.volume = volume;
     const { lostWrites } = volume.record;
-    this.toldOf = toldOf ?? ((lostWrites?.told ? lostWrites.epoch : 0) as Epoch);
+    this.reportedEpoch = reportedEpoch ?? ((lostWrites?.told ? lostWrites.epoch : 0) as Epoch);
   }
 
   submit(io: VolumeIo): void {
@@ -42,13 +42,13 @@ export class ClientFlushes {
     const { record } = this.volume;
     const { lostWrites } = record;
     if (error !== null) {
-      if (error.code === 'io-error') this.toldOf = Math.max(this.toldOf, record.epoch) as Epoch;
+      if (error.code === 'io-error') this.reportedEpoch = Math.max(this.reportedEpoch, record.epoch) as Epoch;
       return error;
     }
     if (lostWrites === undefined) return null;
-    if (!lostWrites.told) this.volume.lossTold(lostWrites);
-    if (lostWrites.epoch <= this.toldOf) return null;
-    this.toldOf = lostWrites.epoch;
+    if (!lostWrites.told) this.volume.recordLossReported(lostWrites);
+    if (lostWrites.epoch <= this.reportedEpoch) return null;
+    this.reportedEpoch = lostWrites.epoch;
     return lostError(record);
   }
 

@@ -112,7 +112,7 @@ export interface DeviceDescription {
 /** The state of an attached client that must outlive the process that serves it. */
 export interface Attachment {
   readonly volumeId: VolumeId;
-  /** See `ClientFlushes`. */
+  /** `ClientFlushes.reportedEpoch`. The name is fixed: the front keeps attachments across an upgrade. */
   readonly toldOf: Epoch;
 }
 

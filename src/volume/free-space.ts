@@ -122,10 +122,10 @@ export class FreeSpaceQueue {
   }
 
   private refuseWhere(isOver: (waiting: Waiting) => boolean): void {
-    const over = this.waiting.filter(isOver);
-    if (over.length === 0) return;
-    this.waiting = this.waiting.filter((waiting) => !over.includes(waiting));
-    for (const { io, error } of over) {
+    const ended = this.waiting.filter(isOver);
+    if (ended.length === 0) return;
+    this.waiting = this.waiting.filter((waiting) => !ended.includes(waiting));
+    for (const { io, error } of ended) {
       assert(io !== this.probe, 'the probe is not in the queue');
       io.spaceDeadlineMs = 0;
       this.owner.refuse(io, io.isAbandoned() ? abandonedError() : error);

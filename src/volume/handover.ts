@@ -102,7 +102,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       const pauseMs = steps.sinceMs('prepared');
       context.meter?.handedOver(pauseMs);
       context.log.info(
-        { volume: record.id, to: to.name, epoch: record.epoch, unsynced: sender.told, ...steps.tookMs },
+        { volume: record.id, to: to.name, epoch: record.epoch, unsynced: sender.idCount, ...steps.tookMs },
         'handed over',
       );
       return { epoch: record.epoch, pauseMs };
@@ -144,7 +144,7 @@ async function pass(
 /** Sends the ids of the unsynced block objects to the next owner, most of them while the volume is still served. */
 class HandOverSender {
   /** Number of ids sent so far. */
-  told = 0;
+  idCount = 0;
   private readonly link: Link;
   private readonly volume: VolumeId;
   private readonly served: ServedVolume;
@@ -206,7 +206,7 @@ class HandOverSender {
       volume: this.volume,
       epoch: this.epoch,
       attempt: this.attempt,
-      told: this.told,
+      idCount: this.idCount,
       nextPageSequence: this.map.pageSequence,
       answered: encodeCompleted(this.completed.toHandOver()),
       placed: this.placed,
@@ -226,7 +226,7 @@ class HandOverSender {
   private send(names: readonly ObjectName[]): Promise<unknown> {
     return this.call(
       PREPARE,
-      prepareCodec.encode({ volume: this.volume, epoch: this.epoch, attempt: this.attempt, told: this.told }),
+      prepareCodec.encode({ volume: this.volume, epoch: this.epoch, attempt: this.attempt, idCount: this.idCount }),
       names,
     );
   }
@@ -239,7 +239,7 @@ class HandOverSender {
         throw notAcceptedError(this.link.name, error);
       });
     if (reply.status !== DONE && reply.status !== SYNC_FIRST) throw notAcceptedError(this.link.name, null);
-    this.told += names.length;
+    this.idCount += names.length;
     return reply.status;
   }
 }

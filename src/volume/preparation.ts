@@ -18,7 +18,7 @@ export interface AttemptMessage {
   readonly volume: VolumeId;
   readonly epoch: Epoch;
   readonly attempt: number;
-  readonly told: number;
+  readonly idCount: number;
 }
 
 export class Preparation {
@@ -27,9 +27,9 @@ export class Preparation {
   private readonly blockStore: Pick<BlockStore, 'hold'>;
   private held: ObjectHold[] = [];
   private readonly attempt: number;
-  private told = 0;
+  private idCount = 0;
   private tree: PagedTree | null = null;
-  private over = false;
+  private hasEnded = false;
 
   constructor({ epoch, attempt }: AttemptMessage, blockStore: Pick<BlockStore, 'hold'>) {
     this.blockStore = blockStore;
@@ -48,11 +48,11 @@ export class Preparation {
   }
 
   /** Returns false if an earlier message is missing, or if this one belongs to another attempt. */
-  add({ epoch, attempt, told }: AttemptMessage, names: readonly ObjectName[]): boolean {
-    if (this.over || this.epoch !== epoch || this.attempt !== attempt || this.told !== told) return false;
+  add({ epoch, attempt, idCount }: AttemptMessage, names: readonly ObjectName[]): boolean {
+    if (this.hasEnded || this.epoch !== epoch || this.attempt !== attempt || this.idCount !== idCount) return false;
     for (const name of names) this.names.add(name);
     if (names.length > 0 && this.blockStore.hold) this.held.push(this.blockStore.hold(names));
-    this.told += names.length;
+    this.idCount += names.length;
     return true;
   }
 
@@ -61,7 +61,7 @@ export class Preparation {
     const { sizeBytes, blockSizeBytes } = record;
     const log = logOf(record);
     const header = await blockStore.readHeader(log);
-    if (header === null || this.over) return;
+    if (header === null || this.hasEnded) return;
     this.tree = new PagedTree(blockStore, decodeHeader(header, log).header.root, pageCache);
     const loaded = this.tree.preload(Math.ceil(sizeBytes / blockSizeBytes));
     await new Promise<void>((resolve, reject) => {
@@ -72,7 +72,7 @@ export class Preparation {
 
   /** Stops accepting ids. */
   end(): void {
-    this.over = true;
+    this.hasEnded = true;
   }
 
   /** Transfers the preloaded tree to the caller. */
@@ -113,7 +113,7 @@ export class Preparations {
    * loaded. Returns false if the attempt cannot lead to a handover.
    */
   async prepare(message: AttemptMessage, names: readonly ObjectName[], record: VolumeRecord): Promise<boolean> {
-    if (message.told > 0 || names.length > 0) return this.current?.add(message, names) ?? false;
+    if (message.idCount > 0 || names.length > 0) return this.current?.add(message, names) ?? false;
     if (message.epoch <= record.epoch || (this.current !== null && !this.current.isOlderThan(message))) return false;
     this.current?.drop();
     const preparation = new Preparation(message, this.context.blockStore);

@@ -5,7 +5,7 @@ import { ArchipelagoError, AssertionFailure, type Clock, type Timer } from '../b
 const MIN_RETRY_MS = 20;
 export const MAX_RETRY_MS = 500;
 
-export class Steps {
+export class ReconciliationLoop {
   private readonly clock: Clock;
   private readonly step: () => Promise<void>;
   private readonly ended: (error: ArchipelagoError | null) => void;

@@ -25,7 +25,7 @@ import { RemoteVolume } from './forwarding/remote-volume.ts';
 import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
 import { handOverVolume } from './handover.ts';
 import { OwnershipLease, type SealCheck } from './lease.ts';
-import { type Grant, IoBudget, type Tokens } from './limits/io-budget.ts';
+import { IoBudget, type IoGrant, type Tokens } from './limits/io-budget.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import { createMergePolicy } from './merge-policy.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './opening.ts';
@@ -34,7 +34,7 @@ import { SealedOwnerships } from './serving/sealed-ownerships.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { ShrinkFinisher } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
-import { MAX_RETRY_MS, Steps } from './steps.ts';
+import { MAX_RETRY_MS, ReconciliationLoop } from './steps.ts';
 
 /**
  * How long a command waits for a volume that lacks the free space to open. Meanwhile other takeovers return their share
@@ -69,7 +69,7 @@ export class Volume {
   /** The state of a possible handover to this node. */
   readonly preparations: Preparations;
   private handedOver: HandOverState | null = null;
-  private readonly steps: Steps;
+  private readonly steps: ReconciliationLoop;
   private lastError: ArchipelagoError | null = null;
   /** The ownership under which the log was last found damaged. */
   private refusedEpoch: Epoch | null = null;
@@ -86,7 +86,7 @@ export class Volume {
     this.records = records;
     this.record = record;
     this.restricted = isRestricted(record);
-    this.steps = new Steps(context.clock, this.step.bind(this), this.stepEnded.bind(this));
+    this.steps = new ReconciliationLoop(context.clock, this.step.bind(this), this.stepEnded.bind(this));
     this.preparations = new Preparations(context);
     this.signal = new ChangeSignal(context.clock);
     this.admission = new Admission(this, context);
@@ -110,7 +110,7 @@ export class Volume {
   }
 
   /** Records in the registry that lost writes were reported to a local client. */
-  lossTold({ epoch: lostEpoch }: NonNullable<VolumeRecord['lostWrites']>): void {
+  recordLossReported({ epoch: lostEpoch }: NonNullable<VolumeRecord['lostWrites']>): void {
     this.context.registry
       .propose<'lossTold'>({ type: 'lossTold', id: this.record.id, lostEpoch })
       .catch((error: unknown) => {
@@ -155,7 +155,7 @@ export class Volume {
   }
 
   /** Charges a node's clients against the I/O limits. Call only while this process serves the volume. */
-  grantTokens(wanted: Tokens): Grant {
+  grantTokens(wanted: Tokens): IoGrant {
     assert(this.ownership !== null, 'only the owner grants tokens');
     return this.ownership.budget.grant(wanted, this.record.limits, this.context.clock.nowMs());
   }

@@ -187,14 +187,14 @@ export class Volumes implements DeviceDirectory {
     return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
   }
 
-  reattach({ volumeId, toldOf }: Attachment): Device {
+  reattach({ volumeId, toldOf: reportedEpoch }: Attachment): Device {
     const record = this.records.get(volumeId);
     if (record?.trashed) throw notFound(record.trashed.name);
     if (record?.kind === 'snapshot') return this.attachSnapshot(record);
     const volume = this.volumeById(volumeId);
     if (!volume) throw new ArchipelagoError('not-found', `volume ${volumeId} was removed`);
     volume.clientsChanged(1);
-    return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, toldOf);
+    return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, reportedEpoch);
   }
 
   /** Admits all throttled requests, so that the stop of this process need not wait for their tokens. */
@@ -362,7 +362,7 @@ export class Volumes implements DeviceDirectory {
     const record = this.records.get(id);
     if (!record) throw notFound(String(id));
     const { blockStore } = this.context;
-    const look = async () => {
+    const checkOnce = async () => {
       const before = this.records.get(id) ?? record;
       const root = await this.root(id);
       const { blockSizeBytes, ...after } = this.records.get(id) ?? record;
@@ -373,13 +373,13 @@ export class Volumes implements DeviceDirectory {
       const writtenElsewhere = await writtenGenerations(blockStore, others, monitor?.signal);
       return checkMap(blockStore, { root, sizeBytes, blockSizeBytes, writtenElsewhere }, monitor);
     };
-    const first = await look();
+    const first = await checkOnce();
     if (!this.records.has(id))
       throw new ArchipelagoError('not-found', `'${record.name}' was removed while it was checked`);
     if (record.kind === 'snapshot' || first.problems.length === 0) return first;
     // During the first pass, GC may have removed block objects that the volume no longer references. Those are not in
     // the map of the second pass, but objects that are really missing are.
-    const second = await look();
+    const second = await checkOnce();
     if (first.problems.length >= MAX_PROBLEMS) return second;
     const problems = new Set(second.problems);
     return { ...second, problems: first.problems.filter((problem) => problems.has(problem)) };
@@ -434,7 +434,7 @@ export class Volumes implements DeviceDirectory {
    */
   async storedBlocks(ids: readonly VolumeId[]): Promise<VolumeStats[]> {
     const stats: VolumeStats[] = [];
-    const look = async (id: VolumeId) => {
+    const addStats = async (id: VolumeId) => {
       const record = this.records.get(id);
       if (record === undefined) return;
       const log = logOf(record);
@@ -448,7 +448,7 @@ export class Volumes implements DeviceDirectory {
       }
     };
     for (let at = 0; at < ids.length; at += HEADERS_PER_ITERATION) {
-      await Promise.all(ids.slice(at, at + HEADERS_PER_ITERATION).map(look));
+      await Promise.all(ids.slice(at, at + HEADERS_PER_ITERATION).map(addStats));
       // Let guest I/O run.
       await nextTurn();
     }
@@ -531,12 +531,12 @@ class VolumeDevice implements Device {
   private writes = false;
   private closed = false;
 
-  constructor(volume: Volume, attachedEpoch: Epoch, meter: IoMeter | null, loads: VolumeLoads, toldOf?: Epoch) {
+  constructor(volume: Volume, attachedEpoch: Epoch, meter: IoMeter | null, loads: VolumeLoads, reportedEpoch?: Epoch) {
     this.volume = volume;
     this.meter = meter;
     this.loads = loads;
     this.counters = loads.attach(volume.record.id);
-    this.flushes = new ClientFlushes(volume, toldOf);
+    this.flushes = new ClientFlushes(volume, reportedEpoch);
     this.attachedEpoch = attachedEpoch;
   }
 
@@ -545,7 +545,7 @@ class VolumeDevice implements Device {
   }
 
   get attachment(): Attachment {
-    return { volumeId: this.volumeId, toldOf: this.flushes.toldOf };
+    return { volumeId: this.volumeId, toldOf: this.flushes.reportedEpoch };
   }
 
   get sizeBytes(): number {

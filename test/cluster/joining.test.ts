@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/index.ts';
-import { decodePeerRequest, decodeToken, encodeToken, type Token } from '../../src/cluster/joining.ts';
+import { decodePeerRequest, decodeToken, encodeToken, type JoinToken } from '../../src/cluster/joining.ts';
 
-const token: Token = {
+const token: JoinToken = {
   cluster: '0'.repeat(32),
   invitation: 'abcdefghijkl',
   secret: 'A'.repeat(32),

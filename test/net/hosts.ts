@@ -3,10 +3,10 @@ import { type Clock, type Log, retryUntil } from '../../src/base/index.ts';
 import {
   ephemeralIdentity,
   type Handler,
-  type Identity,
   type Link,
   NetHost,
   type NetOptions,
+  type PeerIdentity,
   type Traffic,
 } from '../../src/net/index.ts';
 
@@ -41,7 +41,7 @@ function recordingLog(lines: LogLine[], bindings: object = {}): Log {
 
 export interface Member {
   host: NetHost;
-  identity: Identity;
+  identity: PeerIdentity;
   lines: LogLine[];
 }
 

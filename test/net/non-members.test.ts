@@ -2,7 +2,12 @@
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
-import { ephemeralIdentity, type Identity, type NonMemberService, requestAsNonMember } from '../../src/net/index.ts';
+import {
+  ephemeralIdentity,
+  type NonMemberService,
+  type PeerIdentity,
+  requestAsNonMember,
+} from '../../src/net/index.ts';
 import {
   connectAll,
   introduce,
@@ -40,7 +45,7 @@ async function member(service: RecordingService): Promise<Member> {
 async function ask(
   host: Member,
   body: string,
-  fields: { identity?: Identity; peerId?: string; timeoutMs?: number } = {},
+  fields: { identity?: PeerIdentity; peerId?: string; timeoutMs?: number } = {},
 ): Promise<string> {
   const identity = fields.identity ?? (await ephemeralIdentity());
   const { peerId = host.host.peerId, timeoutMs = 5000 } = fields;

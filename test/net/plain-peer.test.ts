@@ -8,7 +8,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { expect, it, onTestFinished } from 'vitest';
 import { EMPTY } from '../../src/base/index.ts';
-import { Channel } from '../../src/net/channel.ts';
+import { FrameChannel } from '../../src/net/channel.ts';
 import { emptyHeader, HEADER_BYTES, KIND_MESSAGE, writeHeader } from '../../src/net/frame.ts';
 import { ephemeralIdentity } from '../../src/net/index.ts';
 import { type Opened, startNode } from '../../src/net/libp2p-node.ts';
@@ -52,8 +52,8 @@ async function connect(dialer: 'ours' | 'plain'): Promise<{ ours: Opened; plain:
   return { ours, plain: await accepted.promise };
 }
 
-function open({ stream, connection }: Opened): { channel: Channel; payloads: Uint8Array[]; ends: string[] } {
-  const opened = { channel: new Channel(stream, connection), payloads: [] as Uint8Array[], ends: [] as string[] };
+function open({ stream, connection }: Opened): { channel: FrameChannel; payloads: Uint8Array[]; ends: string[] } {
+  const opened = { channel: new FrameChannel(stream, connection), payloads: [] as Uint8Array[], ends: [] as string[] };
   opened.channel.admit(0, 2 * WINDOW_BYTES);
   opened.channel.listen(
     (_header, _metadata, payload) => opened.payloads.push(payload),

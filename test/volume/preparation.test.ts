@@ -3,11 +3,11 @@ import type { Epoch, Generation, VolumeId } from '../../src/base/index.ts';
 import { Preparation } from '../../src/volume/preparation.ts';
 import { cluster, ownedByA, volumeAt } from './ownership-support.ts';
 
-const message = (attempt: number, told: number, epoch = 7) => ({
+const message = (attempt: number, idCount: number, epoch = 7) => ({
   volume: 1 as VolumeId,
   epoch: epoch as Epoch,
   attempt,
-  told,
+  idCount,
 });
 const name = (index: number) => ({ generation: 3 as Generation, index });
 
@@ -63,7 +63,7 @@ test('a later attempt, or one for a later epoch, replaces an earlier one', () =>
 test('the final message is accepted only if no earlier one is missing', async () => {
   await ownedByA();
   const { preparations, record } = volumeAt('b');
-  const of = (told: number) => ({ ...message(1, told, record.epoch + 1), volume: record.id });
+  const of = (idCount: number) => ({ ...message(1, idCount, record.epoch + 1), volume: record.id });
   expect(await cluster.until(preparations.prepare(of(0), [], record))).toBe(true);
   expect(await preparations.prepare(of(0), [name(1), name(2)], record)).toBe(true);
   expect(preparations.finish(of(1), [])).toBeNull();
@@ -73,7 +73,10 @@ test('the final message is accepted only if no earlier one is missing', async ()
 test('a late message from an abandoned attempt changes nothing', async () => {
   await ownedByA();
   const { preparations, record } = volumeAt('b');
-  const of = (attempt: number, told: number) => ({ ...message(attempt, told, record.epoch + 1), volume: record.id });
+  const of = (attempt: number, idCount: number) => ({
+    ...message(attempt, idCount, record.epoch + 1),
+    volume: record.id,
+  });
   expect(await cluster.until(preparations.prepare(of(2, 0), [], record))).toBe(true);
   expect(await cluster.until(preparations.prepare(of(1, 0), [], record))).toBe(false);
   expect(preparations.finish(of(2, 0), [name(1)])).not.toBeNull();

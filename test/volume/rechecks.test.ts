@@ -26,7 +26,7 @@ function takeoversOfB(): { epochs: number[]; clean: boolean[] } {
 /** The previous owner has sent b the whole state of a handover that was never committed, and has died. */
 async function diedOverAHandover(): Promise<void> {
   const { preparations, record } = volumeAt('b');
-  const message = { volume: record.id, epoch: (record.epoch + 1) as Epoch, attempt: 1, told: 0 };
+  const message = { volume: record.id, epoch: (record.epoch + 1) as Epoch, attempt: 1, idCount: 0 };
   await cluster.until(preparations.prepare(message, [], record));
   expect(
     volumeAt('b').receiveHandOver(message, [], { nextPageSequence: 0, completed: [], placed: false }),

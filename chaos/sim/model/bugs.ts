@@ -1,5 +1,6 @@
 /** Mistakes that the model scenario must find. Each replaces a method of the product for one run. */
 import type { Epoch } from '../../../src/base/index.ts';
+import type { RegistryBackupPart } from '../../../src/cluster/recovery-messages.ts';
 import { Marking } from '../../../src/mapper/gc/marking.ts';
 import { OpenMap } from '../../../src/mapper/index.ts';
 import { tombstoneKey } from '../../../src/objects/core/keys.ts';
@@ -23,7 +24,6 @@ import { ScopeMembers } from '../../../src/services/gc/scope-members.ts';
 import { Node } from './cluster/node.ts';
 import { type ModelBug, replace } from './planting.ts';
 import { VERSIONED } from './versions.ts';
-import type { StoredPart } from '../../../src/cluster/recovery-messages.ts';
 
 const collector = Marking.prototype;
 const planner = AdoptionPlanner.prototype;
@@ -87,7 +87,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     plant: () =>
       replace(node, node.requestForAdoption, async function (original, method, parameters) {
         const result = await original(method, parameters);
-        return method === 'readCopies' ? oldestSet(result as StoredPart[], this['config'].clusterId) : result;
+        return method === 'readCopies' ? oldestSet(result as RegistryBackupPart[], this['config'].clusterId) : result;
       }),
   },
   {
@@ -166,9 +166,9 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   },
 ];
 
-function oldestSet(parts: readonly StoredPart[], clusterId: string): StoredPart[] {
+function oldestSet(parts: readonly RegistryBackupPart[], clusterId: string): RegistryBackupPart[] {
   const sets = [...Map.groupBy(parts, ({ set }) => set).values()];
-  const indexOf = (set: StoredPart[]) =>
+  const indexOf = (set: RegistryBackupPart[]) =>
     findBackups(set, clusterId).backups[0]?.origin.index ?? Number.MAX_SAFE_INTEGER;
   return sets.sort((one, other) => indexOf(one) - indexOf(other))[0] ?? [];
 }

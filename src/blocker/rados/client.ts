@@ -23,10 +23,10 @@ type NativeCall = (cluster: NativeCluster, slot: number, binding: NativeBinding)
 /** The receiver of an operation's completion. */
 export interface OperationTarget {
   /** `result` is negative for an error. The operation is reused after this call returns. */
-  completed(operation: Operation, result: number): void;
+  completed(operation: RadosOperation, result: number): void;
 }
 
-export class Operation {
+export class RadosOperation {
   target: OperationTarget | null = null;
   /** An opaque value for the target. */
   waiter: unknown = null;
@@ -51,7 +51,7 @@ export class Operation {
   /** See `WindowEntry`. */
   flow = 0;
   chargedBytes = 0;
-  next: Operation | null = null;
+  next: RadosOperation | null = null;
 
   get sizeBytes(): number {
     return this.extents === null ? (this.bytes?.byteLength ?? 0) : this.length;
@@ -77,16 +77,17 @@ export class RadosClient {
   private readonly cluster: NativeCluster;
   private readonly results: Int32Array;
   /** The windows have consecutive ranges of the binding's slots. */
-  private readonly ranges: { readonly window: Window<Operation>; readonly first: number; readonly end: number }[] = [];
+  private readonly ranges: { readonly window: Window<RadosOperation>; readonly first: number; readonly end: number }[] =
+    [];
   private readonly reads = this.addWindow(READ_SLOTS, READ_LIMITS);
   private readonly writes = this.addWindow(WRITE_SLOTS, writeLimits(Number.POSITIVE_INFINITY));
-  private readonly calls: Record<CallKind, Window<Operation>> = {
+  private readonly calls: Record<CallKind, Window<RadosOperation>> = {
     read: this.reads,
     monitors: this.addWindow(CALL_SLOTS, CALL_LIMITS),
     listing: this.addWindow(CALL_SLOTS, CALL_LIMITS),
     extents: this.addWindow(CALL_SLOTS, CALL_LIMITS),
   };
-  private readonly idle: Operation[] = [];
+  private readonly idle: RadosOperation[] = [];
   private readonly clock: Clock;
   private readonly log: Log;
   private timer: Timer | null = null;
@@ -116,9 +117,9 @@ export class RadosClient {
     return client;
   }
 
-  private addWindow(slots: number, limits: WindowLimits): Window<Operation> {
+  private addWindow(slots: number, limits: WindowLimits): Window<RadosOperation> {
     const first = this.ranges.at(-1)?.end ?? 0;
-    const window = new Window<Operation>(slots, limits, (slot, operation) => this.start(first + slot, operation));
+    const window = new Window<RadosOperation>(slots, limits, (slot, operation) => this.start(first + slot, operation));
     this.ranges.push({ window, first, end: first + slots });
     return window;
   }
@@ -129,13 +130,13 @@ export class RadosClient {
   }
 
   /** Returns a pooled operation for the caller to fill in and `submit`. */
-  take(target: OperationTarget): Operation {
-    const operation = this.idle.pop() ?? new Operation();
+  take(target: OperationTarget): RadosOperation {
+    const operation = this.idle.pop() ?? new RadosOperation();
     operation.target = target;
     return operation;
   }
 
-  submit(operation: Operation): void {
+  submit(operation: RadosOperation): void {
     operation.startedMs = this.clock.nowMs();
     const { steps, volume, kind } = operation;
     if (steps === 0 && volume === null) {
@@ -152,7 +153,7 @@ export class RadosClient {
     this.writes.submit(operation);
   }
 
-  private start(slot: number, operation: Operation): void {
+  private start(slot: number, operation: RadosOperation): void {
     const { kind, first, second, offset, bytes, call } = operation;
     if (call !== null) {
       call(this.cluster, slot, this.binding);
@@ -186,7 +187,7 @@ export class RadosClient {
     }
   }
 
-  private recycle(operation: Operation): void {
+  private recycle(operation: RadosOperation): void {
     operation.volume = null;
     operation.call = null;
     operation.flow = 0;
@@ -220,7 +221,7 @@ export class RadosClient {
   }
 
   /** Runs one operation and resolves to its result. `fill` sets the operation's fields. */
-  run(fill: (operation: Operation) => void): Promise<number> {
+  run(fill: (operation: RadosOperation) => void): Promise<number> {
     return new Promise((resolve) => {
       const operation = this.take({ completed: (_, result) => resolve(result) });
       fill(operation);

@@ -4,7 +4,7 @@ import { objectExists, objectMissing, refuse } from '../errors.ts';
 import type { BlockObject, ObjectName, StoreWaiter, WritableBlockObject } from '../store.ts';
 import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, WRITE_FULL, ZERO } from './binding.ts';
 import { type Change, ChangeQueue, type ChangeTarget } from './change-queue.ts';
-import type { Operation, OperationTarget, RadosClient } from './client.ts';
+import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import type { RadosVolumeStore } from './volume-store.ts';
 
@@ -104,7 +104,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     this.finish(waiter, steps & REMOVE && result === MISSING ? 0 : result);
   }
 
-  private begin(waiter: StoreWaiter | readonly Change[]): Operation {
+  private begin(waiter: StoreWaiter | readonly Change[]): RadosOperation {
     const operation = this.client.take(this);
     operation.waiter = waiter;
     operation.kind = BLOCK;
@@ -113,7 +113,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     return operation;
   }
 
-  completed({ steps, bytes, waiter }: Operation, result: number): void {
+  completed({ steps, bytes, waiter }: RadosOperation, result: number): void {
     if (steps !== 0) {
       this.changes?.completed(waiter as readonly Change[], result);
       return;

@@ -23,7 +23,7 @@ import {
   WRITE,
   WRITE_FULL,
 } from './binding.ts';
-import type { Operation, OperationTarget, RadosClient } from './client.ts';
+import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import { RadosObject } from './objects.ts';
 import { encodeList, isUnsealed, removeObject, type StoredLog } from './volume-log.ts';
@@ -109,7 +109,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   /** Handles the completion of an append. */
-  completed(operation: Operation, result: number): void {
+  completed(operation: RadosOperation, result: number): void {
     const waiter = operation.waiter as StoreWaiter;
     this.operationEnded();
     waiter.storeDone(result < 0 ? this.errorOf(result, 'appending to the journal') : null);

@@ -2,20 +2,20 @@
 import { supports, type VolumeId } from '../../base/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
 import type { FANOUT_METHODS, MemberStatus } from './methods.ts';
-import { Relay, type RelayOptions } from './relay.ts';
+import { FanoutRelay, type FanoutRelayOptions } from './relay.ts';
 import { NodeReports, type NodeReportsOptions } from './reports.ts';
 
-export type FanoutOptions = NodeReportsOptions & RelayOptions & { readonly raft: () => RaftView };
+export type FanoutOptions = NodeReportsOptions & FanoutRelayOptions & { readonly raft: () => RaftView };
 type RaftView = { status(): { leader: string | null; term: number; voters: readonly string[] } };
 
 export class Fanout {
-  readonly relay: Relay;
+  readonly relay: FanoutRelay;
   readonly reports: NodeReports;
   private readonly options: FanoutOptions;
 
   constructor(options: FanoutOptions) {
     this.options = options;
-    this.relay = new Relay(options);
+    this.relay = new FanoutRelay(options);
     this.reports = new NodeReports(options);
   }
 

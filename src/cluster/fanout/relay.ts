@@ -28,7 +28,7 @@ export const MAX_DIALS = 16;
 /** The errors that may be the relay's own: it has no link to the member, or has not applied its joining yet. */
 const ROUTE_ERRORS: readonly string[] = ['unavailable', 'not-found'];
 
-export interface RelayOptions {
+export interface FanoutRelayOptions {
   readonly node: string;
   readonly clock: Clock;
   readonly registry: Pick<Registry, 'level'>;
@@ -58,13 +58,13 @@ export async function callDirectly(
   );
 }
 
-export class Relay {
-  private readonly options: RelayOptions;
+export class FanoutRelay {
+  private readonly options: FanoutRelayOptions;
   private relayedCalls = 0;
   /** The last failure of a relay. That relay is tried after the others. */
   private failure: { readonly relay: string; readonly message: string } | null = null;
 
-  constructor(options: RelayOptions) {
+  constructor(options: FanoutRelayOptions) {
     this.options = options;
   }
 

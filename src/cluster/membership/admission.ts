@@ -9,7 +9,7 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { DataChannel } from '../data-child.ts';
 import { startFile } from '../status-records/start-file.ts';
-import type { StatusRecordStore } from '../status-records/status-record.ts';
+import type { OwnStatusRecord } from '../status-records/status-record.ts';
 import { StatusRecorder } from '../status-records/status-recorder.ts';
 
 /** The errors that a retry cannot fix. */
@@ -53,7 +53,7 @@ export class Admission {
       read: () => channel.request('readNote', {}),
       write: (record) => channel.request('writeNote', record),
       incarnation: () => channel.request('incarnation', {}),
-    } satisfies StatusRecordStore;
+    } satisfies OwnStatusRecord;
     try {
       await this.recorder.use(store);
     } catch (error) {

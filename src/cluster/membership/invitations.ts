@@ -160,7 +160,7 @@ export class Invitations implements NonMemberService {
     } as const;
     await propose<'redeem', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
     const { config } = this.options;
-    return { members: this.membersForTheFile(name), raft: { ...config.raft }, lease: { ...config.lease } };
+    return { members: this.listFirstMembers(name), raft: { ...config.raft }, lease: { ...config.lease } };
   }
 
   private isOpen(id: string, secretHash: string): boolean {
@@ -173,7 +173,7 @@ export class Invitations implements NonMemberService {
    * Returns the members with one control and one data address each, as node.toml lists them. Of a large cluster, it
    * returns the new node, the voters and some learners: the new node finds the rest in the registry.
    */
-  private membersForTheFile(joiner: string): FirstMember[] {
+  private listFirstMembers(joiner: string): FirstMember[] {
     const { registry, config } = this.options;
     const removed = registry.removedNodes();
     const first = (config.bootstrap ?? config.join)?.members ?? [];

@@ -23,7 +23,7 @@ const accessSchema = z.object({ bootId: z.string(), sharedDirectory: z.boolean()
 export type StoreAccess = z.output<typeof accessSchema>;
 
 export class StoreHosts implements HostAgreement {
-  readonly told: StoreAccess | Record<string, never>;
+  readonly announcement: StoreAccess | Record<string, never>;
   private readonly ours: StoreAccess | null;
   private readonly level: () => number;
   private readonly clock: Clock;
@@ -36,7 +36,7 @@ export class StoreHosts implements HostAgreement {
   ) {
     const { sharedDirectory } = { sharedDirectory: false, ...store };
     this.ours = store.kind === 'file' ? { bootId: options.bootId ?? bootId(), sharedDirectory } : null;
-    this.told = this.ours ?? {};
+    this.announcement = this.ours ?? {};
     this.level = options.level;
     this.clock = options.clock;
     this.log = options.log;
@@ -47,9 +47,9 @@ export class StoreHosts implements HostAgreement {
     return this.warning !== null;
   }
 
-  check(told: unknown): void {
+  check(announcement: unknown): void {
     if (this.ours === null) return;
-    const { success, data: theirs } = accessSchema.safeParse(told);
+    const { success, data: theirs } = accessSchema.safeParse(announcement);
     if (!success) {
       this.checkOlder();
       return;

@@ -114,14 +114,14 @@ function damaged(node: string): ArchipelagoError {
 }
 
 /** A node's access to its own status record. */
-export interface StatusRecordStore {
+export interface OwnStatusRecord {
   read(): Promise<StatusRecord | null>;
   write(statusRecord: StatusRecord): Promise<void>;
   /** Returns the cluster's incarnation as recorded in the store. */
   incarnation(): Promise<number>;
 }
 
-export function statusRecordStore(store: NodeStore, node: string): StatusRecordStore {
+export function statusRecordStore(store: NodeStore, node: string): OwnStatusRecord {
   return {
     incarnation: () => store.incarnation(),
     async read() {

@@ -9,7 +9,7 @@
 import { ArchipelagoError, type Clock, type Log, pause, type Timer } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { KnownStart, RecordedStart, StartRecord } from './start-file.ts';
-import { type Start, type StatusRecord, type StatusRecordStore, voteOf } from './status-record.ts';
+import { type OwnStatusRecord, type Start, type StatusRecord, voteOf } from './status-record.ts';
 
 /** Interval between updates of the status record. */
 const UPDATE_MS = 2_000;
@@ -39,7 +39,7 @@ export class StatusRecorder {
   private readonly options: StatusRecorderOptions;
   private start: RecordedStart | null = null;
   private last: StatusRecord | null = null;
-  private store: StatusRecordStore | null = null;
+  private store: OwnStatusRecord | null = null;
   private timer: Timer | null = null;
   private writing: Promise<void> | null = null;
   private updatedMs: number;
@@ -59,7 +59,7 @@ export class StatusRecorder {
    * with a store error, or permanently with `corrupt` (rolled-back directory), `in-use` (the node runs elsewhere) or
    * `removed` (the cluster was recovered without it).
    */
-  async use(store: StatusRecordStore): Promise<void> {
+  async use(store: OwnStatusRecord): Promise<void> {
     this.start ??= await this.begin(store);
     this.store = store;
     this.timer ??= this.schedule();
@@ -86,7 +86,7 @@ export class StatusRecorder {
     });
   }
 
-  private async begin(store: StatusRecordStore): Promise<RecordedStart> {
+  private async begin(store: OwnStatusRecord): Promise<RecordedStart> {
     const { node, record, log, clock, drawRun, raft } = this.options;
     const [found, known, newest] = [await store.read(), await record.read(), await store.incarnation()];
     if (known?.isRecovering) throw interruptedRecoveryError(node);
@@ -127,7 +127,7 @@ export class StatusRecorder {
   }
 
   /** Writes the first status record of this start. */
-  private async write(store: StatusRecordStore, start: Start, found: StatusRecord | null): Promise<void> {
+  private async write(store: OwnStatusRecord, start: Start, found: StatusRecord | null): Promise<void> {
     const { node, raft, log } = this.options;
     const place = raft().durablePlace() ?? EMPTY_POSITION;
     // The stored applied index can be up to a second old, whereas the record's index is certainly committed.

@@ -6,7 +6,7 @@ import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import type { BackupCall } from './backup-runner.ts';
-import { addGroup, addLeaf, type CliSession, type Leaf } from './leaf.ts';
+import { addGroup, addLeaf, type CliSession, type LeafCommand } from './leaf.ts';
 import { progressOption } from './transfer-commands.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -30,7 +30,7 @@ const targetOption = (flag: string) =>
 const runnerOf = async (call: BackupCall, target: string, title: string) =>
   (await import('./backup-runner.ts')).backupRunner(call, target, title);
 
-const createCommand = (): Leaf<{ to: string; full?: true; progress?: 'json' }> => ({
+const createCommand = (): LeafCommand<{ to: string; full?: true; progress?: 'json' }> => ({
   usage: 'create <volume>',
   summary: 'Back up a volume or snapshot',
   details:
@@ -56,7 +56,7 @@ const createCommand = (): Leaf<{ to: string; full?: true; progress?: 'json' }> =
   },
 });
 
-const listCommand = (): Leaf<FromOptions> => ({
+const listCommand = (): LeafCommand<FromOptions> => ({
   usage: 'ls [volume]',
   summary: 'List the backups in a target, oldest first',
   details: 'A warning names each manifest that is damaged or has a newer format. Needs no cluster.',
@@ -71,7 +71,7 @@ const listCommand = (): Leaf<FromOptions> => ({
   },
 });
 
-const restoreCommand = (): Leaf<FromOptions & { account?: string }> => ({
+const restoreCommand = (): LeafCommand<FromOptions & { account?: string }> => ({
   usage: 'restore <id> <name>',
   summary: 'Restore a backup as a new volume',
   details:
@@ -91,7 +91,7 @@ const restoreCommand = (): Leaf<FromOptions & { account?: string }> => ({
   },
 });
 
-const verifyCommand = (): Leaf<FromOptions> => ({
+const verifyCommand = (): LeafCommand<FromOptions> => ({
   usage: 'verify [ids...]',
   summary: 'Read and verify some or all backups',
   details:
@@ -106,7 +106,7 @@ const verifyCommand = (): Leaf<FromOptions> => ({
   },
 });
 
-const removeCommand = (): Leaf<FromOptions> => ({
+const removeCommand = (): LeafCommand<FromOptions> => ({
   usage: 'rm <ids...>',
   summary: 'Remove backups permanently, and the chunks that no other backup needs',
   details: 'Any backup can be removed, also while others are being created or restored. Needs no cluster.',
@@ -115,7 +115,7 @@ const removeCommand = (): Leaf<FromOptions> => ({
   run: async (call) => removalResult(await (await runnerOf(call, call.options.from, 'Removing')).remove(call.rest)),
 });
 
-const pruneCommand = (): Leaf<FromOptions> => ({
+const pruneCommand = (): LeafCommand<FromOptions> => ({
   usage: 'prune',
   summary: 'Delete the chunks that interrupted backups and removals have left',
   details: 'No backup is removed. `backup rm` includes this step. Needs no cluster.',

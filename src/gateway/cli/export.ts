@@ -8,7 +8,7 @@ import { removePermanently } from '../../api/permanent-removal.ts';
 import { TransferJob } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
-import { type Destination, type DestinationOptions, openDestination } from '../../images/destination.ts';
+import { type DestinationOptions, type ImageDestination, openDestination } from '../../images/destination.ts';
 import { nbdSource } from '../../images/endpoints.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import type { TransferContext } from './import.ts';
@@ -138,7 +138,7 @@ async function copyOut(
 
 /** Discards the partial image. If that is not possible, the returned error reports the incomplete destination. */
 async function discardPartialImage(
-  { discard }: Destination,
+  { discard }: ImageDestination,
   destination: string,
   error: unknown,
 ): Promise<ArchipelagoError> {

@@ -25,7 +25,7 @@ export interface CommandContext<O> {
   client(): Promise<AdminClient>;
 }
 
-export interface Leaf<O> {
+export interface LeafCommand<O> {
   /** Name and arguments, in commander's syntax. */
   usage: string;
   summary: string;
@@ -72,7 +72,7 @@ export function nodeOptions(): Option[] {
   ];
 }
 
-export function addLeaf<O extends object>(parent: Command, session: CliSession, leaf: Leaf<O>): Command {
+export function addLeaf<O extends object>(parent: Command, session: CliSession, leaf: LeafCommand<O>): Command {
   const command = parent
     .command(leaf.usage, { isDefault: leaf.isDefault === true })
     .summary(leaf.summary)

@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import type { AdminRequest } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
-import { FILE_SYSTEMS, type FileSystem } from '../../integrations/host-device/file-system-names.ts';
+import { FILE_SYSTEMS, type FileSystemName } from '../../integrations/host-device/file-system-names.ts';
 import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../integrations/host-device/host-devices.ts';
 import type { HostDeviceDriver } from '../../integrations/host-device/record.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
@@ -17,7 +17,7 @@ const LOOKUP_TIMEOUT_MS = 10_000;
 
 interface MapOptions {
   mount?: string;
-  fs?: FileSystem;
+  fs?: FileSystemName;
   readOnly?: true;
   driver: 'auto' | HostDeviceDriver;
 }

@@ -4,7 +4,7 @@ import { ArchipelagoError, plural } from '../../base/index.ts';
 import { parseLocation } from '../../object-client/location.ts';
 import type { ChangeOptions } from '../../object-client/objects/change.ts';
 import type { ContainerView, ObjectView } from '../../object-client/objects/list.ts';
-import type { Session } from '../../object-client/session.ts';
+import type { ClientSession } from '../../object-client/session.ts';
 import { table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
@@ -147,7 +147,7 @@ async function copy(call: CommandContext<ChangeFlags>, isMove: boolean): Promise
 function change(
   title: string,
   { options: { recursive, versionId }, clock, asJson }: CommandContext<ChangeFlags>,
-  work: (gateway: Session, options: ChangeOptions) => Promise<number>,
+  work: (gateway: ClientSession, options: ChangeOptions) => Promise<number>,
 ): Promise<number> {
   const progress = progressOf(title, clock, asJson ? 'none' : 'bar', String);
   const options = { isRecursive: recursive === true, versionId, onProgress: progress.update };

@@ -14,7 +14,7 @@ const RATE_SECONDS = 10;
 
 export type ProgressForm = 'bar' | 'json' | 'none';
 
-export interface Progress {
+export interface ProgressDisplay {
   /** `totalBytes` is null if the total is unknown. */
   update(doneBytes: number, totalBytes: number | null): void;
   stop(): void;
@@ -39,7 +39,7 @@ export function progressOf(
   clock: Clock,
   form: ProgressForm,
   formatAmount: (amount: number) => string = formatSize,
-): Progress {
+): ProgressDisplay {
   if (form === 'none' || (form === 'bar' && !process.stderr.isTTY)) return { update() {}, stop() {} };
   const display = form === 'json' ? lines() : bar(visible(title), formatAmount);
   const samples = [{ atMs: clock.nowMs(), doneBytes: 0 }];

@@ -4,7 +4,7 @@ import { MAX_KEEP, type ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/location.ts';
 import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
-import { addGroup, addLeaf, type CliSession, type CommandContext, type Leaf } from './leaf.ts';
+import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from './leaf.ts';
 
 const POLL_MS = 200;
 /** A run outlasts an election and the restart of a node, and so does the wait for it. */
@@ -71,7 +71,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   });
 }
 
-function createCommand(): Leaf<{ label: [string, string][]; cron: string; keep: number; to?: string }> {
+function createCommand(): LeafCommand<{ label: [string, string][]; cron: string; keep: number; to?: string }> {
   return {
     usage: 'create <name>',
     summary: 'Create a schedule for the volumes with a label',

@@ -49,7 +49,7 @@ export class PooledBuffer {
   }
 }
 
-export class BufferPool {
+export class NbdBufferPool {
   /** The number of buffers in use. */
   taken = 0;
   /** Free buffers, indexed by log2 of their size without the header allowance. */

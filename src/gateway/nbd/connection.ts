@@ -12,7 +12,7 @@ import {
 } from '../../base/index.ts';
 import type { Attachment, Device } from '../../volume/index.ts';
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
-import type { BufferPool } from './buffers.ts';
+import type { NbdBufferPool } from './buffers.ts';
 import type { ClientExports } from './client-exports.ts';
 import { ClientProbe } from './client-probe.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
@@ -26,7 +26,7 @@ import { type SharedMemory, Transmission, type TransmissionLimits } from './tran
 const KEEP_ALIVE_MS = 5_000;
 
 /** A client that is attached to a volume or snapshot, or is attaching. */
-export interface NbdClient {
+export interface AttachedClient {
   /** See `isAddressOf`. */
   readonly address: string;
   /**
@@ -68,7 +68,7 @@ export interface ConnectionOptions {
   readonly address: string;
   readonly exports: ClientExports;
   readonly log: Log;
-  readonly pool: BufferPool;
+  readonly pool: NbdBufferPool;
   readonly limits: TransmissionLimits;
   readonly shared: SharedMemory;
   /** See `HandshakeOptions`. */
@@ -83,7 +83,7 @@ export interface ConnectionOptions {
   readonly closed: (connection: Connection) => void;
 }
 
-export class Connection implements LateReader, NbdClient {
+export class Connection implements LateReader, AttachedClient {
   private readonly options: ConnectionOptions;
   private readonly intake: Intake;
   private log: Log;

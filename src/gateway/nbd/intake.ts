@@ -5,7 +5,7 @@
  */
 import { assert, concatBytes } from '../../base/index.ts';
 import { REQUEST_BYTES } from '../../nbd/protocol.ts';
-import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
+import { type NbdBufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
 
 /** A payload of this size or more is collected in its own buffer, unless it has already arrived in full. */
 export const LARGE_PAYLOAD_BYTES = 64 * 1024;
@@ -33,9 +33,9 @@ export class Intake {
   /** The bytes of a refused payload that have yet to arrive. */
   skipBytes = 0;
   private targetIsPayload = false;
-  private readonly pool: BufferPool;
+  private readonly pool: NbdBufferPool;
 
-  constructor(pool: BufferPool) {
+  constructor(pool: NbdBufferPool) {
     this.pool = pool;
     this.buffer = pool.take(SMALL_BUFFER_BYTES);
   }

@@ -5,7 +5,7 @@
  * which is cheaper than a vectored write.
  */
 import type { Socket } from 'node:net';
-import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
+import { type NbdBufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
 
 /** A reply of this size or more gets its own buffer. */
 const OWN_BUFFER_BYTES = 64 * 1024;
@@ -33,7 +33,7 @@ export class ReplyQueue {
   unsentBytes = 0;
   /** The number of bytes that the client has of a reply that is not committed yet. */
   bytesAhead = 0;
-  private readonly pool: BufferPool;
+  private readonly pool: NbdBufferPool;
   private readonly socket: Socket;
   private readonly sent: () => void;
   private current: PooledBuffer;
@@ -45,7 +45,7 @@ export class ReplyQueue {
   private readonly onWritten = (): void => this.written();
 
   /** `sent` is called whenever the kernel has accepted a piece. */
-  constructor(pool: BufferPool, socket: Socket, sent: () => void) {
+  constructor(pool: NbdBufferPool, socket: Socket, sent: () => void) {
     this.pool = pool;
     this.socket = socket;
     this.sent = sent;

@@ -15,9 +15,9 @@ import type { MutualTlsFiles } from '../../sockets/certificates.ts';
 import { bindUnixSocket } from '../../sockets/unix-socket.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
-import { BufferPool } from './buffers.ts';
+import { NbdBufferPool } from './buffers.ts';
 import { ClientExports, type ExportRegistry } from './client-exports.ts';
-import { Connection, type MovingClient, type NbdClient, type TakeClient } from './connection.ts';
+import { type AttachedClient, Connection, type MovingClient, type TakeClient } from './connection.ts';
 import { TlsGate } from './tls-gate.ts';
 import type { TransmissionLimits } from './transmission.ts';
 import { UnresponsiveClients } from './unresponsive-clients.ts';
@@ -64,7 +64,7 @@ export interface NbdServerOptions {
 export class NbdServer {
   private readonly server: Server;
   private readonly options: NbdServerOptions;
-  private readonly pool = new BufferPool(MAX_FREE_BUFFER_BYTES);
+  private readonly pool = new NbdBufferPool(MAX_FREE_BUFFER_BYTES);
   private readonly connections = new Set<Connection>();
   private readonly limits: TransmissionLimits;
   private readonly shared = { heldBytes: 0 };
@@ -107,7 +107,7 @@ export class NbdServer {
   }
 
   /** Returns the clients that are attached or attaching to this volume or snapshot. */
-  clientsOf(volume: { readonly id: VolumeId; readonly name: string }): NbdClient[] {
+  clientsOf(volume: { readonly id: VolumeId; readonly name: string }): AttachedClient[] {
     return [...this.connections].filter((connection) => connection.uses(volume));
   }
 

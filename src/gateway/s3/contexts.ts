@@ -3,13 +3,13 @@
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
 import { S3Error } from './errors.ts';
-import { type Access, headerOf, type S3Request } from './request.ts';
+import { headerOf, type RouteAccess, type S3Request } from './request.ts';
 import { splitCopySource } from './target.ts';
 
 const COPY_SOURCE = 'x-amz-copy-source';
 const EXPECTED_OWNER = 'x-amz-expected-bucket-owner';
 
-export async function openContext(request: S3Request, access: Access): Promise<core.RequestContext> {
+export async function openContext(request: S3Request, access: RouteAccess): Promise<core.RequestContext> {
   const { identity, bucket, ownBuckets } = request;
   if (bucket === null || access.isInOwnAccount) {
     if (identity === null) throw new S3Error('AccessDenied', 'The request must be signed.');
@@ -36,7 +36,7 @@ function identityIn(account: string, request: S3Request): core.Identity | null {
   return headerOf(request, EXPECTED_OWNER) === account ? identity : { ...identity, isOperator: false };
 }
 
-function openIn(account: string, request: S3Request, access: Access): Promise<core.RequestContext> {
+function openIn(account: string, request: S3Request, access: RouteAccess): Promise<core.RequestContext> {
   const { credentials, bucket, key, query } = request;
   checkOwner(request, EXPECTED_OWNER, account);
   return core.openRequest(request.core, credentials, identityIn(account, request), {
@@ -61,7 +61,7 @@ export function checkOwner(request: S3Request, header: string, account: string):
     throw new S3Error('AccessDenied', `The bucket does not belong to the account in ${header}.`);
 }
 
-function valuesOf(request: S3Request, access: Access): core.ConditionValues {
+function valuesOf(request: S3Request, access: RouteAccess): core.ConditionValues {
   const values = conditionValuesOf(request, request.query);
   return (key) => {
     // Only the request that creates a multipart upload has its ACL.

@@ -2,7 +2,7 @@
 
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, split } from '../object-http/exchange.ts';
-import { type Checksum, createChecksum, parseAlgorithm } from './body/checksums.ts';
+import { type BodyChecksum, createChecksum, parseAlgorithm } from './body/checksums.ts';
 import { accountOf, checkOwner } from './contexts.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
@@ -103,7 +103,7 @@ function checksummerOf(request: S3Request) {
   if (name === undefined) return null;
   const algorithm = parseAlgorithm(name);
   const checksummer = {
-    result: undefined as Checksum | undefined,
+    result: undefined as BodyChecksum | undefined,
     create() {
       const running = createChecksum(algorithm);
       return {

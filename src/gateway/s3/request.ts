@@ -33,7 +33,7 @@ interface Selector {
 }
 
 /** What the router authorizes before it calls the handler. */
-export interface Access {
+export interface RouteAccess {
   readonly action: core.RequestContext['action'];
   readonly permission: core.Permission;
   /** Replaces `permission` if the request has a `versionId`. */
@@ -44,7 +44,7 @@ export interface Access {
   mayDefer?(request: S3Request): boolean;
 }
 
-interface AuthorizedRoute<Level, Context> extends Selector, Access {
+interface AuthorizedRoute<Level, Context> extends Selector, RouteAccess {
   readonly level: Level;
   handle(request: S3Request, context: Context): Promise<HttpResponse>;
 }

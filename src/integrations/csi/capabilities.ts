@@ -2,7 +2,7 @@
  * Supported volume capabilities: a file system is writable on one node only, and a block device on any number of nodes.
  */
 import { status } from '@grpc/grpc-js';
-import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.ts';
+import { FILE_SYSTEMS, type FileSystemName } from '../host-device/file-system-names.ts';
 import { StatusError } from './errors.ts';
 import { ACCESS_MODE, type VolumeCapability } from './messages.ts';
 
@@ -22,7 +22,7 @@ export function isForSeveralNodes({ accessMode }: VolumeCapability): boolean {
 }
 
 /** Returns the requested file system, or null if there is none. */
-export function fileSystemOf({ mount }: VolumeCapability): FileSystem | null {
+export function fileSystemOf({ mount }: VolumeCapability): FileSystemName | null {
   return FILE_SYSTEMS.find((each) => each === mount?.fsType) ?? null;
 }
 

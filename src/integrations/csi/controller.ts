@@ -26,9 +26,9 @@ import {
   type CapacityRange,
   CONTROLLER_CAPABILITY,
   type ContentSource,
+  type CsiVolume,
   type Methods,
   type Snapshot,
-  type Volume,
 } from './messages.ts';
 import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
@@ -229,7 +229,7 @@ function listMethods(api: AdminRequest): Pick<Controller, 'ListVolumes' | 'GetCa
   };
 }
 
-async function volumesOf(api: AdminRequest): Promise<(view: VolumeView) => Volume> {
+async function volumesOf(api: AdminRequest): Promise<(view: VolumeView) => CsiVolume> {
   const node = await api('identity');
   return ({ size, id, labels }) => ({
     capacityBytes: size,

@@ -9,7 +9,7 @@ const PAGE = 1000;
 /** Prefix of this driver's tokens. No volume name contains it. */
 const TOKEN_PREFIX = '/';
 
-export interface Listing {
+export interface ListRequest {
   readonly maxEntries: number;
   readonly startingToken: string;
 }
@@ -18,7 +18,7 @@ export interface Listing {
 export async function list(
   api: AdminRequest,
   kind: VolumeView['kind'],
-  { maxEntries, startingToken }: Listing,
+  { maxEntries, startingToken }: ListRequest,
   origin?: string,
 ): Promise<{ found: VolumeView[]; nextToken: string }> {
   if (startingToken !== '' && !startingToken.startsWith(TOKEN_PREFIX)) {

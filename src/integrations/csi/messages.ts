@@ -81,7 +81,7 @@ const volumeCondition = message('VolumeCondition', { abnormal: [1, FLAG], messag
 export type CapacityRange = MessageValue<typeof capacityRange>;
 export type VolumeCapability = MessageValue<typeof volumeCapability>;
 export type ContentSource = MessageValue<typeof contentSource>;
-export type Volume = MessageValue<typeof volume>;
+export type CsiVolume = MessageValue<typeof volume>;
 export type Snapshot = MessageValue<typeof snapshot>;
 
 type MessageValue<M> = M extends Message<infer Value> ? Value : never;

@@ -5,7 +5,7 @@
 
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { FILE_SYSTEMS, type FileSystem } from './file-system-names.ts';
+import { FILE_SYSTEMS, type FileSystemName } from './file-system-names.ts';
 import { cleanUpFormatting, type FormatTarget, format } from './formatting.ts';
 import type { HostDevices } from './host-devices.ts';
 import { probeMount } from './mount-health.ts';
@@ -23,7 +23,7 @@ export interface FileSystemMount extends FormatTarget {
   /** An existing directory. */
   readonly path: string;
   /** If null, the existing file system, or ext4 for a blank volume. */
-  readonly fileSystem: FileSystem | null;
+  readonly fileSystem: FileSystemName | null;
   /** If true, the device may be read-only too. */
   readonly readOnly: boolean;
   /** Additional options for `mount -o`. */
@@ -84,7 +84,7 @@ async function ensureFileSystem(
   api: AdminRequest,
   request: FileSystemMount,
   devices: HostDevices,
-): Promise<FileSystem> {
+): Promise<FileSystemName> {
   const { volume, device, fileSystem: wanted, readOnly } = request;
   const content = await contentOf(device);
   const known = FILE_SYSTEMS.find((each) => each === content);

@@ -11,7 +11,7 @@ import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, isSystemError, SECTOR_BYTES } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
-import type { FileSystem } from './file-system-names.ts';
+import type { FileSystemName } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';
 import { run } from './programs.ts';
 import { findVolume, removeTemporary } from './temporary-volumes.ts';
@@ -39,7 +39,7 @@ export async function format(
   api: AdminRequest,
   devices: HostDevices,
   target: FormatTarget,
-  fileSystem: FileSystem,
+  fileSystem: FileSystemName,
 ): Promise<void> {
   const { volume, device } = target;
   // Exclusive, so that only one process of the host formats the volume.
@@ -156,7 +156,11 @@ async function refuseData(
 }
 
 /** Runs mkfs without a discard pass: a new volume already reads as zeros. */
-async function makeFileSystem(devices: HostDevices, { id, name }: VolumeView, fileSystem: FileSystem): Promise<void> {
+async function makeFileSystem(
+  devices: HostDevices,
+  { id, name }: VolumeView,
+  fileSystem: FileSystemName,
+): Promise<void> {
   const { device } = await devices.attach({ id, name, readOnly: false });
   if (fileSystem === 'xfs') await run('mkfs.xfs', '-K', '-f', device);
   else await run('mkfs.ext4', '-F', '-m', '0', '-E', 'nodiscard,lazy_itable_init=1,lazy_journal_init=1', device);

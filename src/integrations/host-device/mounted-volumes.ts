@@ -6,7 +6,7 @@ import type { AdminRequest } from '../../api/client.ts';
 import { AdminClient } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { FileSystem } from './file-system-names.ts';
+import type { FileSystemName } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';
 import type { HostDevices, MappedDevice } from './host-devices.ts';
 import { releaseMountLock, takeMountLock } from './mount-locks.ts';
@@ -22,7 +22,7 @@ export interface MountRequest {
   readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
   readonly path: string;
   /** If null, the existing file system, or ext4 for a blank volume. */
-  readonly fileSystem: FileSystem | null;
+  readonly fileSystem: FileSystemName | null;
   readonly readOnly: boolean;
 }
 

@@ -26,7 +26,7 @@ interface CheckpointedTree {
   readonly checkpoint: Checkpoint;
   /** The loaded root, or null. */
   readonly root: CachedPage | null;
-  /** The pages in memory that `fold.pages` are copies of. */
+  /** The pages in memory that `checkpoint.pages` are copies of. */
   readonly written: CachedPage[];
 }
 

@@ -54,7 +54,7 @@ export interface ScanProgress {
   readonly unit: 'maps' | 'blocks';
 }
 
-export interface MarkingOptions {
+export interface UsageMarkingOptions {
   readonly store: Pick<BlockStore, 'kind' | 'readPage' | 'list' | 'listLogs'>;
   readonly meter: SpaceMeter;
   readonly bootId: string;
@@ -81,8 +81,8 @@ interface Changes {
   readonly droppedFrom: number;
 }
 
-export class Marking {
-  private readonly options: MarkingOptions;
+export class UsageMarking {
+  private readonly options: UsageMarkingOptions;
   private readonly inventory: Inventory;
   /** By log id, which changes with a revert. */
   private readonly footprints = new Map<VolumeId, Footprint>();
@@ -90,7 +90,7 @@ export class Marking {
   private readonly subtrees = new Map<string, Promise<Runs>>();
   private mapCount = 0;
 
-  constructor(options: MarkingOptions, inventory: Inventory) {
+  constructor(options: UsageMarkingOptions, inventory: Inventory) {
     this.options = options;
     this.inventory = inventory;
   }

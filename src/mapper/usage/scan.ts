@@ -6,12 +6,12 @@ import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import { logOf } from '../../registry/generations.ts';
 import { isHidden, type VolumeRecord } from '../../registry/index.ts';
 import { Inventory, InventoryOverflow, type StoreShare } from './inventory.ts';
-import { type Footprint, Marking, type MarkingOptions } from './marking.ts';
+import { type Footprint, UsageMarking, type UsageMarkingOptions } from './marking.ts';
 import { type SpaceUsage, tally } from './tally.ts';
 
 const MAX_PASSES = 1024;
 
-export interface SpaceScanOptions extends MarkingOptions {
+export interface SpaceScanOptions extends UsageMarkingOptions {
   /** The label keys by whose values volumes and snapshots are grouped. */
   readonly labelKeys: readonly string[];
   readonly memoryBytes: number;
@@ -57,7 +57,7 @@ export async function scanSpace(options: SpaceScanOptions): Promise<SpaceReport>
   for (let share = shares.pop(); share !== undefined; share = shares.pop()) {
     const inventory = new Inventory(share, options.memoryBytes);
     try {
-      const footprints = await new Marking(options, inventory).run();
+      const footprints = await new UsageMarking(options, inventory).run();
       const report = (done: number, total: number) => options.report({ done, total, unit: 'blocks' });
       totals.add(footprints, await inventory.measure(options.meter, report));
     } catch (error) {

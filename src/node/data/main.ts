@@ -3,7 +3,7 @@
  * control process starts it, sends it the registry state and stops it. It never outlives the control process.
  */
 import { Socket } from 'node:net';
-import { type Log, Turns, supports } from '../../base/index.ts';
+import { type Log, supports, Turns } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { SharedMount } from '../../cluster/membership/shared-mount.ts';
 import {
@@ -16,7 +16,7 @@ import {
   type StartData,
 } from '../../cluster/protocol.ts';
 import { readLeaderRecord, writeLeaderRecord } from '../../cluster/status-records/leader-record.ts';
-import { type StatusRecordStore, statusRecordStore } from '../../cluster/status-records/status-record.ts';
+import { type OwnStatusRecord, statusRecordStore } from '../../cluster/status-records/status-record.ts';
 import { journalBootId } from '../../daemon/boot-id.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -50,7 +50,7 @@ interface DataProcess extends DataServices {
   readonly peers: Peers;
   readonly notices: ControlNotices;
   readonly nodeStore: NodeStore;
-  readonly statusRecord: StatusRecordStore;
+  readonly statusRecord: OwnStatusRecord;
   readonly mount: SharedMount;
   readonly net: NetHost;
   readonly log: Log;

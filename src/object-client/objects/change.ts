@@ -4,7 +4,7 @@ import { Container, type RemoteObject } from '../container.ts';
 import { Failures } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
 import { withoutSegments } from '../segments.ts';
-import type { Session } from '../session.ts';
+import type { ClientSession } from '../session.ts';
 import { missingError } from './list.ts';
 
 const PARALLEL_REQUESTS = 16;
@@ -28,7 +28,7 @@ const prefixOf = ({ name }: ObjectLocation): string => name && `${name}/`;
 
 /** Returns the number of copied or moved objects. */
 export async function copyObjects(
-  session: Session,
+  session: ClientSession,
   from: ObjectLocation,
   to: ObjectLocation,
   options: ChangeOptions & { readonly isMove?: boolean },
@@ -65,7 +65,7 @@ export async function copyObjects(
 
 /** Returns the number of deleted objects or versions. */
 export async function removeObjects(
-  session: Session,
+  session: ClientSession,
   location: ObjectLocation,
   options: ChangeOptions,
 ): Promise<number> {

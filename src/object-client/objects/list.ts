@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import { marksFolder } from '../container.ts';
 import { formatLocation, type ObjectLocation } from '../location.ts';
-import type { Session } from '../session.ts';
+import type { ClientSession } from '../session.ts';
 
 const DELETE_MARKER_TYPE = 'application/x-deleted;swift_versions_deleted=1';
 
@@ -45,7 +45,7 @@ interface Row {
   is_latest?: boolean;
 }
 
-export async function listContainers(session: Session, account: string): Promise<ContainerView[]> {
+export async function listContainers(session: ClientSession, account: string): Promise<ContainerView[]> {
   const views: ContainerView[] = [];
   for await (const { rows } of session.list<Required<Row>>(`object:/${account}`, [account]))
     for (const { name, count: objects, bytes } of rows)
@@ -54,7 +54,7 @@ export async function listContainers(session: Session, account: string): Promise
 }
 
 /** The versions of a name are listed newest first. */
-export async function listObjects(session: Session, location: ObjectLocation, options: ListOptions = {}) {
+export async function listObjects(session: ClientSession, location: ObjectLocation, options: ListOptions = {}) {
   const { account, container, name, isFolder } = location;
   const subject = formatLocation(location);
   const common = { ...(options.hasVersions && { versions: '' }), ...(options.isShallow && { delimiter: '/' }) };

@@ -2,7 +2,7 @@
 import { lstat, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Container, Listing, RemoteObject } from '../container.ts';
+import type { Container, RemoteListing, RemoteObject } from '../container.ts';
 import type { ObjectLocation } from '../location.ts';
 import { Destination, isAlias, nameProblem, obstacleError } from './destination.ts';
 import { FileDownload, LocalOrigin } from './download-file.ts';
@@ -76,7 +76,7 @@ async function surveyFile(path: string, isNamedByObject: boolean): Promise<Surve
   return { entries, extraneous: new Set(), listAll: async () => entries };
 }
 
-function planFolder(run: SyncRun, container: Container, prefix: string, { objects }: Listing): Plan {
+function planFolder(run: SyncRun, container: Container, prefix: string, { objects }: RemoteListing): Plan {
   const plan: Plan = { files: new Map(), folders: new Set(['.']) };
   for (const object of objects) {
     const relative = object.name.slice(prefix.length);

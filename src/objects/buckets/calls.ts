@@ -1,8 +1,8 @@
 /** The calls about bucket claims and stored configurations. They are sent from feature level 4. */
 import type { Refused } from '../calls.ts';
-import type { ContainerName } from '../sharing/records.ts';
-import type { Configuration } from './records.ts';
 import type { ConfigurationKind } from '../core/records.ts';
+import type { ContainerName } from '../sharing/records.ts';
+import type { BucketConfiguration } from './records.ts';
 
 export interface ConfigurationName extends ContainerName {
   readonly kind: ConfigurationKind;
@@ -12,7 +12,7 @@ export interface BucketCalls {
   /** Returns `account` if it has a container with this name, else the account that has claimed the name, or null. */
   findBucket(request: { readonly bucket: string; readonly account: string | null }): Promise<string | null>;
   /** Returns null if the container has no such configuration. Fails with `corrupt` if it has lost it. */
-  configuration(request: ConfigurationName): Promise<Configuration | null>;
+  configuration(request: ConfigurationName): Promise<BucketConfiguration | null>;
   /** Null removes the configuration. */
   changeConfiguration(request: ConfigurationName & { readonly text: string | null }): Promise<Refused | null>;
 }

@@ -4,7 +4,7 @@ import { BoundedMap } from '../../base/index.ts';
 import type { ConfigurationKind, ContainerRecord } from '../core/records.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { BucketCalls, ConfigurationName } from './calls.ts';
-import type { Configuration } from './records.ts';
+import type { BucketConfiguration } from './records.ts';
 
 /** In characters of text. The parsed values take a small multiple of that. */
 const CAPACITY = 4 << 20;
@@ -13,7 +13,7 @@ const OVERHEAD = 512;
 
 type Parser = (text: string) => unknown;
 
-interface Entry extends Configuration {
+interface Entry extends BucketConfiguration {
   readonly parsed: WeakMap<Parser, unknown>;
 }
 

@@ -9,7 +9,7 @@ import type { ConfigurationName } from './calls.ts';
 export const MAX_CONFIGURATION_BYTES = 60 << 10;
 const REVISION_BYTES = 16;
 
-export interface Configuration {
+export interface BucketConfiguration {
   /** A digest of the text. A cache by revision is thus never stale, even after a repair or a recovery. */
   readonly revision: string;
   /** JSON that the feature defines. */
@@ -17,10 +17,10 @@ export interface Configuration {
 }
 
 /** A repair stores this for a configuration that it cannot recover, because a lost Deny must not become "no policy". */
-export const LOST: Configuration = { revision: '', text: '' };
+export const LOST: BucketConfiguration = { revision: '', text: '' };
 
 const claims = recordCodec<{ readonly account: string }>('bucket claim', { account: { id: 1, type: 'string' } });
-const configurations = recordCodec<Configuration>('bucket configuration', {
+const configurations = recordCodec<BucketConfiguration>('bucket configuration', {
   revision: { id: 1, type: 'string' },
   text: { id: 2, type: 'string' },
 });
@@ -37,13 +37,13 @@ export const claimEntry = (bucket: string, account: string): TableEntry => ({
   blocks: [],
 });
 
-export function configurationOf(entry: TableEntry | null): Configuration | null {
+export function configurationOf(entry: TableEntry | null): BucketConfiguration | null {
   if (entry === null) return null;
   const { revision, text } = configurations.decode(entry.value);
   return { revision, text };
 }
 
-export const configurationEntry = (name: ConfigurationName, configuration: Configuration): TableEntry => ({
+export const configurationEntry = (name: ConfigurationName, configuration: BucketConfiguration): TableEntry => ({
   key: configurationKey(name.kind, name),
   value: configurations.encode(configuration),
   blocks: [],

@@ -36,7 +36,7 @@ export interface VerifierOptions {
   readonly clock: Clock;
 }
 
-export interface Verdict {
+export interface Verification {
   /** The first problem, or null. It is damage only if the holder of the data still exists afterwards. */
   readonly problem: string | null;
   /** The blocks for the damage record. */
@@ -48,7 +48,7 @@ export interface Verdict {
 /** Reports verified bytes, and the offset from which the verification could resume, if it has advanced. */
 export type Advance = (bytes: number, resumeOffset: number | null) => void;
 
-const INTACT: Verdict = { problem: null, blocks: [], isUnhashed: false };
+const INTACT: Verification = { problem: null, blocks: [], isUnhashed: false };
 
 export class Verifier {
   private readonly options: VerifierOptions;
@@ -69,14 +69,14 @@ export class Verifier {
     return this.limiter.take(Math.max(MIN_READ_BYTES, bytes));
   }
 
-  object(record: ObjectRecord, offset: number, advance: Advance): Promise<Verdict> {
+  object(record: ObjectRecord, offset: number, advance: Advance): Promise<Verification> {
     const map = snapshotMapOf(record);
     if (map !== null) return this.snapshot(map, offset, advance);
     return hasPieces(record) ? this.pieces(record, offset, advance) : this.md5(record, advance);
   }
 
   /** Continues after a damaged piece, so that every damaged block is recorded. */
-  private async pieces(record: ObjectRecord, offset: number, advance: Advance): Promise<Verdict> {
+  private async pieces(record: ObjectRecord, offset: number, advance: Advance): Promise<Verification> {
     let problem: string | null = null;
     const blocks: DamageReport[] = [];
     const pieces = this.reader.pieces(record, '');
@@ -115,7 +115,7 @@ export class Verifier {
   }
 
   /** An object of version 0.3.0. The store reads zeros beyond the end of a block, so the MD5 covers its length too. */
-  private async md5(record: ObjectRecord, advance: Advance): Promise<Verdict> {
+  private async md5(record: ObjectRecord, advance: Advance): Promise<Verification> {
     const { size, blockBytes, blocks, etag } = record;
     const count = blocks.reduce((sum, run) => sum + run.count, 0);
     if (count !== Math.ceil(size / blockBytes)) return { ...INTACT, problem: `${count} blocks do not fit its length` };
@@ -146,7 +146,11 @@ export class Verifier {
     return INTACT;
   }
 
-  async snapshot({ root, sizeBytes, blockSizeBytes }: SnapshotMap, offset: number, advance: Advance): Promise<Verdict> {
+  async snapshot(
+    { root, sizeBytes, blockSizeBytes }: SnapshotMap,
+    offset: number,
+    advance: Advance,
+  ): Promise<Verification> {
     const map = { root, sizeBytes, blockSizeBytes };
     if (this.intact.has(hashmapPrefix(map))) return INTACT;
     const allocated = new AllocatedBlocks(this.options.blockStore, map);
@@ -180,7 +184,7 @@ export class Verifier {
     return { ...INTACT, isUnhashed };
   }
 
-  private async range(range: HashedRange, advance: Advance): Promise<Verdict> {
+  private async range(range: HashedRange, advance: Advance): Promise<Verification> {
     const { blockStore, healer } = this.options;
     const error = await this.attempt(async () => {
       await this.admit(range.end - range.start);

@@ -5,7 +5,6 @@
 
 import { assert, type Clock } from '../../base/index.ts';
 import { type Table, toText } from '../../mapper/index.ts';
-import { BucketIndex } from './buckets/bucket-index.ts';
 import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
   type Attempt,
@@ -38,14 +37,10 @@ import { isLocked } from '../core/locks.ts';
 import { changesSegments } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { idOf, type VersionId } from '../core/versions.ts';
-import { MultipartIndex } from './multipart/multipart-index.ts';
-import { UploadCleanup } from './multipart/upload-cleanup.ts';
-import { listPartContents, listParts, listUploads } from './multipart/upload-listing.ts';
 import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
-import { PendingIndex } from './pending/pending-index.ts';
-import { ShareIndex } from './sharing/share-index.ts';
 import { changeAttributes } from './attribute-changes.ts';
+import { BucketIndex } from './buckets/bucket-index.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { scanContents } from './content-scan.ts';
 import { convertObject } from './conversion.ts';
@@ -55,14 +50,19 @@ import { HashIndex } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
 import { surveyLocks } from './locks.ts';
+import { MultipartIndex } from './multipart/multipart-index.ts';
+import { UploadCleanup } from './multipart/upload-cleanup.ts';
+import { listPartContents, listParts, listUploads } from './multipart/upload-listing.ts';
 import { ObjectCommits } from './object-commits.ts';
 import { readVersion, versionKeys } from './old-versions.ts';
+import { PendingIndex } from './pending/pending-index.ts';
 import { PieceLists } from './piece-lists.ts';
 import { PostedBlocks } from './posted-blocks.ts';
 import { isFull } from './quotas.ts';
 import { Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
+import { ShareIndex } from './sharing/share-index.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
 import { StoredHashmaps } from './stored-hashmaps.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
@@ -85,6 +85,7 @@ export interface ObjectServiceOptions extends StepOptions {
   readonly snapshots: KeptSnapshots;
 }
 
+/** Calls are dispatched by name, so each member of `ObjectCalls` has its wire name, even if that is a noun. */
 export class ObjectService implements ObjectCalls {
   readonly options: ObjectServiceOptions;
   readonly clock: Clock;
@@ -344,9 +345,9 @@ export class ObjectService implements ObjectCalls {
    */
   async sweep(limit: number, atMs: number): Promise<boolean> {
     const { table, clock } = this.options;
-    const over = await dueExpiries(table, clock.wallMs(), limit);
-    await Promise.all(over.entries.map(({ key }) => this.expire(key)));
-    const hasMore = (await this.tombstones.purgeExpired(limit, atMs)) || over.next !== null;
+    const due = await dueExpiries(table, clock.wallMs(), limit);
+    await Promise.all(due.entries.map(({ key }) => this.expire(key)));
+    const hasMore = (await this.tombstones.purgeExpired(limit, atMs)) || due.next !== null;
     if (hasMore || (await this.posted.dropExpired(limit))) return true;
     if (await this.uploadCleanup.sweep(limit)) return true;
     await this.lists.dismantleUnheld();

@@ -23,18 +23,7 @@ import {
   prefixEnd,
 } from '../core/keys.ts';
 import { BLOCK_BYTES, type HeldBlock, holderOf, keyOfHolder, type NewPiece, PAGE_PIECES } from '../core/pieces.ts';
-import type { PendingCalls } from '../pending/calls.ts';
-import { adoptCharge, chooseCharge, hasPayer, NO_CHARGE, payerKeys } from './pending/payers.ts';
-import type { PendingIndex } from './pending/pending-index.ts';
-import {
-  addReceived,
-  endPending,
-  hasRoom,
-  keysOfTags,
-  POSTED_MS,
-  readPending,
-  setPending,
-} from './pending/pending-steps.ts';
+import type { PendingUploadCalls } from '../pending/calls.ts';
 import {
   chargeOf,
   hasRecord,
@@ -50,6 +39,17 @@ import { hashOf } from '../piece-codec.ts';
 import { countedBytes, type PostedRecord, postedEntry, postedOf } from '../posted-codec.ts';
 import { enforceLimit } from './account-counts.ts';
 import { type HashIndex, newPieceKeys } from './hash-index.ts';
+import { adoptCharge, chooseCharge, hasPayer, NO_CHARGE, payerKeys } from './pending/payers.ts';
+import type { PendingIndex } from './pending/pending-index.ts';
+import {
+  addReceived,
+  endPending,
+  hasRoom,
+  keysOfTags,
+  POSTED_MS,
+  readPending,
+  setPending,
+} from './pending/pending-steps.ts';
 import { enforceAccountQuota } from './quotas.ts';
 import { readAccount } from './replace-object.ts';
 import { refusal } from './results.ts';
@@ -87,7 +87,7 @@ interface UploadPage {
 }
 
 /** Sent from feature level 4. A request has at most `PAGE_PIECES` hashes. All are idempotent. */
-export interface PostedCalls extends PendingCalls {
+export interface PostedCalls extends PendingUploadCalls {
   /** `piece` has a block and a hash. */
   postBlock(request: {
     readonly uploader: Uploader;

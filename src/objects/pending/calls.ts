@@ -8,7 +8,7 @@ export interface ListedPending extends Pick<PendingUpload, 'name' | 'writer' | '
   readonly chargedBytes: number;
 }
 
-interface Admission extends Pick<PendingUpload, 'writer' | 'merkle' | 'bytes'> {
+interface PendingUploadRequest extends Pick<PendingUpload, 'writer' | 'merkle' | 'bytes'> {
   readonly target: ObjectKey;
   readonly uploader: Uploader;
   /** See `UploadCommit.takenPostedBytes`. */
@@ -17,9 +17,9 @@ interface Admission extends Pick<PendingUpload, 'writer' | 'merkle' | 'bytes'> {
   readonly newHashes: number;
 }
 
-export interface PendingCalls {
+export interface PendingUploadCalls {
   /** Opens or continues an upload that fits its quotas. It supersedes the uploader's upload of other content. */
-  admitPending(request: Admission): Promise<Refused | { readonly tag: string }>;
+  admitPending(request: PendingUploadRequest): Promise<Refused | { readonly tag: string }>;
   /** Null aborts the uploads of all users. */
   abortPending(request: { readonly target: ObjectKey; readonly uploader: Uploader | null }): Promise<null>;
   /** Returns the open uploads after `marker`. Only the last page is empty. */

@@ -21,7 +21,7 @@ import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
 import { describeCopiedDamage } from '../damage/samples.ts';
 import { contentsFrom, type ScannedContent } from '../data/scanned-content.ts';
-import { type Advance, type Verdict, Verifier, type VerifierOptions } from '../data/verifier.ts';
+import { type Advance, type Verification, Verifier, type VerifierOptions } from '../data/verifier.ts';
 import { positionAfter } from '../index/content-scan.ts';
 
 /** With these limits, the progress fits into one registry command. The log names all damaged items. */
@@ -239,7 +239,7 @@ export class Scrub {
     };
   }
 
-  private count(counter: 'objects' | 'snapshots' | null, { isUnhashed }: Verdict): void {
+  private count(counter: 'objects' | 'snapshots' | null, { isUnhashed }: Verification): void {
     if (counter !== null) this.add(counter, 1);
     if (isUnhashed) this.add('unhashedSnapshots', 1);
   }

@@ -1,6 +1,6 @@
 /** `cluster backup`: the current registry, in the same format as the registry backup in the store. */
 
-import type { BackupView } from '../../api/admin.ts';
+import type { RegistryBackupView } from '../../api/admin.ts';
 import type { Clock } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
@@ -14,7 +14,7 @@ export interface BackupOptions {
 }
 
 /** The caller must first bring `registry` up to date. */
-export async function backupOf({ clusterId, registry, raft, clock }: BackupOptions): Promise<BackupView> {
+export async function backupOf({ clusterId, registry, raft, clock }: BackupOptions): Promise<RegistryBackupView> {
   const { appliedIndex: index, term } = raft.status();
   const savedAt = new Date(clock.wallMs()).toISOString();
   const origin = { clusterId, incarnation: registry.incarnation, index, term, savedAt };

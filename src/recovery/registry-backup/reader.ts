@@ -1,8 +1,8 @@
 /** Assembles the newest registry backup of each incarnation from the parts in the store. */
 import { ArchipelagoError } from '../../base/index.ts';
+import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
 import { type BackupOrigin, decodeBackup, decodeChanges } from './format.ts';
 import { LAST_PART } from './sets.ts';
-import type { StoredPart } from '../../cluster/recovery-messages.ts';
 
 export interface StoredBackup {
   /** The origin of the last part applied. */
@@ -18,7 +18,7 @@ export interface StoredBackups {
   readonly problems: readonly string[];
 }
 
-export function findBackups(parts: readonly StoredPart[], clusterId: string): StoredBackups {
+export function findBackups(parts: readonly RegistryBackupPart[], clusterId: string): StoredBackups {
   const newest = new Map<number, StoredBackup>();
   const problems: string[] = [];
   for (const full of parts.filter(({ part }) => part === 0)) {
@@ -43,7 +43,11 @@ export function findBackups(parts: readonly StoredPart[], clusterId: string): St
  * Applies consecutive incremental parts to a full backup. Any parts after a mismatch are left over from an earlier
  * backup or were still being written.
  */
-function assembleBackup(full: StoredPart, parts: readonly StoredPart[], problems: string[]): StoredBackup {
+function assembleBackup(
+  full: RegistryBackupPart,
+  parts: readonly RegistryBackupPart[],
+  problems: string[],
+): StoredBackup {
   const what = `a registry backup in the store (${full.set})`;
   const backup = decodeBackup(Buffer.from(full.bytes, 'base64'), what);
   const entries = new Map(backup.entries.map(({ key, value }) => [key, value]));

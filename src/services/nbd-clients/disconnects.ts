@@ -3,7 +3,7 @@
  * they need.
  */
 import { isAddressOf, type VolumeId } from '../../base/index.ts';
-import type { NbdClient } from '../../gateway/nbd/connection.ts';
+import type { AttachedClient } from '../../gateway/nbd/connection.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 import type { UnconfirmedNames } from './unconfirmed-names.ts';
@@ -12,10 +12,10 @@ export class Disconnects {
   /** The latest disconnect order of each volume that ever had one. */
   private readonly orders = new Map<VolumeId, NonNullable<VolumeRecord['disconnected']>>();
   private readonly node: string;
-  private readonly clientsOf: (record: VolumeRecord) => NbdClient[];
+  private readonly clientsOf: (record: VolumeRecord) => AttachedClient[];
   private readonly unconfirmed: UnconfirmedNames | undefined;
 
-  constructor(node: string, clientsOf: (record: VolumeRecord) => NbdClient[], unconfirmed?: UnconfirmedNames) {
+  constructor(node: string, clientsOf: (record: VolumeRecord) => AttachedClient[], unconfirmed?: UnconfirmedNames) {
     this.unconfirmed = unconfirmed;
     this.node = node;
     this.clientsOf = clientsOf;

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
 import { type Clock, supports } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
-import type { Relay } from '../../cluster/fanout/relay.ts';
+import type { FanoutRelay } from '../../cluster/fanout/relay.ts';
 import { NODE_METHODS, type NodeMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { openFileLimit } from '../../daemon/open-files.ts';
@@ -20,7 +20,7 @@ export interface DiagnosticsOptions {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'gc'>;
   readonly registry: Pick<Registry, 'level' | 'collection' | 'removals' | 'nodes'>;
   readonly links: () => Pick<ClusterLinks, 'memberNames'>;
-  readonly relay: Pick<Relay, 'gather'>;
+  readonly relay: Pick<FanoutRelay, 'gather'>;
   readonly dataPid: () => number | null;
   readonly clock: Clock;
 }

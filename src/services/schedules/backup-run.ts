@@ -4,11 +4,15 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { ScheduleRun } from '../../registry/index.ts';
 import type { TargetReference } from '../backups/methods.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
-import type { Run } from './run.ts';
+import type { ScheduledRun } from './run.ts';
 
 type ScheduledBackup = Pick<BackupView, 'id' | 'volumeId' | 'schedule'>;
 
-export async function runBackups(run: Run, target: TargetReference, processes: BackupProcesses): Promise<void> {
+export async function runBackups(
+  run: ScheduledRun,
+  target: TargetReference,
+  processes: BackupProcesses,
+): Promise<void> {
   const { signal } = run;
   const schedule = { id: run.id.scheduleId, name: run.schedule.name, run: run.id.startedAt };
   const list = async () => (await processes.run('list', { target }, { signal })).backups;

@@ -37,7 +37,7 @@ export function volumesOf(registry: Registry, { labels }: Schedule): VolumeRecor
     .filter((volume) => others.every(([key, value]) => volume.labels[key] === value));
 }
 
-export class Run {
+export class ScheduledRun {
   readonly cluster: ClusterAccess;
   readonly schedule: Schedule;
   readonly id: ScheduleRun;

@@ -7,7 +7,7 @@ import type { RunOutcome, Schedule } from '../../registry/index.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { runBackups } from './backup-run.ts';
 import { dueMs } from './cron.ts';
-import { beginRun, Run } from './run.ts';
+import { beginRun, ScheduledRun } from './run.ts';
 import { runSnapshots } from './snapshot-run.ts';
 
 /** The wall clock may be set, so due times are computed again at this interval. */
@@ -90,7 +90,7 @@ export class Scheduler {
 
   private async perform(schedule: Schedule, job: JobControl): Promise<RunOutcome> {
     const { cluster, backupProcesses, log } = this.options;
-    const run = new Run(cluster, schedule, job, log);
+    const run = new ScheduledRun(cluster, schedule, job, log);
     const { target } = await run.currentSchedule();
     try {
       // Opening a volume before its adoption would keep an outdated state, and a protection may have been lost.

@@ -3,9 +3,9 @@ import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../ba
 import { expiredSnapshots, snapshotOfRun, type VolumeRecord } from '../../registry/index.ts';
 import { changeVolume } from '../volumes/changing.ts';
 import { refuseInUse } from '../volumes/in-use.ts';
-import type { Run } from './run.ts';
+import type { ScheduledRun } from './run.ts';
 
-export async function runSnapshots(run: Run): Promise<void> {
+export async function runSnapshots(run: ScheduledRun): Promise<void> {
   for (const volume of await run.forEachVolume(({ id }) => takeOnce(run, id))) {
     await run
       .retry(() => prune(run, volume.id))
@@ -16,7 +16,7 @@ export async function runSnapshots(run: Run): Promise<void> {
   }
 }
 
-async function takeOnce(run: Run, id: VolumeId): Promise<void> {
+async function takeOnce(run: ScheduledRun, id: VolumeId): Promise<void> {
   const { cluster } = run;
   const isTaken = () => snapshotOfRun(snapshotsOf(run, id), run.id) !== undefined;
   if (isTaken()) return;
@@ -32,7 +32,7 @@ async function takeOnce(run: Run, id: VolumeId): Promise<void> {
   }
 }
 
-async function prune(run: Run, id: VolumeId): Promise<void> {
+async function prune(run: ScheduledRun, id: VolumeId): Promise<void> {
   const { cluster } = run;
   for (const snapshot of await run.expired((keep) => expiredSnapshots(snapshotsOf(run, id), run.id, keep))) {
     try {
@@ -46,7 +46,7 @@ async function prune(run: Run, id: VolumeId): Promise<void> {
   }
 }
 
-function snapshotsOf({ cluster: { registry } }: Run, id: VolumeId): VolumeRecord[] {
+function snapshotsOf({ cluster: { registry } }: ScheduledRun, id: VolumeId): VolumeRecord[] {
   return registry.byIds(registry.indexes.byOrigin.ids(id));
 }
 

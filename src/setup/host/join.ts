@@ -20,7 +20,7 @@ import {
   writeAtomically,
 } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
-import { decodeToken, type JoinResponse, type Token } from '../../cluster/joining.ts';
+import { decodeToken, type JoinResponse, type JoinToken } from '../../cluster/joining.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import { type FirstMember, loadConfig, type NodeConfig, parseConfig } from '../../daemon/config.ts';
 import {
@@ -60,7 +60,7 @@ interface Addresses {
 
 /** A node that has not joined yet. */
 interface Plan {
-  readonly token: Token;
+  readonly token: JoinToken;
   readonly directory: string;
   readonly paths: NodePaths;
   /** Validated before joining, so that the cluster never gains a member that cannot start. */
@@ -90,7 +90,7 @@ export async function joinCommand(
   }
 }
 
-async function readToken(argument: string): Promise<Token> {
+async function readToken(argument: string): Promise<JoinToken> {
   // Read asynchronously: the command that prints the token may still be running.
   const given = argument === '-' ? await text(process.stdin) : argument;
   if (given.trim() !== '') return decodeToken(given);
@@ -108,12 +108,12 @@ async function readToken(argument: string): Promise<Token> {
 /**
  * Returns false for a cluster that `up` created in the current directory: its nodes go there, even on a packaged host.
  */
-function isForService({ directory, listen }: JoinOptions, token: Token): boolean {
+function isForService({ directory, listen }: JoinOptions, token: JoinToken): boolean {
   if (directory !== null || installation().kind !== 'deb') return false;
   return listen !== null || readDirectoryFile(resolve(DEFAULT_DIRECTORY))?.clusterId !== token.cluster;
 }
 
-async function planNode(options: JoinOptions, token: Token, directory: string): Promise<Plan> {
+async function planNode(options: JoinOptions, token: JoinToken, directory: string): Promise<Plan> {
   const { name } = options;
   const paths = nodePaths(directory, name);
   for (const socket of ['admin.sock', 'nbd.sock']) checkSocketPath(join(paths.directory, socket));
@@ -245,7 +245,7 @@ async function redeem(
 }
 
 /** A directory that `up` created accepts only nodes of the same cluster. */
-function checkCluster(directory: string, shape: DirectoryFile, token: Token, name: string): void {
+function checkCluster(directory: string, shape: DirectoryFile, token: JoinToken, name: string): void {
   if (shape.clusterId !== token.cluster) {
     throw new ArchipelagoError('conflict', `${directory} belongs to a different cluster than the token`, {
       hint: 'use another --data directory',
@@ -256,7 +256,7 @@ function checkCluster(directory: string, shape: DirectoryFile, token: Token, nam
   }
 }
 
-function storeFor(token: Token, given: string | null): Token['store'] {
+function storeFor(token: JoinToken, given: string | null): JoinToken['store'] {
   if (token.store.kind !== 'file') {
     if (given !== null)
       throw new ArchipelagoError(
@@ -269,7 +269,7 @@ function storeFor(token: Token, given: string | null): Token['store'] {
   return given === null ? token.store : { ...token.store, directory: resolve(given) };
 }
 
-async function addressesFor({ listen, dataListen }: JoinOptions, token: Token): Promise<Addresses> {
+async function addressesFor({ listen, dataListen }: JoinOptions, token: JoinToken): Promise<Addresses> {
   if (listen !== null) {
     const control = parseListenAddress(listen, '--listen');
     return { control, data: dataListen === null ? nextPort(control) : parseListenAddress(dataListen, '--data-listen') };

@@ -1,7 +1,8 @@
 /** The CLI handlers of `up` and `down`: option checks and human-readable output. */
 import { relative, resolve } from 'node:path';
 import { ArchipelagoError, installation } from '../../base/index.ts';
-import { STORE_KINDS, type StoreKind } from '../../daemon/layout.ts';
+import type { StoreKind } from '../../blocker/index.ts';
+import { STORE_KINDS } from '../../daemon/layout.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { quoted } from '../../terminal/text.ts';
 import { STOP_TIMEOUT_MS, type Stopped } from './daemons.ts';

@@ -28,7 +28,7 @@ export interface ClusterEnvironment {
   note(line: string): void;
 }
 
-export interface Node {
+export interface LocalNode {
   paths: NodePaths;
   config: NodeConfig;
   /** Null if the node is not running. */
@@ -37,7 +37,7 @@ export interface Node {
 
 /** A daemon that this process started. */
 export interface Daemon {
-  node: Node;
+  node: LocalNode;
   identity: processes.ProcessIdentity;
   /** Returns the exit reason with the tail of the log, or null while the daemon is running. */
   failure(): ArchipelagoError | null;
@@ -56,7 +56,7 @@ export function runningDaemon(paths: NodePaths): processes.ProcessIdentity | nul
   return recorded !== null && processes.isRunning(recorded) ? recorded : null;
 }
 
-export function inspect(directory: string, shape: Pick<DirectoryFile, 'nodes' | 'joined'>): Node[] {
+export function inspect(directory: string, shape: Pick<DirectoryFile, 'nodes' | 'joined'>): LocalNode[] {
   return presentNodes(directory, shape).map((paths) => ({
     paths,
     config: loadConfig(paths.config),
@@ -66,7 +66,7 @@ export function inspect(directory: string, shape: Pick<DirectoryFile, 'nodes' | 
 
 /** Starts a node's daemon. `flags` are additional options for `node start`. */
 export async function startDaemon(
-  node: Node,
+  node: LocalNode,
   environment: ClusterEnvironment,
   flags: readonly string[] = [],
 ): Promise<Daemon> {
@@ -108,7 +108,7 @@ export async function startDaemon(
   return { node, identity, failure: () => (ended === null ? null : startFailure(node, ended, logStart)) };
 }
 
-function startFailure({ paths, config }: Node, ended: string, logStart: number): ArchipelagoError {
+function startFailure({ paths, config }: LocalNode, ended: string, logStart: number): ArchipelagoError {
   const tail = processes.tailOf(paths.log, LOG_TAIL_LINES, logStart);
   const text = tail.length === 0 ? 'its log is empty' : ['the end of its log:', ...tail.map(formatLogLine)].join('\n');
   const portInUse = tail.some((line) => line.includes('EADDRINUSE'));
@@ -135,7 +135,10 @@ function formatLogLine(line: string): string {
 /**
  * Waits for the children of a killed node to exit, and kills any that remain. Returns false if there is no pid file.
  */
-async function clearLeftovers({ paths, config }: Node, { clock, note: record }: ClusterEnvironment): Promise<boolean> {
+async function clearLeftovers(
+  { paths, config }: LocalNode,
+  { clock, note: record }: ClusterEnvironment,
+): Promise<boolean> {
   const recorded = processes.readPidFile(paths.pid);
   if (recorded === null) return false;
   const members = () => processes.groupMembers(recorded);
@@ -150,7 +153,12 @@ async function clearLeftovers({ paths, config }: Node, { clock, note: record }: 
 }
 
 /** Checks ports before the daemon starts, so that the error can name the node and the configuration key. */
-async function checkPorts({ paths, config }: Node, clock: Clock, timeoutMs: number, hasFront: boolean): Promise<void> {
+async function checkPorts(
+  { paths, config }: LocalNode,
+  clock: Clock,
+  timeoutMs: number,
+  hasFront: boolean,
+): Promise<void> {
   for (const { key, host, port } of listeners(config)) {
     if (port === 0 || (hasFront && key === 'nbd.listen')) continue;
     if (await waitUntil(clock, timeoutMs, () => isFree(host, port))) continue;
@@ -161,7 +169,7 @@ async function checkPorts({ paths, config }: Node, clock: Clock, timeoutMs: numb
 
 /** Sends SIGTERM to all nodes at once, and kills those that have not stopped within the timeout. */
 export async function stopDaemons(
-  nodes: readonly Node[],
+  nodes: readonly LocalNode[],
   { clock, note: record }: ClusterEnvironment,
   timeoutMs = STOP_TIMEOUT_MS,
 ): Promise<Stopped[]> {
@@ -186,7 +194,7 @@ export async function stopDaemons(
 }
 
 /** Stops the fronts of stopped nodes. No node will resume the connections that they hold. */
-export async function stopFronts(nodes: readonly Node[], { clock }: ClusterEnvironment): Promise<void> {
+export async function stopFronts(nodes: readonly LocalNode[], { clock }: ClusterEnvironment): Promise<void> {
   await Promise.all(
     nodes.map(async ({ config }) => {
       const pid = await endFront(config.dataDirectory);

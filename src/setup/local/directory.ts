@@ -4,13 +4,13 @@ import { existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { stringify } from 'smol-toml';
 import { ArchipelagoError, writeAtomically } from '../../base/index.ts';
+import type { StoreKind } from '../../blocker/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import {
   type DirectoryFile,
   nodeNames,
   nodePaths,
   readDirectoryFile,
-  type StoreKind,
   storeDirectory,
   writeDirectoryFile,
 } from '../../daemon/layout.ts';

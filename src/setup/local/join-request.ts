@@ -1,8 +1,8 @@
 /** Sends a new node's join request to the members listed in its token. */
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
-import { type JoinResponse, sendJoinRequest, type Token } from '../../cluster/joining.ts';
+import { type JoinResponse, type JoinToken, sendJoinRequest } from '../../cluster/joining.ts';
 import type { FirstMember } from '../../daemon/config.ts';
-import { type Identity, requestAsNonMember } from '../../net/index.ts';
+import { type PeerIdentity, requestAsNonMember } from '../../net/index.ts';
 
 const REQUEST_TIMEOUT_MS = 15_000;
 /** Long enough for the members to elect a leader. */
@@ -19,8 +19,8 @@ export interface JoinEnvironment {
 
 /** Tries each member in turn, until one admits this node or returns a final error. */
 export async function requestJoin(
-  token: Token,
-  identity: Identity,
+  token: JoinToken,
+  identity: PeerIdentity,
   self: FirstMember,
   { clock, version }: JoinEnvironment,
 ): Promise<JoinResponse> {
@@ -52,7 +52,7 @@ export async function requestJoin(
   });
 }
 
-function tokenRefusedError(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoError {
+function tokenRefusedError(refused: ArchipelagoError, { expiresAt }: JoinToken): ArchipelagoError {
   if (refused.hint !== null) return refused;
   return new ArchipelagoError(
     'forbidden',

@@ -7,7 +7,7 @@ import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient, type AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
 import { wasRemoved } from '../../daemon/layout.ts';
-import type { ClusterEnvironment, Daemon, Node } from './daemons.ts';
+import type { ClusterEnvironment, Daemon, LocalNode } from './daemons.ts';
 import type { StartMonitor } from './start-monitor.ts';
 
 /** A slow node can take many seconds to respond, and a retry would only add to its load. */
@@ -18,7 +18,7 @@ const MAX_POLL_MS = 500;
 const FAST_POLLS = 40;
 
 export interface ReadyNode {
-  readonly node: Node;
+  readonly node: LocalNode;
   /** The node's cluster status when it became ready. */
   readonly view: ClusterView;
 }
@@ -41,7 +41,7 @@ export class StartingCluster {
    * Waits until every node has a leader and a lease. A node that was removed from the cluster exits, and is left out of
    * the result.
    */
-  async waitUntilReady(nodes: readonly Node[]): Promise<{ members: ReadyNode[]; leader: string }> {
+  async waitUntilReady(nodes: readonly LocalNode[]): Promise<{ members: ReadyNode[]; leader: string }> {
     let leader = '';
     const waits = nodes.map((node) =>
       this.poll<ReadyNode[]>(async () => {
@@ -68,7 +68,7 @@ export class StartingCluster {
   /**
    * Retries a request on transient errors, since the leader may change during a start. The request must be idempotent.
    */
-  retry<Value>(node: Node, send: (request: AdminRequest) => Promise<Value>): Promise<Value> {
+  retry<Value>(node: LocalNode, send: (request: AdminRequest) => Promise<Value>): Promise<Value> {
     return this.poll(() =>
       send(this.clientOf(node).request).catch((error: unknown) => {
         const { code, message } = ArchipelagoError.from(error, `node ${node.paths.name}`);
@@ -94,7 +94,7 @@ export class StartingCluster {
   }
 
   /** Returns the node's cluster status, or null while it is not ready. */
-  private async probe(node: Node): Promise<ClusterView | null> {
+  private async probe(node: LocalNode): Promise<ClusterView | null> {
     const { name } = node.paths;
     try {
       // Check the lease first: a node with a lease has its current version in its registry, so the status that follows
@@ -111,7 +111,7 @@ export class StartingCluster {
     }
   }
 
-  private async hasLease(node: Node): Promise<boolean> {
+  private async hasLease(node: LocalNode): Promise<boolean> {
     try {
       await this.clientOf(node).checkReady();
       return true;
@@ -121,7 +121,7 @@ export class StartingCluster {
     }
   }
 
-  private clientOf({ config }: Node): AdminClient {
+  private clientOf({ config }: LocalNode): AdminClient {
     const clock = expiringAt(this.signal, this.environment.clock);
     return new AdminClient(config.http.socket, clock, { timeoutMs: REQUEST_TIMEOUT_MS });
   }

@@ -15,7 +15,7 @@ import {
 import { lockDirectory } from '../../daemon/lock.ts';
 import { groupActivity, groupMembers, signalProcess } from '../../daemon/processes.ts';
 import { checkSocketPath } from '../../sockets/unix-socket.ts';
-import { type ClusterEnvironment, type Daemon, inspect, type Node, startDaemon, stopDaemons } from './daemons.ts';
+import { type ClusterEnvironment, type Daemon, inspect, type LocalNode, startDaemon, stopDaemons } from './daemons.ts';
 import {
   type CreateIdentity,
   prepareDirectory,
@@ -117,7 +117,7 @@ function checkSocketPaths(directory: string, count: number): void {
 async function start(
   { directory, keepLevel, timeoutMs }: UpRequest,
   shape: DirectoryFile,
-  nodes: readonly Node[],
+  nodes: readonly LocalNode[],
   environment: UpEnvironment,
   interrupted: AbortSignal,
 ): Promise<UpResult> {
@@ -164,7 +164,11 @@ async function start(
   }
 }
 
-function monitorOf(nodes: readonly Node[], timeoutMs: number | null, { clock, progress }: UpEnvironment): StartMonitor {
+function monitorOf(
+  nodes: readonly LocalNode[],
+  timeoutMs: number | null,
+  { clock, progress }: UpEnvironment,
+): StartMonitor {
   const activity = (name: string) => {
     const { running } = nodes.find(({ paths }) => paths.name === name)!;
     return running === null ? [] : groupActivity(running);
@@ -187,7 +191,7 @@ async function stopStarted(daemons: readonly Daemon[], environment: ClusterEnvir
   );
 }
 
-function clusterFileOf(nodes: readonly Node[]): ClusterFile {
+function clusterFileOf(nodes: readonly LocalNode[]): ClusterFile {
   return {
     nodes: nodes.map(({ config, running }) => ({
       name: config.name,
@@ -201,7 +205,7 @@ function clusterFileOf(nodes: readonly Node[]): ClusterFile {
   };
 }
 
-async function createFirstVolume(starting: StartingCluster, node: Node): Promise<void> {
+async function createFirstVolume(starting: StartingCluster, node: LocalNode): Promise<void> {
   starting.beginStep(`creating the volume '${FIRST_VOLUME.name}'`);
   try {
     await starting.retry(node, (request) => request('createVolume', { body: FIRST_VOLUME }));

@@ -16,7 +16,7 @@ import {
 import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
-import type { Grant, Tokens } from '../limits/io-budget.ts';
+import type { IoGrant, Tokens } from '../limits/io-budget.ts';
 import { isWithinShare } from './credit.ts';
 import type { SentSequences } from './sequences.ts';
 import {
@@ -200,7 +200,7 @@ export class RemoteVolume {
   }
 
   /** Resolves to null if the owner does not serve the volume now, or cannot be reached. */
-  async requestTokens(wanted: Tokens): Promise<Grant | null> {
+  async requestTokens(wanted: Tokens): Promise<IoGrant | null> {
     const message = tokensCodec.encode({ session: this.options.session, ...wanted });
     try {
       while (this.link.connected && !this.link.canRequest(0, 0)) await this.linkChange();

@@ -75,7 +75,7 @@ class ForwardedIo extends VolumeIo {
 
   /** When the session has ended, the sender resends the I/O through its next session. */
   override isAbandoned(): boolean {
-    return this.session?.over ?? true;
+    return this.session?.hasEnded ?? true;
   }
 
   /** Only the sending node may resend the I/O of its clients. */
@@ -96,7 +96,7 @@ class ForwardingSession {
   clients: number;
   inFlight = 0;
   /** The session accepts no more I/O. */
-  over = false;
+  hasEnded = false;
   private idleWaiters: (() => void)[] = [];
 
   constructor(volume: Volume, window: DedupWindow, link: Link, message: AttachMessage) {
@@ -303,7 +303,7 @@ export class SessionServer implements Handler {
     const served = session?.volume.served;
     const here =
       session &&
-      !session.over &&
+      !session.hasEnded &&
       session.incarnation === link.incarnation &&
       served?.admits &&
       served.epoch === session.epoch;
@@ -318,7 +318,7 @@ export class SessionServer implements Handler {
       node: link.name,
       livenessEpoch: livenessEpoch as LivenessEpoch,
       attachedEpoch: attachedEpoch as Epoch,
-      present: () => !session.over && session.clients > 0,
+      present: () => !session.hasEnded && session.clients > 0,
     });
     return true;
   }
@@ -437,11 +437,11 @@ export class SessionServer implements Handler {
     io.data = EMPTY;
     this.idle.push(io);
     session.ended();
-    if (session.over && session.inFlight === 0) this.ending.delete(session);
+    if (session.hasEnded && session.inFlight === 0) this.ending.delete(session);
   }
 
   private end(session: ForwardingSession): void {
-    session.over = true;
+    session.hasEnded = true;
     const sessions = this.sessions.get(session.peerId);
     if (sessions?.get(session.number) === session) sessions.delete(session.number);
     if (session.inFlight > 0) this.ending.add(session);

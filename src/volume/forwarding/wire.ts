@@ -18,7 +18,7 @@ import {
 } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
-import type { Grant, Tokens } from '../limits/io-budget.ts';
+import type { IoGrant, Tokens } from '../limits/io-budget.ts';
 import { type CompletedChanges, SEQUENCE_WINDOW } from './sequences.ts';
 
 // Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup
@@ -48,7 +48,7 @@ export const PREPARE = 8;
 /** A client at the sender has written for the first time; a `FirstWriteMessage`. */
 export const FIRST_WRITE = 7;
 
-/** Requests tokens for a volume with I/O limits; a `TokensMessage`. The response, sent at once, is a `Grant`. */
+/** Requests tokens for a volume with I/O limits; a `TokensMessage`. The response, sent at once, is an `IoGrant`. */
 export const TOKENS = 10;
 
 /** Response statuses. */
@@ -111,7 +111,7 @@ export interface PrepareMessage {
   /** Increases with each attempt of the owner. */
   attempt: number;
   /** Number of block object ids sent earlier in this attempt. The first message has no ids. */
-  told: number;
+  idCount: number;
 }
 
 export interface HandOverMessage extends PrepareMessage {
@@ -190,8 +190,8 @@ export const firstWriteCodec = codec<FirstWriteMessage>('FirstWrite', {
   attachedEpoch: 'uint64',
 });
 export const tokensCodec = codec<TokensMessage>('Tokens', { session: 'uint64', requests: 'uint32', bytes: 'uint64' });
-export const grantCodec = codec<Grant>('Grant', { requests: 'uint32', bytes: 'uint64', waitMs: 'uint32' });
-const ATTEMPT = { volume: 'uint64', epoch: 'uint64', attempt: 'uint64', told: 'uint32' } as const;
+export const grantCodec = codec<IoGrant>('Grant', { requests: 'uint32', bytes: 'uint64', waitMs: 'uint32' });
+const ATTEMPT = { volume: 'uint64', epoch: 'uint64', attempt: 'uint64', idCount: 'uint32' } as const;
 export const prepareCodec = codec<PrepareMessage>('Prepare', ATTEMPT);
 export const handOverCodec = codec<HandOverMessage>('HandOver', {
   ...ATTEMPT,

@@ -14,7 +14,7 @@ export interface Tokens {
 }
 
 /** Tokens that may be spent after `waitMs`. */
-export interface Grant extends Tokens {
+export interface IoGrant extends Tokens {
   waitMs: number;
 }
 
@@ -40,7 +40,7 @@ export class IoBudget {
   }
 
   /** Grants at least one token of each kind that is wanted. */
-  grant(wanted: Tokens, limits: IoLimits | undefined, nowMs: number): Grant {
+  grant(wanted: Tokens, limits: IoLimits | undefined, nowMs: number): IoGrant {
     if (limits === undefined) return { requests: wanted.requests, bytes: wanted.bytes, waitMs: 0 };
     const burstMs = Math.max(MIN_BURST_MS, limits.burstSeconds * 1000);
     const requests = takeSlice(this.requests, wanted.requests, limits.iops, burstMs, nowMs);

@@ -7,7 +7,7 @@ import type { ArchipelagoError, Clock } from '../../base/index.ts';
 import type { IoLimits } from '../../registry/index.ts';
 import { abandonedError, IO_ZERO, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
-import { type Grant, MIN_BURST_MS, type Tokens } from './io-budget.ts';
+import { type IoGrant, MIN_BURST_MS, type Tokens } from './io-budget.ts';
 
 /** How often waiting requests are checked for a timeout or a lost client, and a failed grant is retried. */
 const CHECK_INTERVAL_MS = 100;
@@ -18,7 +18,7 @@ export interface ThrottleOptions {
   readonly timeoutMs: number;
   readonly timeoutError: () => ArchipelagoError;
   /** Requests tokens from the owner. The result is null while no owner serves the volume. Never rejects. */
-  readonly requestTokens: (wanted: Tokens) => Grant | Promise<Grant | null> | null;
+  readonly requestTokens: (wanted: Tokens) => IoGrant | Promise<IoGrant | null> | null;
   readonly admit: (io: VolumeIo) => void;
 }
 
@@ -28,7 +28,7 @@ export class Throttle {
   private readonly queue = new IoQueue();
   private readonly tokens: Tokens = { requests: 0, bytes: 0 };
   /** The request to a remote owner that is in flight. */
-  private pending: Promise<Grant | null> | null = null;
+  private pending: Promise<IoGrant | null> | null = null;
   /** The last grant is not due yet. */
   private isWaiting = false;
   private isAdvancing = false;
@@ -95,7 +95,7 @@ export class Throttle {
     return { requests: Math.max(0, requests - this.tokens.requests), bytes: Math.max(0, bytes - this.tokens.bytes) };
   }
 
-  private async awaitGrant(pending: Promise<Grant | null>): Promise<void> {
+  private async awaitGrant(pending: Promise<IoGrant | null>): Promise<void> {
     this.pending = pending;
     const grant = await pending;
     if (this.pending !== pending) return;
@@ -105,7 +105,7 @@ export class Throttle {
     this.advance();
   }
 
-  private accept({ requests, bytes, waitMs }: Grant): void {
+  private accept({ requests, bytes, waitMs }: IoGrant): void {
     const { clock } = this.options;
     this.tokens.requests += requests;
     this.tokens.bytes += bytes;

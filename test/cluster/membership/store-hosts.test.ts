@@ -15,18 +15,18 @@ function hosts({ level = 3, sharedDirectory = false, bootId = 'here', clock = ne
   );
 }
 
-const told = { bootId: 'here', sharedDirectory: false };
+const announcement = { bootId: 'here', sharedDirectory: false };
 
 describe('a node', () => {
   it('accepts peers on its host, and on any host if the key is set', () => {
-    hosts().check(told);
+    hosts().check(announcement);
     hosts({ sharedDirectory: true }).check({ bootId: 'there', sharedDirectory: true });
   });
 
   it.each([
-    ['another host without the key', {}, { ...told, bootId: 'there' }, 'conflict'],
-    ['one that has the key, when it has not', {}, { ...told, sharedDirectory: true }, 'conflict'],
-    ['one without the key, when it has it', { sharedDirectory: true }, told, 'conflict'],
+    ['another host without the key', {}, { ...announcement, bootId: 'there' }, 'conflict'],
+    ['one that has the key, when it has not', {}, { ...announcement, sharedDirectory: true }, 'conflict'],
+    ['one without the key, when it has it', { sharedDirectory: true }, announcement, 'conflict'],
     ['an older version, when it has the key', { sharedDirectory: true }, null, 'unsupported-version'],
   ])('refuses %s', (_what, ours, theirs, code) => {
     expect(() => hosts(ours).check(theirs)).toThrow(expect.objectContaining({ code }));
@@ -35,7 +35,7 @@ describe('a node', () => {
   it('accepts older versions without the key, and any peer on another kind of store', () => {
     hosts().check(null);
     new StoreHosts({ store: { kind: 'memory' } }, { level: () => 3, clock: new ManualClock(), log }).check({
-      ...told,
+      ...announcement,
       bootId: 'there',
     });
   });
@@ -45,8 +45,8 @@ describe('a node', () => {
     const below = hosts({ level: 2, clock });
     expect(below.lackKey).toBe(false);
     errors.length = 0;
-    below.check({ ...told, bootId: 'there' });
-    below.check({ ...told, bootId: 'there' });
+    below.check({ ...announcement, bootId: 'there' });
+    below.check({ ...announcement, bootId: 'there' });
     expect(errors.length).toBe(1);
     clock.advance(60_000);
     expect(errors.length).toBe(2);

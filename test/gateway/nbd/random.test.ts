@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng, silentLog, Turns } from '../../../src/base/index.ts';
 import { listen } from '../../../src/gateway/nbd/adopt.ts';
-import { BufferPool } from '../../../src/gateway/nbd/buffers.ts';
+import { NbdBufferPool } from '../../../src/gateway/nbd/buffers.ts';
 import { ClientExports } from '../../../src/gateway/nbd/client-exports.ts';
 import { Connection } from '../../../src/gateway/nbd/connection.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
@@ -125,7 +125,7 @@ it('several connections to one volume, each in its own range', async () => {
 /** Serves a volume without adopting the accepted handle, as is necessary for a TLS socket. */
 async function serveByEvents(volume: RamVolume, maxRequests: number): Promise<string> {
   const path = join(scratchDirectory(), 's');
-  const pool = new BufferPool(1024 * 1024);
+  const pool = new NbdBufferPool(1024 * 1024);
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     const connection = new Connection({
       address: 'unix/1',

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { BufferPool, type PooledBuffer } from '../../../src/gateway/nbd/buffers.ts';
+import { NbdBufferPool, type PooledBuffer } from '../../../src/gateway/nbd/buffers.ts';
 import { ReplyQueue } from '../../../src/gateway/nbd/replies.ts';
 import { noise, turns } from './support.ts';
 
@@ -50,8 +50,8 @@ interface Region {
   readonly bytes: Buffer;
 }
 
-function queueTo(socket: SlowSocket): { queue: ReplyQueue; pool: BufferPool } {
-  const pool = new BufferPool(1 << 20);
+function queueTo(socket: SlowSocket): { queue: ReplyQueue; pool: NbdBufferPool } {
+  const pool = new NbdBufferPool(1 << 20);
   return { queue: new ReplyQueue(pool, socket as unknown as Socket, () => undefined), pool };
 }
 
@@ -71,7 +71,7 @@ function commit(queue: ReplyQueue, { buffer, start, bytes }: Region): Buffer {
   return bytes;
 }
 
-async function returned(queue: ReplyQueue, pool: BufferPool): Promise<void> {
+async function returned(queue: ReplyQueue, pool: NbdBufferPool): Promise<void> {
   await turns(2);
   expect(queue.unsentBytes).toBe(0);
   queue.close();

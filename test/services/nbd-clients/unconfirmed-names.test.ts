@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
-import type { NbdClient } from '../../../src/gateway/nbd/connection.ts';
+import type { AttachedClient } from '../../../src/gateway/nbd/connection.ts';
 import { CurrentNames } from '../../../src/services/nbd-clients/current-names.ts';
 import { Disconnects } from '../../../src/services/nbd-clients/disconnects.ts';
 import { UnconfirmedNames } from '../../../src/services/nbd-clients/unconfirmed-names.ts';
@@ -28,7 +28,7 @@ test.each([false, true])(
     clock.advance(1000);
     await nextTurn();
 
-    const disconnects = new Disconnects('a', () => clients as unknown as NbdClient[], unconfirmed);
+    const disconnects = new Disconnects('a', () => clients as unknown as AttachedClient[], unconfirmed);
     const counts = () => clients.map(({ disconnect }) => disconnect.mock.calls.length);
     const record = ownedDisk().volume(id(1));
     disconnects.update(record);

@@ -3,6 +3,10 @@ import { volumeText } from '../../errors.ts';
 import type { JournalSegment } from '../../store.ts';
 import {
   BOOT,
+  CACHE,
+  cacheName,
+  cacheNameOfBoot,
+  cacheNameOfMount,
   epochOf,
   FAILURES,
   HEADER,
@@ -13,19 +17,15 @@ import {
   segmentOf,
   UNSYNCED,
   volumePath,
-  CACHE,
-  cacheNameOfBoot,
-  cacheNameOfMount,
-  cacheName,
 } from '../layout.ts';
 import type { LogParts } from '../parts.ts';
+import { readOrNull } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { hasSillyRename } from '../system/nfs-rename.ts';
 import { parseOwner } from '../system/owner-process.ts';
 import { decodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
-import { readOrNull } from '../system/durability.ts';
 
-export interface LogContent {
+export interface StoredLogContent {
   readonly header: Uint8Array | null;
   readonly segments: readonly JournalSegment[];
   /** True if a dead owner may have left data in the page cache that has not been synced since. */
@@ -73,7 +73,7 @@ export function findNewestLog(parts: LogParts, directory: string): TrustedLog | 
 export function readNewestLog(
   parts: LogParts,
   directory: string,
-): (TrustedLog & LogContent & { readonly lost: LostWrites | null }) | null {
+): (TrustedLog & StoredLogContent & { readonly lost: LostWrites | null }) | null {
   const source = findNewestLog(parts, directory);
   return source && { ...source, ...readLog(parts.files, source.path), lost: readLost(parts.files, source) };
 }
@@ -135,7 +135,7 @@ export function readFailures(files: FileSystem, path: string): number {
   return Number(readOrNull(files, `${path}/${FAILURES}`)?.toString()) || 0;
 }
 
-export function checksumOf({ header, segments }: Pick<LogContent, 'header' | 'segments'>): number {
+export function checksumOf({ header, segments }: Pick<StoredLogContent, 'header' | 'segments'>): number {
   return segments.reduce((sum, { bytes }) => crc32(bytes, sum), crc32(header ?? EMPTY));
 }
 
@@ -175,7 +175,7 @@ function mountOfLog(files: FileSystem, path: string, now: string): string {
  * Reads a log that should have no writer, although a slow owner may still be writing. If the header were older than the
  * segments, records would be missing, so the header must be the same before and after the segments are read.
  */
-export function readLog(files: FileSystem, directory: string): LogContent {
+export function readLog(files: FileSystem, directory: string): StoredLogContent {
   let header = readHeader(files, directory);
   for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
     const content = readSegments(files, directory);
@@ -198,7 +198,7 @@ function readHeader(files: FileSystem, directory: string): Buffer | null {
 }
 
 /** Returns null if a segment was removed during the read. */
-function readSegments(files: FileSystem, directory: string): Pick<LogContent, 'segments' | 'unsynced'> | null {
+function readSegments(files: FileSystem, directory: string): Pick<StoredLogContent, 'segments' | 'unsynced'> | null {
   const names = files.readdirSync(directory);
   const segments: JournalSegment[] = [];
   for (const name of names.sort()) {

@@ -27,6 +27,7 @@ import { ArchipelagoError, type Epoch, hex16, isSystemError, type VolumeId } fro
 import { superseded, volumeText } from '../../errors.ts';
 import {
   BOOT,
+  cacheName,
   displacedFrom,
   epochOf,
   FAILURES,
@@ -40,11 +41,10 @@ import {
   UNSEALED,
   UNSYNCED,
   volumePath,
-  cacheName,
 } from '../layout.ts';
 import type { LogParts } from '../parts.ts';
 import { failedSyncs } from '../sync/syncfs.ts';
-import { closeFile, unlinkIfPresent, readOrNull } from '../system/durability.ts';
+import { closeFile, readOrNull, unlinkIfPresent } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { completeRename } from '../system/nfs-rename.ts';
 import { type OwnerProcess, parseOwner } from '../system/owner-process.ts';
@@ -57,16 +57,16 @@ import {
   type CopyChecksum,
   checksumOf,
   findLogs,
-  type LogContent,
   readCopied,
   readFailures,
   readLog,
   readLost,
+  type StoredLogContent,
   type TrustedLog,
 } from './stored-logs.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 
-interface NewLog extends LogContent {
+interface NewLog extends StoredLogContent {
   readonly mount: string;
   /** The number of failed syncfs calls at the time when everything that the log refers to was last durable. */
   readonly knownFailures: number;

@@ -2,12 +2,12 @@
 import { createHash } from 'node:crypto';
 import { firstHeader, type HttpRequest } from '../../object-http/exchange.ts';
 import type { ChunkSignatures } from '../auth/signature-v4.ts';
-import { type SignedRequest, CONTENT_SHA256, UNSIGNED_PAYLOAD } from '../auth/signed-request.ts';
+import { CONTENT_SHA256, type SignedRequest, UNSIGNED_PAYLOAD } from '../auth/signed-request.ts';
 import { S3Error } from '../errors.ts';
 import {
+  type BodyChecksum,
   CHECKSUM_ALGORITHMS,
   CHECKSUM_PREFIX,
-  type Checksum,
   type ChecksumAlgorithm,
   checksumHeader,
   createChecksum,
@@ -25,7 +25,7 @@ export interface S3Body {
   /** The checksum algorithm that the client has chosen for the body. */
   readonly algorithm: ChecksumAlgorithm | null;
   /** Returns the checksum by that algorithm, once `chunks` has ended. */
-  checksum(): Checksum | undefined;
+  checksum(): BodyChecksum | undefined;
 }
 
 const DECODED_LENGTH = 'x-amz-decoded-content-length';
@@ -136,7 +136,7 @@ class VerifiedBody implements S3Body {
   private readonly source: HttpRequest['body'];
   private readonly declaration: Declaration;
   private reader: AsyncIterable<Uint8Array> | undefined;
-  private computed: Checksum | undefined;
+  private computed: BodyChecksum | undefined;
 
   constructor(source: HttpRequest['body'], declaration: Declaration) {
     this.source = source;
@@ -150,7 +150,7 @@ class VerifiedBody implements S3Body {
     return this.reader;
   }
 
-  checksum(): Checksum | undefined {
+  checksum(): BodyChecksum | undefined {
     return this.computed;
   }
 

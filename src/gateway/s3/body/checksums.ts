@@ -18,7 +18,7 @@ export type ChecksumAlgorithm = keyof typeof HASHERS;
 export const CHECKSUM_ALGORITHMS = Object.keys(HASHERS) as readonly ChecksumAlgorithm[];
 const NOT_IMPLEMENTED = ['XXHASH3', 'XXHASH64', 'XXHASH128'];
 
-export interface Checksum {
+export interface BodyChecksum {
   readonly algorithm: ChecksumAlgorithm;
   readonly value: string;
 }
@@ -40,8 +40,8 @@ export function parseAlgorithm(text: string): ChecksumAlgorithm {
 }
 
 /** Returns the checksum in an `x-amz-checksum-ALGORITHM` header. Its value may be any text. */
-export function declaredChecksum(headers: HttpRequest['headers']): Checksum | undefined {
-  let declared: Checksum | undefined;
+export function declaredChecksum(headers: HttpRequest['headers']): BodyChecksum | undefined {
+  let declared: BodyChecksum | undefined;
   for (const { name, header } of VALUE_HEADERS) {
     const value = firstHeader(headers, header);
     if (value === undefined) continue;

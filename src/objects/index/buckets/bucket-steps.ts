@@ -3,21 +3,21 @@
  * alone, for anonymous clients and other accounts. It lasts as long as its container.
  */
 import { ArchipelagoError, supports } from '../../../base/index.ts';
-import type { Refused, Request } from '../../calls.ts';
-import { containerEntry, containerOf } from '../../codec.ts';
-import { bucketKey, configurationKey, containerKey } from '../../core/keys.ts';
-import type { ContainerRecord, ConfigurationKind } from '../../core/records.ts';
-import type { Step } from '../step.ts';
-import type { ContainerName } from '../../sharing/records.ts';
 import type { ConfigurationName } from '../../buckets/calls.ts';
 import {
-  type Configuration,
+  type BucketConfiguration,
   claimantOf,
   claimEntry,
   configurationEntry,
   configurationOf,
   revisionOf,
 } from '../../buckets/records.ts';
+import type { Refused, Request } from '../../calls.ts';
+import { containerEntry, containerOf } from '../../codec.ts';
+import { bucketKey, configurationKey, containerKey } from '../../core/keys.ts';
+import type { ConfigurationKind, ContainerRecord } from '../../core/records.ts';
+import type { ContainerName } from '../../sharing/records.ts';
+import type { Step } from '../step.ts';
 
 /** Each account has its own `snapshots`, and an unsigned request for one of the other names is Swift's. */
 export const RESERVED_BUCKETS: ReadonlySet<string> = new Set(['snapshots', 'v1', 'auth', 'info', 'healthcheck']);
@@ -75,7 +75,7 @@ export function changeConfiguration(step: Step, { text, ...name }: Request<'chan
   return null;
 }
 
-export function readConfiguration(step: Step, name: ConfigurationName): Configuration | null {
+export function readConfiguration(step: Step, name: ConfigurationName): BucketConfiguration | null {
   const { account, container, kind } = name;
   const revision = containerOf(step.get(containerKey(account, container)))?.configurations?.[kind];
   if (revision === undefined) return null;

@@ -7,6 +7,8 @@ import { LISTED_AT_ONCE, type Request } from '../../calls.ts';
 import { accountOf } from '../../codec.ts';
 import { accountKey, next, type ObjectKey, placeOf } from '../../core/keys.ts';
 import { isKept } from '../../core/versions.ts';
+import type { ListedPending, PendingUploadCalls } from '../../pending/calls.ts';
+import { chargeOf, pendingFor, pendingIn, pendingKey, pendingOf, tagOf } from '../../pending/records.ts';
 import { enforceLimit } from '../account-counts.ts';
 import type { ObjectService } from '../object-service.ts';
 import { OldVersions } from '../old-versions.ts';
@@ -14,9 +16,7 @@ import type { ObjectState } from '../replace-object.ts';
 import { refusal } from '../results.ts';
 import { entryPages } from '../scans.ts';
 import type { Step } from '../step.ts';
-import type { ListedPending, PendingCalls } from '../../pending/calls.ts';
 import { endPending, hasRoom, POSTED_MS, pendingKeys, setPending } from './pending-steps.ts';
-import { chargeOf, pendingFor, pendingIn, pendingKey, pendingOf, tagOf } from '../../pending/records.ts';
 
 export class PendingIndex {
   private readonly service: ObjectService;
@@ -26,7 +26,7 @@ export class PendingIndex {
     this.service = service;
   }
 
-  admit(request: Request<'admitPending'>): ReturnType<PendingCalls['admitPending']> {
+  admit(request: Request<'admitPending'>): ReturnType<PendingUploadCalls['admitPending']> {
     const { target, uploader, writer, merkle, bytes, takenPostedBytes, newHashes } = request;
     const { clock, options } = this.service;
     const [key, uploaderKey] = [pendingKey(target, uploader), accountKey(uploader.account)];

@@ -22,7 +22,7 @@ import { type OpenUpload, uploadKeyOf } from './uploads.ts';
 const MAX_ATTEMPTS = 5;
 const MD5 = /^[0-9a-f]{32}$/;
 
-export interface Completion {
+export interface CompletionRequest {
   /** The parts that form the object, with their MD5 in lower-case hex. The upload's other parts are dropped. */
   readonly parts: readonly { readonly number: number; readonly etag: string }[];
   readonly conditions: Conditions;
@@ -31,7 +31,7 @@ export interface Completion {
 }
 
 /** A completion that is repeated with the same parts returns the first result, and changes nothing. */
-export async function completeUpload(context: ObjectContext, id: string, completion: Completion) {
+export async function completeUpload(context: ObjectContext, id: string, completion: CompletionRequest) {
   const key = await uploadKeyOf(context, id);
   const { parts } = completion;
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -53,7 +53,7 @@ export async function completeUpload(context: ObjectContext, id: string, complet
   });
 }
 
-async function complete(upload: OpenUpload, completion: Completion): Promise<Refused | CompletedUpload> {
+async function complete(upload: OpenUpload, completion: CompletionRequest): Promise<Refused | CompletedUpload> {
   const { context, key, revision, settings } = upload;
   const { index, data } = context.core;
   const stored = new Map((await readParts(index, key, 0, MULTIPART_LIMITS.parts)).map((part) => [part.number, part]));

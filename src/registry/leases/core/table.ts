@@ -28,7 +28,7 @@ export interface RevokedVolume {
 }
 
 /** Expirations to propose now. They are valid only in log entries of this table's term. */
-export interface Expirations {
+export interface LeaseExpirations {
   readonly nodes: readonly { readonly node: string; readonly livenessEpoch: LivenessEpoch }[];
   readonly volumes: readonly RevokedVolume[];
 }
@@ -81,13 +81,13 @@ export class LeaseTable {
    * Returns the expired leases and revocations. Must be called with the current registry state, at least a few times
    * per drift allowance.
    */
-  tick(nowMs: number, nodes: readonly RegisteredNode[], revoked: readonly RevokedVolume[]): Expirations {
+  tick(nowMs: number, nodes: readonly RegisteredNode[], revoked: readonly RevokedVolume[]): LeaseExpirations {
     this.timeMs += Math.min(nowMs - this.tickMs, this.timing.driftMs);
     this.tickMs = nowMs;
     return { nodes: this.endedNodes(nodes), volumes: this.endedVolumes(revoked) };
   }
 
-  private endedNodes(nodes: readonly RegisteredNode[]): Expirations['nodes'] {
+  private endedNodes(nodes: readonly RegisteredNode[]): LeaseExpirations['nodes'] {
     const ended: { node: string; livenessEpoch: LivenessEpoch }[] = [];
     for (const node of nodes) {
       if (!node.alive) continue;
