@@ -198,7 +198,7 @@ groups:
         annotations:
           summary: A scrub has found damaged data in {{ $labels.job }}
           description: The command `archipelago scrub status` names the {{ $value }} damaged items.
-          runbook: docs/guides/integrity.md#repair
+          runbook: docs/guides/troubleshooting.md#repair
 
       - alert: ArchipelagoChecksumMismatch
         expr: increase(archipelago_object_checksum_mismatches_total[1h]) > 0
@@ -206,7 +206,7 @@ groups:
         annotations:
           summary: The object gateway of {{ $labels.instance }} has read damaged data
           description: The data was not served. A scrub names the damaged objects.
-          runbook: docs/guides/integrity.md#repair
+          runbook: docs/guides/troubleshooting.md#repair
 
       - alert: ArchipelagoScrubStalled
         expr: max by (job) (archipelago_scrub_stalled) == 1
@@ -215,7 +215,7 @@ groups:
         annotations:
           summary: The scrub of {{ $labels.job }} cannot continue
           description: The store or the object index is unreadable. The command `archipelago scrub status` shows why.
-          runbook: docs/guides/integrity.md#scrub
+          runbook: docs/guides/troubleshooting.md#scrub
 
       - alert: ArchipelagoScheduleOverdue
         expr: time() > max by (job, schedule) (archipelago_schedule_overdue_timestamp_seconds)

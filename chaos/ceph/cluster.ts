@@ -25,7 +25,7 @@ export interface CephOptions {
 export interface CephCluster {
   readonly confFile: string;
   /**
-   * The USER of `client.USER`. It has only the capabilities that docs/guides/rados.md lists, in namespaces that start
+   * The USER of `client.USER`. It has only the capabilities that docs/guides/stores.md lists, in namespaces that start
    * with `NAMESPACE_PREFIX`.
    */
   readonly user: string;

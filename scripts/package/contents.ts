@@ -1,4 +1,4 @@
-/** The files of the Debian package. docs/getting-started/installing.md lists them for users. */
+/** The files of the Debian package. docs/reference/hosts.md lists them for users. */
 import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { renderCopyright } from './copyright.ts';

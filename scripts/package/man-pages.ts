@@ -80,6 +80,6 @@ export function vlmcPage(version: string, date: Date, help: string): string {
     '.SH COMMANDS',
     ...[...help.matchAll(/^ {4}(\w+) +(.+)$/gm)].map(([, name, summary]) => item(name!, summary!)),
     '.SH SEE ALSO',
-    '\\fBarchipelago\\fR(1), /usr/share/doc/archipelago/docs/guides/vlmc.md',
+    '\\fBarchipelago\\fR(1), /usr/share/doc/archipelago/docs/reference/integrations.md',
   ]);
 }

@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../base/index.ts';
 
 export const KEY = '`store.sharedDirectory`';
-const GUIDE = 'docs/guides/shared-directory.md';
+const GUIDE = 'docs/guides/stores.md';
 export const HOW_TO_SHARE = `stop all nodes, set ${KEY} to true in each node.toml, and start them; see ${GUIDE}`;
 
 export function lackingKey(): ArchipelagoError {

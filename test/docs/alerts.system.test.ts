@@ -159,11 +159,11 @@ requireTools(['promtool'])('alerts', () => {
   });
 });
 
-it('the monitoring guide lists every alert with its severity and runbook', () => {
-  const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: docs\/guides\/(\S+)/g)];
+it('the reference lists every alert with its severity and runbook', () => {
+  const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: docs\/(\S+)/g)];
   const rows = [
-    ...readFileSync('docs/guides/monitoring.md', 'utf8').matchAll(
-      /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((\S+#\S+)\) \|$/gm,
+    ...readFileSync('docs/reference/diagnostics.md', 'utf8').matchAll(
+      /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\(\.\.\/(\S+#\S+)\) \|$/gm,
     ),
   ];
   expect(rows.map(([, ...row]) => row)).toEqual(rules.map(([, ...rule]) => rule));

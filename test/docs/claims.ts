@@ -6,12 +6,62 @@ type Claim = { readonly test: string } | { readonly notRun: string };
 
 export const GUIDES: Claim = { test: 'e2e/manual/guides.long.test.ts' };
 const RECIPES: Claim = { test: 'e2e/manual/recipes.long.test.ts' };
+const KUBERNETES: Claim = { test: 'e2e/platforms/kubernetes-pods.long.test.ts' };
+const NPM_INSTALL: Claim = { notRun: 'the test hosts cannot reach a registry' };
+
+const onHosts = (...sections: readonly string[]): Record<string, Claim> =>
+  Object.fromEntries(sections.map((section) => [section, { test: 'e2e/cluster/operating.long.test.ts' }]));
 
 /**
  * By page. A key is the start of a block, a second-level heading, or `*` for the rest of a page that its test runs from
  * top to bottom. The first key that fits applies.
  */
 export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> = {
+  'docs/getting-started/quick-start.md': {
+    'Install the tools': { notRun: 'it installs what the tests themselves run on' },
+    '*': { test: 'e2e/manual/readme.long.test.ts' },
+  },
+  'docs/getting-started/installing.md': {
+    ...onHosts(
+      'Three hosts on Ceph',
+      'Using a volume',
+      'Enabling the object gateway',
+      'Shared directory',
+      'Hosts with npm',
+    ),
+    'Debian package': { notRun: 'it downloads packages; the tests call the same build' },
+    'Installing with npm': NPM_INSTALL,
+    'Moving from npm': { test: 'e2e/installation/debian-package-host.long.test.ts' },
+  },
+  'docs/guides/operating.md': onHosts(
+    'Adding and removing nodes',
+    'Replacing a failed node',
+    'Rebooting a host',
+    'Space usage',
+    'Full store',
+  ),
+  'docs/guides/monitoring.md': onHosts('Current load', 'Prometheus', 'Events and logs'),
+  'docs/guides/upgrading.md': { ...onHosts('Rolling upgrade'), 'Upgrading with npm': NPM_INSTALL },
+  'docs/guides/troubleshooting.md': onHosts('Running doctor', 'Scrub'),
+  'docs/guides/disaster-recovery.md': onHosts(
+    'Backup',
+    'Lost majority',
+    'Lost cluster',
+    'Adoption',
+    'Damaged map',
+    'Damaged object index',
+  ),
+  'docs/guides/stores.md': {
+    ...onHosts('Ceph'),
+    NFS: { test: 'nfs/network.ts' },
+    GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
+  },
+  'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
+  'docs/guides/kubernetes.md': {
+    Installation: KUBERNETES,
+    'Creating a volume': KUBERNETES,
+    'When a host fails': { notRun: 'the Kubernetes cluster of the tests has one host' },
+  },
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },
   'docs/guides/virtual-machines.md': { '*': GUIDES },
   'docs/guides/data-protection.md': { '*': GUIDES },

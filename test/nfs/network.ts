@@ -2,12 +2,12 @@
  * A kernel NFS server and its client hosts, in one User-mode Linux guest. Each host has its own network namespace,
  * name, boot id and mount, so the server sees separate clients with separate caches. The settings come from the guide.
  */
-import { readFileSync } from 'node:fs';
 import type { UmlGuest } from '../../chaos/process/uml/guest.ts';
+import { blocksOf } from '../support/manual.ts';
 import { ROOT } from '../tiers.ts';
 
-const GUIDE = readFileSync(`${ROOT}/docs/guides/shared-directory.md`, 'utf8');
-const blockOf = (heading: string) => new RegExp(`^# ${heading}\n([^\`]*)`, 'm').exec(GUIDE)![1]!;
+const BLOCKS = blocksOf('docs/guides/stores.md', 'sh', 'NFS');
+const blockOf = (heading: string) => BLOCKS.find((block) => block.startsWith(`# ${heading}\n`))!.replace(/.*\n/, '');
 
 export const NFS_TOOLS = ['root', 'user-mode-linux'];
 export const GUIDE_OPTIONS = /vers=[\w.,=]+/.exec(blockOf('on each host'))![0];

@@ -27,7 +27,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     {
       code: 'io-error',
       what: 'is in a pool that no longer exists',
-      hint: 'no copy of the data is left in Ceph; see docs/guides/rados.md',
+      hint: 'no copy of the data is left in Ceph; see docs/guides/disaster-recovery.md',
     },
   ],
   [
@@ -55,7 +55,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     {
       code: 'forbidden',
       what: 'is not allowed',
-      hint: 'give the user the capabilities that docs/guides/rados.md lists',
+      hint: 'give the user the capabilities that docs/guides/stores.md lists',
     },
   ],
   [
@@ -63,7 +63,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     {
       code: 'forbidden',
       what: 'is not allowed',
-      hint: 'give the user the capabilities that docs/guides/rados.md lists',
+      hint: 'give the user the capabilities that docs/guides/stores.md lists',
     },
   ],
 ]);
@@ -90,7 +90,7 @@ export function connectError(result: number, step: string, user: string, confFil
     'not-found',
     `there is no keyring for client.${user} at the path set in ${confFile} or at Ceph's default paths`,
     {
-      hint: 'copy the keyring to this host; docs/guides/rados.md explains how to create one',
+      hint: 'copy the keyring to this host; docs/getting-started/installing.md explains how to create one',
     },
   );
 }

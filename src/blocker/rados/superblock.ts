@@ -48,7 +48,7 @@ export class Superblocks {
     const where = this.nameOf(pool);
     if (bytes === null) {
       throw new ArchipelagoError('not-found', `there is no store in ${where}`, {
-        hint: 'configure the pools and the namespace that hold the store; see docs/guides/rados.md',
+        hint: 'configure the pools and the namespace that hold the store; see docs/guides/stores.md',
       });
     }
     return decodeSuperblock(bytes, FORMAT, `the object 'superblock' in ${where}`, this.place.clusterId);

@@ -16,7 +16,7 @@ const RETRY_MS = 1_000;
 const CHECKS = 2;
 /** The number of consecutive I/O errors at which an unchecked node stops serving. */
 const MAX_OWN_ERRORS = 5;
-const HINT = 'mount it with the options in docs/guides/shared-directory.md';
+const HINT = 'mount it with the options in docs/guides/stores.md';
 
 export interface MountCheckOptions {
   readonly self: string;

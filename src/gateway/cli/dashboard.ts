@@ -16,7 +16,7 @@ export function addDashboardCommand(program: Command, session: CliSession): void
     details:
       'Serves the dashboard on 127.0.0.1 until it is interrupted, and prints a link that signs in once, within ' +
       '15 minutes. Enter prints another link. The browser gets the permissions of this command. With --json, each ' +
-      'link is one line. See docs/guides/dashboard.md.',
+      'link is one line. See docs/guides/monitoring.md.',
     options: [
       new Option('--port <port>', 'port on 127.0.0.1 (default: a free one)').argParser(parsePort),
       new Option('--no-open', 'print the link without starting a browser'),

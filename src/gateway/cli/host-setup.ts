@@ -72,7 +72,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
     details:
       'Requires root and systemd. Checks access to the store, creates the node in /srv/archipelago-data, enables ' +
       'and starts its units, and waits until the node is ready. It is safe to repeat, also after an ' +
-      'interruption. See docs/guides/systemd.md.',
+      'interruption. See docs/reference/hosts.md.',
     options: [
       new Option(
         '--listen <address>',

@@ -13,7 +13,7 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
     details:
       'archipelago-host.service runs this before the node stops. It waits for other units to stop, and ' +
       'terminates processes that still use a volume. It does nothing unless systemd is shutting the host down. ' +
-      'See docs/guides/systemd.md.',
+      'See docs/reference/hosts.md.',
     examples: ['node prepare-shutdown'],
     local: true,
     async run({ api, clock }) {

@@ -24,7 +24,7 @@ export function checkKeyringMode(
       'keyring',
       `Ceph's keyring ${file} has the permissions ${octal(stat.mode)}, which open it to every user.`,
       'The key gives access to the data of all volumes and objects.',
-      `Run \`${restrict}\`. If untrusted users had access to this host, replace the key (docs/guides/rados.md).`,
+      `Run \`${restrict}\`. If untrusted users had access to this host, replace the key (docs/guides/security.md).`,
     ),
   ];
 }
@@ -130,6 +130,6 @@ function cephRemedy(
   return remedyOf(
     cause,
     `Correct \`[store]\` in ${configFile}; \`ceph osd pool ls\` lists the pools. ` +
-      'For a new cluster, create them as in docs/guides/rados.md.',
+      'For a new cluster, create them as in docs/getting-started/installing.md.',
   );
 }

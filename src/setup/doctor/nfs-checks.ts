@@ -37,7 +37,7 @@ export function checkNfsOptions(mount: Pick<Mount, 'path' | 'superOptions'>, isS
         'store',
         `The NFS mount ${path} holds a store without \`store.sharedDirectory\`.`,
         'The nodes wait for the server on their event loops, so one slow request delays all volumes.',
-        'Set the key as described in docs/guides/shared-directory.md.',
+        'Set the key as described in docs/guides/stores.md.',
       ),
     );
   return findings;

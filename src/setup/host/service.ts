@@ -45,7 +45,7 @@ export function chooseUser(config: NodeConfig, wanted: string | null): SystemUse
   if (user === null) return newNodeUser(wanted);
   if (wanted === null || wanted === user.name) return user;
   throw new ArchipelagoError('conflict', `node ${config.name} belongs to the user ${user.name}, not ${wanted}`, {
-    hint: 'leave --user out; docs/guides/systemd.md describes how to change the user of a node',
+    hint: 'leave --user out; docs/reference/hosts.md describes how to change the user of a node',
   });
 }
 

@@ -8,10 +8,11 @@ import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../../chaos/process/cluster.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
+import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { buildPackage, NEXT_VERSION, PACKAGE_TOOLS } from '../support/debian-package.ts';
-import { SECTIONS, type Step, stepsOf, typeStep } from '../support/guide.ts';
+import { readSections, SECTIONS, type Step, stepsOf, typeStep } from '../support/guide.ts';
 import type { Host } from '../support/host.ts';
 import { HostWorkload, type Written } from '../support/host-workload.ts';
 import { HOST_TOOLS, Hosts } from '../support/hosts.ts';
@@ -145,6 +146,11 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await annotate(`${steps.length} commands`);
     });
 
+    it("raises the OSDs' message limit", async () => {
+      for (const step of stepsOf('Ceph', readSections('docs/guides/stores.md'))) await typeStep(hosts, step);
+      expect(await on(1, 'ceph config get osd osd_client_message_cap')).toBe('4096');
+    });
+
     it('passes `doctor`, mounts a volume and opens one with QEMU', async () => {
       // On a loaded machine the log disk is slow, and `doctor` correctly reports it.
       for (const host of hosts) {
@@ -246,6 +252,19 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       expect(await on(1, 'promtool check config prometheus.yml')).toMatch(/SUCCESS: \d+ rules found/);
     });
 
+    it('shows the load, the space, the events and the findings of `doctor`', async () => {
+      expect(await follow(hosts, 'Current load')).toMatch(/^NODE +R-IOPS.*^total/ms);
+      expect(await follow(hosts, 'Space usage')).toMatch(/EXCLUSIVE +SHARED.*^web +volume +10G/ms);
+      await on(1, 'archipelago volume rm vm1 --permanent');
+      expect(await follow(hosts, 'Events and logs')).toContain('Volume vm1 was removed');
+      expect(await follow(hosts, 'Running doctor', { mayFail: ['archipelago doctor'] })).toContain('Remedy:');
+    });
+
+    it('verifies a snapshot, the objects and their index', async () => {
+      expect(await follow(hosts, 'Scrub')).toMatch(/1 object and 1 snapshot .* verified, no damage/);
+      expect(await follow(hosts, 'Damaged object index')).toContain('The object index is intact');
+    });
+
     it('frees space in the store', async () => {
       await on(1, 'archipelago volume create old-disk --size 64M');
       await follow(hosts, 'Full store');
@@ -258,7 +277,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       const rados = 'rados --pool blocks --namespace prod';
       await on(1, 'archipelago volume create disk --size 64M');
       await io('disk', 'write -P 1 0 4M');
-      await on(1, `archipelago volume snapshot disk monday; ${rados} ls > before`);
+      await on(1, `archipelago volume snapshot disk disk@monday; ${rados} ls > before`);
       await io('disk', 'write -P 2 8M 4M');
       await on(1, `${rados} ls | grep --invert-match --line-regexp --fixed-strings --file before | xargs ${rados} rm`);
       await follow(hosts, 'Damaged map', { fails: ['archipelago volume check disk'] });
@@ -272,8 +291,10 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
           await on(1, 'archipelago cluster status'),
         ),
       );
+      const [shown] = blocksOf('docs/guides/operating.md', 'text', 'Replacing a failed node');
+      expect(await on(1, 'archipelago cluster status')).toContain(shown);
       await addHost();
-      await follow(hosts, 'Replacing a failed node');
+      expect(await follow(hosts, 'Replacing a failed node')).toMatch(/^Healthy: 3 nodes are up/m);
       await untilUp(1, 'n1', 'n2', 'n5');
     });
 
@@ -295,6 +316,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await follow(hosts, 'Backup');
       await cut(1);
       await follow(hosts, 'Lost cluster');
+      await follow(hosts, 'Adoption');
       await untilUp(4, 'n6');
       expect(
         await on(4, 'qemu-io -r -f raw -c "read -P 1 0 4M" "$(archipelago volume uri disk-of-monday)"'),
@@ -337,7 +359,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     expect(await second.run('qemu-img info "$(archipelago volume uri first)"')).toContain('virtual size: 10 GiB');
   });
 
-  it('has no command that these tests did not run', () => {
-    expect([...SECTIONS.keys()].filter((title) => stepsOf(title).length > 0).sort()).toEqual([...followed].sort());
+  it('has no command for a host that these tests did not run', () => {
+    const onHosts = [...SECTIONS].filter(([, text]) => text.includes('# on 10.0.0.'));
+    expect(onHosts.map(([title]) => title).sort()).toEqual([...followed].sort());
   });
 });

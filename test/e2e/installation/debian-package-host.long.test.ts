@@ -1,13 +1,13 @@
 /**
  * The maintainer scripts of the Debian package, on one host under real systemd. The tests are the steps of one history.
  */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Ending } from '../../../chaos/process/ending.ts';
+import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
-import { ROOT } from '../../tiers.ts';
 import { buildPackage, NEXT_VERSION, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import type { Host } from '../support/host.ts';
 import { HOST_TOOLS, Hosts } from '../support/hosts.ts';
@@ -151,9 +151,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
       archipelago up --nodes 1 --detach; archipelago down; systemctl enable --now ${NODE}
       archipelago volume create web --size 100M; archipelago volume map web --mount /mnt/web`);
     const before = { front: await pidOf(FRONT), owners: await owners() };
-    const steps = /## Moving from npm.*?```\n(.*?)```/s.exec(
-      readFileSync(join(ROOT, 'docs/getting-started/installing.md'), 'utf8'),
-    )![1]!;
+    const steps = blocksOf('docs/getting-started/installing.md', 'sh', 'Moving from npm').join('');
     // npm cannot uninstall the checkout, which is a read-only mount.
     const uninstall =
       'rm /usr/local/bin/{archipelago,vlmc}; mount -t tmpfs tmpfs /usr/local/lib/node_modules/archipelago';

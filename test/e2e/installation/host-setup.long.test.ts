@@ -1,5 +1,5 @@
 /**
- * `cluster init`, `cluster join` and the confinement of docs/guides/systemd.md, on packaged hosts under real systemd
+ * `cluster init`, `cluster join` and the confinement of docs/reference/hosts.md, on packaged hosts under real systemd
  * with a directory as the store.
  */
 import { expect, it } from 'vitest';

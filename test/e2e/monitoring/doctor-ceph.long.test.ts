@@ -1,4 +1,4 @@
-/** `archipelago doctor` on a real Ceph, with the user and keyring that docs/guides/rados.md creates. */
+/** `archipelago doctor` on a real Ceph, with the user and keyring that the installation guide creates. */
 import {
   appendFileSync,
   chmodSync,
@@ -22,18 +22,18 @@ import { ROOT } from '../../tiers.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from '../support/ceph.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { applyRemedy, doctor, finding, problems } from '../support/doctor.ts';
+import { stepsOf } from '../support/guide.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 import { eventually } from '../support/wait.ts';
-
-const GUIDE = readFileSync(join(ROOT, 'docs/guides/rados.md'), 'utf8');
 
 /** A node whose Ceph user and keyring come from the commands of the guide. */
 async function startByGuide(user: string) {
   const shared = await sharedCeph();
   const directory = temporaryDirectory();
   const [conf, keyring] = [join(directory, 'ceph.conf'), join(directory, `ceph.client.${user}.keyring`)];
-  const commands = GUIDE.split('```').find((block) => block.includes('ceph auth get-or-create')) ?? 'false';
-  const adapted = commands
+  const step = stepsOf('Three hosts on Ceph').find(({ command }) => command.startsWith('ceph auth get-or-create'))!;
+  const adapted = step.command
+    .replace('-g archipelago', '-g root')
     .replaceAll('/etc/ceph', directory)
     .replaceAll('client.archipelago', `client.${user}`)
     .replaceAll('=prod', `=${user}`);
@@ -64,7 +64,7 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
 
   it('accepts the setup of the guide, and finds faults of keyring, capabilities and pools', async () => {
     const { shared, cluster, keyring, asAdmin, admin, ofCeph } = await startByGuide('first');
-    expect(statSync(keyring).mode & 0o777).toBe(0o600);
+    expect(statSync(keyring).mode & 0o777).toBe(0o640);
     expect(await problems(cluster)).toEqual([]);
     expect(await doctor(cluster)).toContainEqual(finding('note', 'ceph', "Ceph's pool 'blocks' has size 1"));
     await cluster.down();

@@ -5,6 +5,7 @@
 import { copyFileSync, readFileSync } from 'node:fs';
 import type { PersistentVolumeClaim, Pod } from 'kubernetes-types/core/v1.d.ts';
 import { expect, it } from 'vitest';
+import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { buildPackage, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import type { Host } from '../support/host.ts';
@@ -195,15 +196,14 @@ const INSTALLATIONS = {
   },
 };
 
+const commandsOf = (section: string) => blocksOf('docs/guides/kubernetes.md', 'sh', section).join('');
 const readSysctls = () => Object.keys(KUBELET_SYSCTLS).map((name) => readFileSync(`/proc/sys/${name}`, 'utf8'));
 
 async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Promise<void> {
   const sysctls = readSysctls();
   const { host, directory } = await install(await Hosts.create());
   await host.run(`
-    kubectl label node host1 archipelago=node
-    cd ${directory}/kubernetes
-    kubectl apply -f driver.yaml -f storage-class.yaml
+    ${commandsOf('Installation').replace('/usr/share/archipelago', directory)}
     sed 's/name: archipelago/name: xfs/; s/fstype: ext4/fstype: xfs/' storage-class.yaml | kubectl apply -f -`);
   await apply(
     host,
@@ -229,6 +229,8 @@ async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Pr
       ? 'dd if=/data bs=1M skip=300 count=1 of=/unsynced; grep closed /unsynced'
       : 'grep closed /data/unsynced',
   );
+
+  expect(await host.run(`cd ${directory}/kubernetes\n${commandsOf('Creating a volume')}`)).toMatch(/^pvc-/m);
 
   await host.run('kubectl delete pods,persistentvolumeclaims --all');
   await converge(async () => expect(await host.run('archipelago volume ls --json')).not.toContain('pvc-'));

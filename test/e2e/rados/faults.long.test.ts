@@ -237,7 +237,7 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
       );
       return { ...place, user, confFile };
     };
-    // The operations that the minimal capabilities of docs/guides/rados.md must allow.
+    // The operations that the minimal capabilities of docs/guides/stores.md must allow.
     const store = await open(await withUser('least', at()));
     const volume = await owner(store, 1, 1);
     await done((waiter) => volume.object(generation, 1).create(0, pattern(1, 4096), waiter));

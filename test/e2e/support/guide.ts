@@ -1,9 +1,9 @@
 /** Extracts the commands of the operator's pages in docs/, and runs them as a reader would type them. */
-import { readFileSync } from 'node:fs';
+import { parseBlocks, readPage } from '../../support/manual.ts';
 import type { Host } from './host.ts';
 
 const PAGES = [
-  'docs/getting-started/production-cluster.md',
+  'docs/getting-started/installing.md',
   'docs/guides/operating.md',
   'docs/guides/upgrading.md',
   'docs/guides/monitoring.md',
@@ -13,7 +13,7 @@ const PAGES = [
 
 /** The text of each section, by its heading. */
 export function readSections(...pages: readonly string[]): ReadonlyMap<string, string> {
-  const texts = pages.flatMap((page) => readFileSync(page, 'utf8').split(/^## /m).slice(1));
+  const texts = pages.flatMap((page) => readPage(page).split(/^## /m).slice(1));
   const sections = new Map(texts.map((text) => [text.slice(0, text.indexOf('\n')), text]));
   if (sections.size !== texts.length) throw new Error('two sections have the same heading, which hides one of them');
   return sections;
@@ -33,17 +33,15 @@ const COMMAND = /^.*<<'?(\w+)'?\n[\s\S]*?^\1$|^(?:.*[|\\]\n)*.+$/gm;
 
 /** Each command of a section, once for each host that the first line of its block names. */
 export function stepsOf(title: string, sections = SECTIONS): Step[] {
-  return Array.from(sections.get(title)!.matchAll(/^( *)```sh\n([\s\S]*?)^\1```$/gm)).flatMap(
-    ([, indent = '', block = '']) => {
-      const [heading = '', ...lines] = block.split('\n').map((line) => line.slice(indent.length));
-      if (!/^# on (10\.0\.0\.|node)\d/.test(heading))
-        throw new Error(`a block of '${title}' names no host: ${heading}`);
-      const commands = lines.join('\n').match(COMMAND)!;
-      return Array.from(heading.matchAll(/(?:10\.0\.0\.|node)(\d)/g)).flatMap(([, host]) =>
-        commands.map((command) => ({ host: Number(host), command })),
-      );
-    },
-  );
+  const scripts = parseBlocks(sections.get(title)!).filter(({ language }) => language === 'sh');
+  return scripts.flatMap(({ text }) => {
+    const [heading = '', ...lines] = text.split('\n');
+    if (!/^# on (10\.0\.0\.|node)\d/.test(heading)) throw new Error(`a block of '${title}' names no host: ${heading}`);
+    const commands = lines.join('\n').match(COMMAND)!;
+    return Array.from(heading.matchAll(/(?:10\.0\.0\.|node)(\d)/g)).flatMap(([, host]) =>
+      commands.map((command) => ({ host: Number(host), command })),
+    );
+  });
 }
 
 /** Resolves to what the command printed. A reboot resolves when the host is up again. */

@@ -43,7 +43,7 @@ function connectFailure(error: unknown, store: RadosStore, user: string): unknow
   const { code, message, hint } = error;
   if (code !== 'forbidden')
     return new ArchipelagoError(code, message, {
-      hint: hint ?? 'create the pools and the Ceph user as docs/guides/rados.md describes',
+      hint: hint ?? 'create the pools and the Ceph user as docs/getting-started/installing.md describes',
     });
   const keyring = findKeyring(store.cephConf, user);
   if (keyring !== null) {
@@ -54,7 +54,7 @@ function connectFailure(error: unknown, store: RadosStore, user: string): unknow
     });
   }
   return new ArchipelagoError('not-found', `there is no keyring for client.${user} on this host`, {
-    hint: `copy it to /etc/ceph/ceph.client.${user}.keyring; docs/guides/rados.md describes how to create one`,
+    hint: `copy it to /etc/ceph/ceph.client.${user}.keyring; docs/getting-started/installing.md shows how to get one`,
   });
 }
 
