@@ -9,7 +9,7 @@ const MAX_FAMILY_MEMBERS = 1000;
 
 export const VOLUME_KINDS = ['volume', 'snapshot'] as const;
 export const VOLUME_STATES = ['owned', 'unowned', 'open', 'locked', 'doubtful', 'lost-writes', 'protected'] as const;
-export type VolumeStateFilter = (typeof VOLUME_STATES)[number];
+export type VolumeState = (typeof VOLUME_STATES)[number];
 
 export const volumeFilters = (z: Zod) =>
   z.strictObject({

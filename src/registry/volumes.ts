@@ -362,7 +362,7 @@ function refuseObjectIndex({ kind, name }: VolumeRecord): void {
   if (kind === 'table') throw refusal('invalid-argument', `${quote(name)} has the names of files, and is no volume`);
 }
 
-/** Returns the labels that a clone or snapshot inherits: only the account, and none without the feature `accountLabels`. */
+/** Returns the labels that a clone or snapshot inherits: only the account, and only with `accountLabels`. */
 function inheritedLabels(state: State, { labels }: VolumeRecord): Record<string, string> {
   const account = supports(state.level, 'accountLabels') ? labels[ACCOUNT_LABEL] : undefined;
   return account === undefined ? {} : { [ACCOUNT_LABEL]: account };

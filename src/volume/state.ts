@@ -16,7 +16,7 @@ import type { ServedVolume } from './serving/served-volume.ts';
  * | `connecting` to its owner | | set | | |
  * | `forwarding` to its owner | | set | `remote` | |
  */
-export type VolumeState = 'idle' | 'opened' | 'serving' | 'stopped' | 'connecting' | 'forwarding';
+export type ServingState = 'idle' | 'opened' | 'serving' | 'stopped' | 'connecting' | 'forwarding';
 
 export interface VolumeParts {
   readonly served: ServedVolume | null;
@@ -27,7 +27,7 @@ export interface VolumeParts {
 }
 
 /** Asserts that the parts are consistent. */
-export function stateOf({ served, remote, target, stopped }: VolumeParts): VolumeState {
+export function stateOf({ served, remote, target, stopped }: VolumeParts): ServingState {
   assert(
     target === null || target === served || target === remote,
     'the target is the served volume or the current session',

@@ -33,7 +33,7 @@ import { type AttemptMessage, type Preparation, Preparations } from './preparati
 import { SealedOwnerships } from './serving/sealed-ownerships.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { ShrinkFinisher } from './shrink.ts';
-import { stateOf, type VolumeState } from './state.ts';
+import { type ServingState, stateOf } from './state.ts';
 import { MAX_RETRY_MS, ReconciliationLoop } from './steps.ts';
 
 /**
@@ -140,7 +140,7 @@ export class Volume {
     return this.servedVolume;
   }
 
-  private get state(): VolumeState {
+  private get state(): ServingState {
     return stateOf({
       served: this.servedVolume,
       remote: this.remote,

@@ -124,8 +124,8 @@ async function cloneObject(
 }
 
 /**
- * Corrects the label without the feature `accountClones`. There, `cloneFile` without an account leaves an empty label, which
- * matches no account.
+ * Corrects the label without the feature `accountClones`. Then `cloneFile` without an account leaves an empty label,
+ * which matches no account.
  */
 async function assignAccount(
   cluster: ClusterAccess,

@@ -1,5 +1,5 @@
 /** The filters that listing and counting volumes share. */
-import type { VolumeStateFilter } from '../../api/admin.ts';
+import type { VolumeState } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, type VolumeId, volumeIdIn } from '../../base/index.ts';
 import {
@@ -17,7 +17,7 @@ type Query = Input<'countVolumes'>['query'];
 /** A group of this many records takes too long to sort at once. Its members are found by a scan in slices. */
 const MAX_SORTED = 4096;
 
-const IS_IN_STATE: Record<VolumeStateFilter, Predicate> = {
+const IS_IN_STATE: Record<VolumeState, Predicate> = {
   owned: ({ owner }) => owner !== null,
   unowned: ({ kind, owner }) => kind === 'volume' && owner === null,
   open: ({ hold }) => hold !== null,
@@ -27,8 +27,8 @@ const IS_IN_STATE: Record<VolumeStateFilter, Predicate> = {
   protected: (record) => record.protected === true,
 };
 
-export function statesOf(record: VolumeRecord): VolumeStateFilter[] {
-  return (Object.keys(IS_IN_STATE) as VolumeStateFilter[]).filter((state) => IS_IN_STATE[state](record));
+export function statesOf(record: VolumeRecord): VolumeState[] {
+  return (Object.keys(IS_IN_STATE) as VolumeState[]).filter((state) => IS_IN_STATE[state](record));
 }
 
 /** Returns false for hidden records and unfinished imports. */
