@@ -66,6 +66,10 @@ const isSeededWithout = (permission: Permission) => (path: string) =>
   isSeeded(path) && SHELLS[path]?.may.includes(permission) !== true;
 const inCore = (path: string) => /^src\/.+\/core\//.test(path);
 const isCode = (path: string) => /\.[cm]?[jt]s$/.test(path);
+const inSourceExcept =
+  (...prefixes: string[]) =>
+  (path: string) =>
+    inSource(path) && isCode(path) && !prefixes.some((prefix) => path.startsWith(prefix));
 
 const ERRNO_NAME = `'(?:${Object.keys(ERRNO).join('|')})'`;
 
@@ -92,6 +96,53 @@ const RULES: readonly Rule[] = [
       '/No space left/.test(output)',
     ],
     keeps: ["isSystemError(error, 'ENOENT', 'ESTALE')", "mode === 'ENABLED'", 'case nbd.ENOSPC:'],
+  },
+  {
+    name: 'has a feature level outside base/features.ts',
+    appliesTo: inSourceExcept('src/mapper/', 'src/gateway/dashboard/web/'),
+    pattern:
+      /\bconst (?!FIRST_)\w*LEVEL = \d|\blevel(\(\)\)?)?( [<>]=?| [=!]==|:) [2-9]\b|[<>]=? FEATURES\b(?<!=> FEATURES)(?!\[)/,
+    breaks: [
+      'const SEAL_LEVEL = 4;',
+      'registry.level >= 3',
+      '(await level()) < 5',
+      '{ level: 4 }',
+      'level < FEATURES.trash',
+    ],
+    keeps: ["supports(level, 'trash')", '{ level: FEATURES.jobs }', '() => FEATURES.jobs', 'page.level <= 1'],
+  },
+  {
+    name: 'evicts from a cache without BoundedMap',
+    // These are no caches: they record durable directories, fenced blocks and valid sign-in links.
+    appliesTo: inSourceExcept(
+      'src/blocker/file/objects/whole-blocks.ts',
+      'src/volume/serving/fencing.ts',
+      'src/gateway/dashboard/links.ts',
+    ),
+    pattern: /\.size >=? [\w.]+\)\s+[\w.#]+\.clear\(\)|\.delete\([\w.#]+\.keys\(\)\.next\(\)/,
+    breaks: ['if (known.size >= MAX) known.clear();', 'map.delete(map.keys().next().value!);'],
+    keeps: ['if (isReset) known.clear();', 'if (calls.size >= MAX) throw busy();'],
+  },
+  {
+    name: 'syncs a directory without base/files.ts',
+    appliesTo: inSourceExcept('src/base/files.ts', 'src/blocker/file/'),
+    pattern: /\bfunction syncDirectory\b|\bopen(Sync)?\(dirname\(/,
+    breaks: ['async function syncDirectory(path) {', "openSync(dirname(path), 'r')"],
+    keeps: ['await syncDirectory(dirname(path))', 'open(join(directory, name))'],
+  },
+  {
+    name: 'forms a plural without `plural`',
+    appliesTo: inSourceExcept(),
+    pattern: /\? '' : 's'|\? 's' : ''/,
+    breaks: ["count === 1 ? '' : 's'", "count > 1 ? 's' : ''"],
+    keeps: ["count === 1 ? 'is' : 'are'"],
+  },
+  {
+    name: 'builds an NBD URI without `unixNbdUri`',
+    appliesTo: inSourceExcept('src/nbd/uri.ts'),
+    pattern: /`nbd\+unix:/,
+    breaks: ['const uri = `nbd+unix:///disk`;'],
+    keeps: ["scheme === 'nbd+unix'"],
   },
   {
     name: 'reads the time without its Clock',
