@@ -13,10 +13,8 @@ const NON_BLOCKING = { sync: false, maxLength: 4 << 20 };
 /** pino begins each line with `{"level":` and a number of two digits. */
 const LEVEL_OFFSET = '{"level":'.length;
 
-export function openLog(
-  config: Pick<NodeConfig, 'name' | 'logLevel'>,
-  role: 'adoption' | 'control' | 'data' | 'front' | 'index' | 'objects' | 'scrub',
-): Log {
+/** `role` is the kind of the process, or of its job. */
+export function openLog(config: Pick<NodeConfig, 'name' | 'logLevel'>, role: string): Log {
   const streamWrite = isJournal(1)
     ? (line: string) => journalPrefix(line) + escapeJsonControls(line)
     : escapeJsonControls;

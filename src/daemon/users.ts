@@ -90,9 +90,16 @@ export function giveDirectory(directory: string, { name, uid, gid }: SystemUser)
 }
 
 /** Switches this process to the user, irreversibly. */
-export function becomeUser({ name, uid, gid }: SystemUser): void {
+export function becomeUser({ name, uid, gid }: Omit<SystemUser, 'name'> & { name?: string }): void {
   if (uid === process.geteuid?.()) return;
-  (process as unknown as { initgroups(user: string, group: number): void }).initgroups(name, gid);
+  try {
+    // Node's types lack this function.
+    (process as unknown as { initgroups(user: string | number, group: number): void }).initgroups(name ?? uid, gid);
+  } catch (error) {
+    if (name !== undefined) throw error;
+    // A user without a name has no supplementary groups.
+    process.setgroups?.([]);
+  }
   process.setgid?.(gid);
   process.setuid?.(uid);
 }

@@ -1,17 +1,20 @@
 /** Computes the plan of `gc adopt` in a process of its own. The registry and the plan travel in batches. */
-import { onAbort } from '../api/job.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
-import { forkJobProcess } from '../daemon/job-process.ts';
+import type { RunJob } from '../daemon/job/run.ts';
 import type { StoredEntry } from '../registry/index.ts';
-import { Channel, type Handlers } from '../rpc/index.ts';
+import type { Handlers } from '../rpc/index.ts';
 import type { FlatPlan } from './adoption.ts';
 import type { PlannerOptions } from './adoption-draft.ts';
-import { ADOPTION_PROCESS, type AdoptionParentMethods, BATCH_ITEMS } from './adoption-methods.ts';
+import { ADOPTION_JOB, type AdoptionParentMethods, BATCH_ITEMS } from './adoption-methods.ts';
+
+/** The job sends nothing while it decodes and compares the registries, which takes seconds for large ones. */
+const STALL_MS = 15 * 60_000;
 
 export async function planInChild(
   { registry, clock, request }: PlannerOptions,
   config: NodeConfig,
+  runJob: RunJob,
   signal: AbortSignal,
 ): Promise<FlatPlan> {
   const lists: Record<string, unknown[]> = {};
@@ -32,16 +35,13 @@ export async function planInChild(
       lists[list] ??= [];
       lists[list].push(...items);
     },
+    storeResponded: () => undefined,
   };
-  const child = forkJobProcess(new URL('../node/adoption/main.ts', import.meta.url));
-  const { promise: failure, reject } = Promise.withResolvers<never>();
-  child.on('error', (error) => reject(ArchipelagoError.from(error, `starting ${ADOPTION_PROCESS.name}`)));
-  onAbort(signal, () => reject(new ArchipelagoError('cancelled', 'the adoption was cancelled before any change')));
-  const channel = new Channel(child, handlers, ADOPTION_PROCESS, clock);
-  try {
-    const plan = await Promise.race([channel.request('plan', { config }), failure]);
-    return { ...plan, ...lists };
-  } finally {
-    child.kill('SIGKILL');
-  }
+  const plan = await runJob(ADOPTION_JOB, { config }, { handlers, clock, signal, stallMs: STALL_MS, stalled });
+  return { ...plan, ...lists };
+}
+
+function stalled(): ArchipelagoError {
+  const message = `nothing was adopted: the adoption process has made no progress for ${STALL_MS / 1000} s`;
+  return new ArchipelagoError('timeout', message, { hint: 'check the store with `archipelago doctor`, and try again' });
 }

@@ -2,6 +2,7 @@
 
 import type { AdminHandlers } from '../../api/handlers.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { RunJob } from '../../daemon/job/run.ts';
 import type { JobTable } from '../../gateway/admin/job-table.ts';
 import { guardAccounts } from '../../services/accounts/guard.ts';
 import { type AccountOptions, accountHandlers } from '../../services/accounts/handlers.ts';
@@ -31,6 +32,7 @@ import { lockHandlers } from '../../services/volumes/locks.ts';
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions, ScheduleOptions {
   readonly exports: ExportSnapshots;
   readonly jobs: JobTable;
+  readonly runJob: RunJob;
   readonly events: NodeEvents;
 }
 
@@ -47,14 +49,14 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...backupSessionHandlers(cluster, options.config, imports),
     ...trashHandlers(cluster),
-    ...usageHandlers(cluster, options.config),
+    ...usageHandlers(cluster, options.config, options.runJob),
     ...gcHandlers(cluster, options),
     ...jobHandlers(cluster, options.jobs),
     ...indexHandlers(cluster),
     ...eventHandlers(options.events),
     ...backupHandlers(options.backupProcesses),
     ...scheduleHandlers(cluster, options),
-    ...scrubHandlers(cluster, options.config),
+    ...scrubHandlers(cluster, options.config, options.runJob),
     ...clusterHandlers(cluster, options),
     ...accessHandlers(cluster, options),
     ...accountHandlers(cluster, options),

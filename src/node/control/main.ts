@@ -37,6 +37,7 @@ import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
 import { raiseDiskPriority } from '../../daemon/disk-priority.ts';
 import { FrontLink } from '../../daemon/front/link.ts';
 import { tokenReader } from '../../daemon/http-access.ts';
+import { runJob } from '../../daemon/job/run.ts';
 import { openLog } from '../../daemon/log.ts';
 import { NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import { notifyWhenReady } from '../../daemon/service-manager.ts';
@@ -56,7 +57,6 @@ import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
-import { planInChild } from '../../recovery/adoption-child.ts';
 import { localBasesOf } from '../../recovery/registry-backup/base.ts';
 import { BackupWriter } from '../../recovery/registry-backup/writer.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
@@ -229,8 +229,8 @@ class ControlProcess {
     const livenessEpoch = () => this.liveness.livenessEpoch;
     this.trashExpiry = new TrashExpiry({ ...shared, propose });
     this.gcSchedule = new GcSchedule({ ...shared, config: config.gc, livenessEpoch, request, links, propose, jobs });
-    this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose, jobs });
-    this.backupProcesses = new BackupProcesses(config, systemClock);
+    this.scrubSchedule = new ScrubSchedule({ ...shared, barrier, propose, jobs, runJob });
+    this.backupProcesses = new BackupProcesses(config, systemClock, runJob);
     this.backup = new BackupWriter({
       ...shared,
       clusterId: config.clusterId,
@@ -415,7 +415,7 @@ class ControlProcess {
       request: this.child.request,
       files: this.callIndex,
       localBases: localBasesOf(config),
-      planInChild,
+      runJob,
       gatewayStarted: () => this.objectGateway.started(),
       layOut: (request, job) => this.objectGateway.layOut(request, job),
     });

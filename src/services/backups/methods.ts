@@ -1,12 +1,11 @@
-/** The RPC methods between a backup process and the control process that has started it. */
+/** The job that runs one operation on a backup target, and the method that the control process serves for it. */
 import type { VolumeView } from '../../api/admin.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
 import type { RemovalOptions } from '../../backup/remove.ts';
 import type { RestoreRequest } from '../../backup/restore.ts';
-import { ESSENTIAL } from '../../cluster/protocol.ts';
-import { method, type None } from '../../rpc/index.ts';
+import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 
 export interface TargetReference {
   readonly location: string;
@@ -14,7 +13,7 @@ export interface TargetReference {
   readonly id?: string;
 }
 
-/** The node for which a backup process works. */
+/** The node for which a backup job works. */
 export interface BackupNode {
   readonly name: string;
   readonly adminSocket: string;
@@ -26,30 +25,23 @@ export interface TargetCall {
   readonly target: TargetReference;
 }
 
-const OPERATIONS = {
+export interface BackupOperations {
   /** Checks that the target is writable, and returns its id. Creates the target unless the call has an id. */
-  prepare: method<TargetCall, string>(ESSENTIAL),
-  list: method<TargetCall, BackupList>(ESSENTIAL),
-  create: method<TargetCall & BackupRequest, CreatedBackup>(ESSENTIAL),
-  verify: method<TargetCall & { ids: readonly string[] }, BackupVerification>(ESSENTIAL),
-  remove: method<TargetCall & RemovalOptions & { ids: readonly string[] }, BackupRemoval>(ESSENTIAL),
-  restore: method<TargetCall & RestoreRequest, VolumeView>(ESSENTIAL),
-};
+  prepare: { call: TargetCall; result: string };
+  list: { call: TargetCall; result: BackupList };
+  create: { call: TargetCall & BackupRequest; result: CreatedBackup };
+  verify: { call: TargetCall & { ids: readonly string[] }; result: BackupVerification };
+  remove: { call: TargetCall & RemovalOptions & { ids: readonly string[] }; result: BackupRemoval };
+  restore: { call: TargetCall & RestoreRequest; result: VolumeView };
+}
 
-/** A process serves one operation. After the notice `abort`, the operation cleans up and fails. */
-export const BACKUP_PROCESS = {
-  name: 'the backup process',
-  methods: { ...OPERATIONS, abort: method<None>(ESSENTIAL) },
-};
+export type BackupOperation = keyof BackupOperations;
 
-export const BACKUP_PARENT = {
-  name: 'the control process of this node',
-  methods: {
-    /** A notice. It also shows that the process is not stalled. */
-    progressed: method<TransferProgress>(ESSENTIAL),
-  },
-};
+export const classOf = (name: BackupOperation) => (name === 'list' || name === 'prepare' ? 'query' : 'transfer');
 
-export type BackupOperation = keyof typeof OPERATIONS;
-export type BackupProcessMethods = typeof BACKUP_PROCESS.methods;
-export type BackupParentMethods = typeof BACKUP_PARENT.methods;
+const BACKUP_PARENT = { progressed: jobMethod<TransferProgress>() };
+
+export const BACKUP_JOB: JobKind<{ operation: BackupOperation; call: TargetCall }, unknown, typeof BACKUP_PARENT> = {
+  name: 'backup',
+  parent: BACKUP_PARENT,
+};

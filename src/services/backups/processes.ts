@@ -1,18 +1,17 @@
-/** Runs each operation on a backup target in a backup process of its own. */
+/** Runs each operation on a backup target in a job process of its own. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JobControl } from '../../api/job.ts';
-import type { TransferProgress } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { forkJobProcess } from '../../daemon/job-process.ts';
-import { Channel, type ParametersOf, type ResultOf } from '../../rpc/index.ts';
+import { nodeJobOptions } from '../../daemon/job/fork.ts';
+import type { RunJob } from '../../daemon/job/run.ts';
 import {
-  BACKUP_PROCESS,
+  BACKUP_JOB,
   type BackupNode,
   type BackupOperation,
-  type BackupParentMethods,
-  type BackupProcessMethods,
+  type BackupOperations,
+  classOf,
   type TargetReference,
 } from './methods.ts';
 
@@ -26,21 +25,21 @@ const STALL_MS = { query: 25_000, transfer: 15 * 60_000 };
 /** How long an aborted operation may clean up before its process is killed. */
 const ABORT_GRACE_MS = 8000;
 
-type Request<Name extends BackupOperation> = Omit<ParametersOf<BackupProcessMethods, Name>, 'node'>;
-type Result<Name extends BackupOperation> = Promise<ResultOf<BackupProcessMethods, Name>>;
+type Request<Name extends BackupOperation> = Omit<BackupOperations[Name]['call'], 'node'>;
+type Result<Name extends BackupOperation> = Promise<BackupOperations[Name]['result']>;
 type Control = Pick<JobControl, 'signal'> & Partial<Pick<JobControl, 'progress'>>;
-
-const classOf = (name: BackupOperation) => (name === 'list' || name === 'prepare' ? 'query' : 'transfer');
 
 export class BackupProcesses {
   private readonly node: BackupNode;
   private readonly clock: Clock;
+  private readonly runJob: RunJob;
   /** The running operations, then the waiting ones. The limits on jobs, requests and schedules bound them. */
   private readonly queues = { query: [] as symbol[], transfer: [] as symbol[] };
 
-  constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock) {
+  constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock, runJob: RunJob) {
     this.node = { name, adminSocket: http.socket, credentialsFile: join(dataDirectory, CREDENTIALS_FILE) };
     this.clock = clock;
+    this.runJob = runJob;
   }
 
   /** Sets `control.progress`. An operation that finishes despite an abort returns its result. */
@@ -66,55 +65,33 @@ export class BackupProcesses {
     );
   }
 
-  private async callProcess<Name extends BackupOperation>(
+  private callProcess<Name extends BackupOperation>(
     name: Name,
     request: Request<Name>,
     control: Control,
   ): Result<Name> {
     const { node, clock } = this;
     const { signal } = control;
-    signal.throwIfAborted();
     const environment = existsSync(node.credentialsFile) ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {};
-    const child = forkJobProcess(new URL('../../node/backup/main.ts', import.meta.url), environment);
-    const { promise: failure, reject } = Promise.withResolvers<never>();
-    child.on('error', (error) => reject(ArchipelagoError.from(error, `starting ${BACKUP_PROCESS.name}`)));
     const stallMs = STALL_MS[classOf(name)];
-    const expire = () => reject(stalled(node, stallMs));
-    let watchdog = clock.setTimer(stallMs, expire);
-    const expireIn = (delayMs: number) => {
-      watchdog.cancel();
-      watchdog = clock.setTimer(delayMs, expire);
-    };
-    const progressed = ({ doneBytes: done, totalBytes: total }: TransferProgress) => {
-      control.progress = { done, total, unit: 'bytes' };
-      if (!signal.aborted) expireIn(stallMs);
-    };
-    const channel = new Channel<BackupParentMethods, BackupProcessMethods>(
-      child,
-      { progressed },
-      BACKUP_PROCESS,
+    const jobRequest = { operation: name, call: { ...request, node } };
+    return this.runJob(BACKUP_JOB, jobRequest, {
+      handlers: {
+        progressed({ doneBytes: done, totalBytes: total }) {
+          control.progress = { done, total, unit: 'bytes' };
+        },
+      },
       clock,
-    );
-    const abort = () => {
-      channel.notify('abort', {});
-      expireIn(ABORT_GRACE_MS);
-    };
-    signal.addEventListener('abort', abort);
-    try {
-      const parameters = { ...request, node } as ParametersOf<BackupProcessMethods, Name>;
-      return await Promise.race([channel.request(name, parameters), failure]);
-    } catch (error) {
-      // A closed connection aborts without a coded reason.
-      throw signal.reason instanceof ArchipelagoError ? signal.reason : error;
-    } finally {
-      signal.removeEventListener('abort', abort);
-      child.removeAllListeners('message').kill('SIGKILL');
-      watchdog.cancel();
-    }
+      signal,
+      stallMs,
+      stalled: () => stalled(node, stallMs),
+      graceMs: ABORT_GRACE_MS,
+      forkOptions: nodeJobOptions(environment),
+    }) as Result<Name>;
   }
 }
 
 function stalled({ name }: BackupNode, stallMs: number): ArchipelagoError {
-  const message = `node ${name}: ${BACKUP_PROCESS.name} has made no progress for ${stallMs / 1000} s`;
+  const message = `node ${name}: the backup process has made no progress for ${stallMs / 1000} s`;
   return new ArchipelagoError('timeout', message, { hint: 'check that the mount or the S3 server responds' });
 }

@@ -7,10 +7,11 @@ import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import type { RunJob } from '../../daemon/job/run.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { type AdoptionOptions, adopt } from '../../recovery/adoption.ts';
-import type { planInChild } from '../../recovery/adoption-child.ts';
+import { planInChild } from '../../recovery/adoption-child.ts';
 import { type GcRecord, gcSuspendedError, rewordError } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 
@@ -27,13 +28,10 @@ export interface GcOptions {
   readonly files: IndexCaller;
   readonly localBases: BackupParts;
   /** Absent where no other process can open the store. */
-  readonly planInChild?: typeof planInChild;
+  readonly runJob?: RunJob;
 }
 
-export function gcHandlers(
-  cluster: ClusterAccess,
-  { config, raft, request, files, localBases, planInChild }: GcOptions,
-) {
+export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files, localBases, runJob }: GcOptions) {
   const { registry, clock } = cluster;
   return {
     async collect({ query }) {
@@ -59,7 +57,7 @@ export function gcHandlers(
       await cluster.barrier();
       const propose: AdoptionOptions['propose'] = (command) => proposeUntilKnown(raft, clock, command);
       const options = { clusterId: config.clusterId, registry, clock, propose, request, localBases };
-      const plan = planInChild && (() => planInChild(options, config, signal));
+      const plan = runJob && (() => planInChild(options, config, runJob, signal));
       return adopt(options, { dryRun, acceptsLoss: acceptLoss }, plan);
     },
   } satisfies Partial<AdminHandlers>;

@@ -7,18 +7,18 @@ import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../..
 import type { ObjectName } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { type RunJob, STORE_WATCHDOG } from '../../daemon/job/run.ts';
 import { SharedWork, type WorkControl } from '../../daemon/shared-work.ts';
 import { logOf, refuseDoubtful, type ScrubProgress, type VolumeRecord } from '../../registry/index.ts';
-import { runScrubProcess } from './child.ts';
-import type { SnapshotHash } from './methods.ts';
+import { BLOCK_HASH_JOB, HASH_JOB, type SnapshotHash } from './methods.ts';
 import { nextScrubMs } from './worker.ts';
 
 /** Each hash has a process of its own. Further requests wait. */
 const MAX_HASHES = 4;
 
-export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
+export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig, runJob: RunJob) {
   const { registry } = cluster;
-  const hashes = new SnapshotHashes(cluster, config);
+  const hashes = new SnapshotHashes(cluster, config, runJob);
   return {
     async startScrub() {
       await cluster.barrier();
@@ -36,24 +36,23 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig) {
       const { run, running } = registry.scrub();
       return { run: running && (await cluster.propose({ type: 'cancelScrub', run, canceledAt: cluster.now() })) };
     },
-    acceptBlock: ({ body }) => acceptBlock(cluster, config, body as ObjectName),
+    acceptBlock: ({ body }) => acceptBlock(cluster, config, runJob, body as ObjectName),
     hashSnapshot: ({ name }) => startJob('hash', name, (job) => hashes.hash(name, job)),
     hashProgress: async ({ name }) => hashes.progress(await cluster.find(name)),
   } satisfies Partial<AdminHandlers>;
 }
 
 /** The entry of a healed block overrules the hashes of snapshots, and makes all nodes evict the block. */
-async function acceptBlock(cluster: ClusterAccess, config: NodeConfig, block: ObjectName) {
+async function acceptBlock(cluster: ClusterAccess, config: NodeConfig, runJob: RunJob, block: ObjectName) {
   const { registry, clock } = cluster;
   await cluster.barrier();
   const volumes = registry
     .sortedRecords()
     .filter(({ kind }) => kind === 'volume')
     .map((record) => ({ name: record.name, log: logOf(record) }));
-  const { signal } = new AbortController();
   // The notices only reset the watchdog.
   const handlers = { hashed: () => undefined };
-  const sha256 = await runScrubProcess('hashBlock', { config, block, volumes }, { handlers, clock, signal });
+  const sha256 = await runJob(BLOCK_HASH_JOB, { config, block, volumes }, { ...STORE_WATCHDOG, handlers, clock });
   if (registry.scrub().running !== null)
     throw new ArchipelagoError('conflict', 'a scrub is running, and may have changed the block', {
       hint: 'run `archipelago scrub cancel`, and restore the block again',
@@ -91,14 +90,16 @@ function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
 class SnapshotHashes {
   private readonly cluster: ClusterAccess;
   private readonly config: NodeConfig;
+  private readonly runJob: RunJob;
   private readonly shared = new SharedWork<VolumeId, SnapshotHash>();
   /** The hashes that have a process. */
   private readonly running = new Map<VolumeId, Promise<SnapshotHash>>();
   private readonly offsets = new Map<VolumeId, number>();
 
-  constructor(cluster: ClusterAccess, config: NodeConfig) {
+  constructor(cluster: ClusterAccess, config: NodeConfig, runJob: RunJob) {
     this.cluster = cluster;
     this.config = config;
+    this.runJob = runJob;
   }
 
   async hash(name: string, job: JobControl): Promise<Output<'hashSnapshot'>> {
@@ -152,7 +153,7 @@ class SnapshotHashes {
       report({ done, total: sizeBytes, unit: 'bytes' });
     };
     try {
-      return await runScrubProcess('hash', parameters, { handlers: { hashed }, clock, signal });
+      return await this.runJob(HASH_JOB, parameters, { ...STORE_WATCHDOG, handlers: { hashed }, clock, signal });
     } finally {
       this.running.delete(id);
       this.offsets.delete(id);

@@ -1,12 +1,24 @@
-/** The RPC methods between a scrub process and the control process that has started it. */
+/** The jobs that verify and hash data, and the methods that the control process serves for them. */
 import type { VolumeId } from '../../base/index.ts';
-import type { StoreStatus } from '../../blocker/index.ts';
-import { ESSENTIAL } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import type { GroupSpace, RegistryState, ScanProgress, SpaceReport, VolumeSpace } from '../../mapper/index.ts';
+import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 import type { DamageCommand, RestoredBlock, SnapshotMap } from '../../objects/index.ts';
 import type { DamageEntry, ScrubProgress, VolumeRecord } from '../../registry/index.ts';
-import { method, type None } from '../../rpc/index.ts';
+import type { None } from '../../rpc/index.ts';
+
+const SCRUB_PARENT = {
+  /** See `ScrubOptions.volumes`. */
+  volumes: jobMethod<{ from: VolumeId }, readonly VolumeRecord[]>(),
+  damageEntries: jobMethod<None, DamageEntry[] | null>(),
+  changeDamage: jobMethod<DamageCommand, readonly DamageEntry[]>(),
+  scrubbed: jobMethod<ScrubProgress>(),
+};
+
+export const SCRUB_JOB: JobKind<
+  { config: NodeConfig; from: ScrubProgress; hasIndex: boolean },
+  ScrubProgress['findings'],
+  typeof SCRUB_PARENT
+> = { name: 'scrub', parent: SCRUB_PARENT };
 
 export interface SnapshotHash {
   /** The Merkle hash in hex. */
@@ -15,48 +27,17 @@ export interface SnapshotHash {
   readonly isStored: boolean;
 }
 
-/** The records or results of a space scan in one message. */
-export const SCAN_BATCH = 500;
+const HASH_PARENT = { hashed: jobMethod<{ offset: number }>() };
 
-export interface ScanSummary extends Pick<SpaceReport, 'store' | 'isConsistent'> {
-  /** Null unless the scan covers the store. */
-  readonly status: StoreStatus | null;
-}
+/** Without `usesIndex`, all hashes are computed and none is stored. */
+export const HASH_JOB: JobKind<
+  { config: NodeConfig; map: SnapshotMap; usesIndex: boolean },
+  SnapshotHash,
+  typeof HASH_PARENT
+> = { name: 'hash', parent: HASH_PARENT };
 
-/** A process serves one call. */
-export const SCRUB_PROCESS = {
-  name: 'the scrub process',
-  methods: {
-    scrub: method<{ config: NodeConfig; from: ScrubProgress; hasIndex: boolean }, ScrubProgress['findings']>(ESSENTIAL),
-    /** Without `usesIndex`, all hashes are computed and none is stored. */
-    hash: method<{ config: NodeConfig; map: SnapshotMap; usesIndex: boolean }, SnapshotHash>(ESSENTIAL),
-    /** See `hashRestoredBlock`. */
-    hashBlock: method<{ config: NodeConfig } & RestoredBlock, string | null>(ESSENTIAL),
-    /** The volumes and groups precede the response, as calls of `measuredVolumes` and `measuredGroups`. */
-    scanSpace: method<{ config: NodeConfig; labelKeys: readonly string[]; coversStore: boolean }, ScanSummary>(
-      ESSENTIAL,
-    ),
-  },
+/** See `hashRestoredBlock`. */
+export const BLOCK_HASH_JOB: JobKind<{ config: NodeConfig } & RestoredBlock, string | null, typeof HASH_PARENT> = {
+  name: 'block-hash',
+  parent: HASH_PARENT,
 };
-
-export const SCRUB_PARENT = {
-  name: 'the control process of this node',
-  methods: {
-    /** See `ScrubOptions.volumes`. */
-    volumes: method<{ from: VolumeId }, readonly VolumeRecord[]>(ESSENTIAL),
-    damageEntries: method<None, DamageEntry[] | null>(ESSENTIAL),
-    changeDamage: method<DamageCommand, readonly DamageEntry[]>(ESSENTIAL),
-    /** Captures all records at one registry index, for `capturedRecords`. */
-    captureRegistry: method<None, Omit<RegistryState, 'records'> & { count: number }>(ESSENTIAL),
-    capturedRecords: method<{ from: number }, VolumeRecord[]>(ESSENTIAL),
-    measuredVolumes: method<VolumeSpace[]>(ESSENTIAL),
-    measuredGroups: method<{ key: string; batch: GroupSpace[] }>(ESSENTIAL),
-    /** These three are notices. They also show that the process is not stalled. */
-    scrubbed: method<ScrubProgress>(ESSENTIAL),
-    hashed: method<{ offset: number }>(ESSENTIAL),
-    scanned: method<ScanProgress>(ESSENTIAL),
-  },
-};
-
-export type ScrubProcessMethods = typeof SCRUB_PROCESS.methods;
-export type ScrubParentMethods = typeof SCRUB_PARENT.methods;

@@ -14,10 +14,11 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { type RunJob, STORE_WATCHDOG } from '../../daemon/job/run.ts';
 import type { DamageCommand } from '../../objects/index.ts';
 import type { Registry, RegistryChange, ScrubProgress } from '../../registry/index.ts';
 import type { GcScheduleOptions } from '../gc/options.ts';
-import { runScrubProcess } from './child.ts';
+import { SCRUB_JOB } from './methods.ts';
 
 /** How often the progress is recorded. An operator who has requested the run is watching it. */
 const RECORD_MS = { requested: 2000, periodic: 60_000 };
@@ -38,7 +39,7 @@ export interface ScrubScheduleOptions extends Pick<GcScheduleOptions, 'propose' 
   readonly barrier: () => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
-  readonly runProcess?: typeof runScrubProcess;
+  readonly runJob: RunJob;
 }
 
 /** Returns the wall-clock time of the next periodic run, or null. Without an object index nothing can be verified. */
@@ -130,7 +131,7 @@ export class ScrubSchedule {
     job: JobControl,
   ): Promise<unknown> {
     const { signal } = job;
-    const { config, propose, clock, log, runProcess = runScrubProcess } = this.options;
+    const { config, propose, clock, log, runJob } = this.options;
     const everyMs = recorded.isPeriodic ? RECORD_MS.periodic : RECORD_MS.requested;
     let { progress } = recorded;
     let recordAtMs = clock.nowMs() + everyMs;
@@ -151,9 +152,10 @@ export class ScrubSchedule {
       damageEntries: () => this.options.registry.damageEntries(),
       changeDamage: (command: DamageCommand) => propose<DamageCommand['type']>(command),
     };
+    const jobOptions = { ...STORE_WATCHDOG, handlers, clock, signal };
     for (let attempt = 1; !signal.aborted; attempt++) {
       const outcome = await this.hasIndex()
-        .then((hasIndex) => runProcess('scrub', { config, from: progress, hasIndex }, { handlers, clock, signal }))
+        .then((hasIndex) => runJob(SCRUB_JOB, { config, from: progress, hasIndex }, jobOptions))
         .catch((error: unknown) => ArchipelagoError.from(error, 'scrubbing'));
       await recording;
       if (signal.aborted) break;

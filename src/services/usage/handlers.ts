@@ -4,13 +4,14 @@ import { type JobControl, startJob } from '../../api/job.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import type { RunJob } from '../../daemon/job/run.ts';
 import { ACCOUNT_LABEL, logOf, type VolumeRecord } from '../../registry/index.ts';
 import { type ScanResult, scanInChild } from './space-scan-child.ts';
 import { type ScanRequest, SpaceScans } from './space-scans.ts';
 import { UsageViews } from './views.ts';
 
-export function usageHandlers(cluster: ClusterAccess, config: NodeConfig) {
-  const scans = new SpaceScans(cluster.clock, scanInChild(cluster, config));
+export function usageHandlers(cluster: ClusterAccess, config: NodeConfig, runJob: RunJob) {
+  const scans = new SpaceScans(cluster.clock, scanInChild(cluster, config, runJob));
   const scan = async (job: JobControl, request: Partial<ScanRequest<ScanResult>>) => {
     const result = await scans.request({ labelKeys: [], coversStore: false, job, ...request });
     await cluster.barrier();

@@ -1,12 +1,12 @@
-/** Runs a space scan in a scrub process. Records and results travel in batches, to keep the event loop responsive. */
+/** Runs a space scan in a job process. Records and results travel in batches, to keep the event loop responsive. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { type RunJob, STORE_WATCHDOG } from '../../daemon/job/run.ts';
 import type { GroupSpace, VolumeSpace } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
-import { runScrubProcess } from '../scrub/child.ts';
-import { SCAN_BATCH, type ScanSummary, type ScrubParentMethods } from '../scrub/methods.ts';
+import { SCAN_BATCH, type ScanParentMethods, type ScanSummary, SPACE_SCAN_JOB } from './methods.ts';
 import type { RunScan } from './space-scans.ts';
 
 export interface ScanResult extends ScanSummary {
@@ -17,7 +17,7 @@ export interface ScanResult extends ScanSummary {
   readonly groups: ReadonlyMap<string, readonly GroupSpace[]>;
 }
 
-export function scanInChild(cluster: ClusterAccess, config: NodeConfig): RunScan<ScanResult> {
+export function scanInChild(cluster: ClusterAccess, config: NodeConfig, runJob: RunJob): RunScan<ScanResult> {
   const { registry, clock } = cluster;
   return async (scope, { signal, report }) => {
     if (config.store.kind === 'memory')
@@ -30,7 +30,7 @@ export function scanInChild(cluster: ClusterAccess, config: NodeConfig): RunScan
     const volumes: VolumeSpace[] = [];
     const groups = new Map(scope.labelKeys.map((key) => [key, [] as GroupSpace[]]));
     let records: readonly VolumeRecord[] = [];
-    const handlers: Partial<Handlers<ScrubParentMethods>> = {
+    const handlers: Handlers<ScanParentMethods> = {
       async captureRegistry() {
         await cluster.barrier();
         records = registry.sortedRecords();
@@ -41,7 +41,7 @@ export function scanInChild(cluster: ClusterAccess, config: NodeConfig): RunScan
       measuredVolumes: (batch) => void volumes.push(...batch),
       measuredGroups: ({ key, batch }) => void groups.get(key)?.push(...batch),
     };
-    const summary = await runScrubProcess('scanSpace', { config, ...scope }, { handlers, clock, signal });
+    const summary = await runJob(SPACE_SCAN_JOB, { config, ...scope }, { ...STORE_WATCHDOG, handlers, clock, signal });
     return { ...summary, measuredAt, volumes, groups };
   };
 }

@@ -1,15 +1,17 @@
 /**
- * Runs the store checks in a child process that is killed at a deadline, because calls to Ceph or to a dead mount
+ * Runs the store checks in a job process that is killed at a deadline, because calls to Ceph or to a dead mount
  * cannot be cancelled.
  */
-import { fork } from 'node:child_process';
 import { statSync } from 'node:fs';
-import type { Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { CHECK_OPTIONS } from '../../daemon/job/fork.ts';
+import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
+import { runJob } from '../../daemon/job/run.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { error, unchecked } from './findings.ts';
+import { error, sentence, unchecked } from './findings.ts';
 
-/** Time limits for starting the child, and then for its checks. */
+/** Time limits for starting the job, and then for each of its steps. */
 const START_TIMEOUT_MS = 30_000;
 const CHECK_TIMEOUT_MS = 15_000;
 
@@ -21,62 +23,48 @@ export interface ProbeRequest {
   readonly nodeCount: number;
 }
 
-/** `waitingFor` names the next step, in case it never completes. */
-export type ProbeMessage =
-  | { readonly waitingFor: string }
-  | { readonly findings: readonly Finding[] }
-  | { readonly done: true };
+const PROBE_PARENT = {
+  /** Names the next step, in case it never completes. */
+  waitingFor: jobMethod<string>(),
+  found: jobMethod<readonly Finding[]>(),
+};
 
-export function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1): Promise<Finding[]> {
-  if (config.store.kind === 'memory') return Promise.resolve([]);
+export const STORE_PROBE_JOB: JobKind<ProbeRequest, void, typeof PROBE_PARENT> = {
+  name: 'store-probe',
+  parent: PROBE_PARENT,
+};
+
+export async function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1): Promise<Finding[]> {
+  if (config.store.kind === 'memory') return [];
   const { uid, gid } = statSync(config.identityFile, { throwIfNoEntry: false }) ?? statSync(config.dataDirectory);
   const [check, remedy] =
     config.store.kind === 'rados'
       ? (['ceph', 'Check Ceph with `ceph -s`, and the network from this host to it.'] as const)
       : (['store', 'Check its disk or mount.'] as const);
-  // Without a PATH the child cannot build a missing binding, which would change the installation.
-  const env = { ...process.env, PATH: '/dev/null' };
-  const child = fork(new URL('store-probe.ts', import.meta.url), {
-    env,
-    execArgv: [],
-    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-  });
+  const request = { config, owner: { uid, gid }, nodeCount };
   const findings: Finding[] = [];
-  return new Promise((resolve) => {
-    const finish = (...last: Finding[]) => {
-      timer.cancel();
-      child.kill('SIGKILL');
-      // A process in an uninterruptible system call survives the signal, and must not keep this process alive.
-      child.channel?.unref();
-      child.unref();
-      resolve([...findings, ...last]);
-    };
-    const failed = (reason: string) =>
-      finish(unchecked(check, 'The store', reason, `Run this command again, and read the log of node ${config.name}.`));
-    let timer = clock.setTimer(START_TIMEOUT_MS, () => failed('The process for these checks did not start in time.'));
-    let step: string | null = null;
-    const timedOut = () =>
-      finish(
-        error(
-          check,
-          `No response from ${step} within ${CHECK_TIMEOUT_MS / 1000} s.`,
-          'Client I/O waits, and the remaining checks of the store could not run.',
-          remedy,
-        ),
-      );
-    child.on('message', (message: ProbeMessage) => {
-      if ('done' in message) return finish();
-      if ('findings' in message) return void findings.push(...message.findings);
-      if (step === null) {
-        timer.cancel();
-        timer = clock.setTimer(CHECK_TIMEOUT_MS, timedOut);
-      }
-      step = message.waitingFor;
+  const steps: string[] = [];
+  const stall = new ArchipelagoError('timeout', 'the process for these checks did not start in time');
+  try {
+    await runJob(STORE_PROBE_JOB, request, {
+      handlers: { waitingFor: (step) => void steps.push(step), found: (found) => void findings.push(...found) },
+      clock,
+      startMs: START_TIMEOUT_MS,
+      stallMs: CHECK_TIMEOUT_MS,
+      stalled: () => stall,
+      // Without a PATH the job cannot build a missing binding, which would change the installation.
+      forkOptions: { ...CHECK_OPTIONS, env: { ...process.env, PATH: '/dev/null' } },
     });
-    child.on('error', (cause) => failed(`The process for these checks failed: ${cause.message}.`));
-    child.on('close', (status, signal) =>
-      failed(`The process for these checks ended with ${signal ?? `status ${status}`}.`),
-    );
-    child.send({ config, owner: { uid, gid }, nodeCount } satisfies ProbeRequest);
-  });
+  } catch (cause) {
+    if (cause === stall && steps.length > 0) {
+      const consequence = 'Client I/O waits, and the remaining checks of the store could not run.';
+      const problem = `No response from ${steps.at(-1)} within ${CHECK_TIMEOUT_MS / 1000} s.`;
+      findings.push(error(check, problem, consequence, remedy));
+    } else {
+      const reason = sentence(ArchipelagoError.from(cause, 'checking the store').message);
+      const retry = `Run this command again, and read the log of node ${config.name}.`;
+      findings.push(unchecked(check, 'The store', reason, retry));
+    }
+  }
+  return findings;
 }

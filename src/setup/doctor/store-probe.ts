@@ -1,37 +1,42 @@
 /**
- * The child process of `store-checks.ts`. If root starts it, it switches to the node's user, so that it has the same
- * access to the store as the node.
+ * The job of `checkStore`. If root starts it, it switches to the node's user, so that it has the same access to the
+ * store as the node.
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { checkFileStore, countsWarnings, findKeyring, RadosInspector } from '../../blocker/index.ts';
 import { systemClock } from '../../daemon/clock.ts';
+import { jobServer } from '../../daemon/job/serve.ts';
 import { nfsMountOf } from '../../daemon/nfs-mount.ts';
 import { radosLocation } from '../../daemon/open-store.ts';
+import { becomeUser, isRoot } from '../../daemon/users.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
 import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
-import type { ProbeMessage, ProbeRequest } from './store-checks.ts';
+import { type ProbeRequest, STORE_PROBE_JOB } from './store-checks.ts';
 
 type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
 
-const send = (message: ProbeMessage) => void process.send?.(message);
-const report = (...findings: Finding[]) => send({ findings });
+interface Probe extends ProbeRequest {
+  readonly waitingFor: (step: string) => void;
+  readonly report: (...findings: Finding[]) => void;
+}
 
-process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-process.once('message', async ({ config, owner, nodeCount }: ProbeRequest) => {
-  const { store, clusterId } = config;
+export const serveStoreProbe = jobServer(STORE_PROBE_JOB, async (request, { notify }) => {
+  const { store, clusterId } = request.config;
+  const report = (...findings: Finding[]) => notify('found', findings);
+  const probe: Probe = { ...request, report, waitingFor: (step) => notify('waitingFor', step) };
   try {
     // A process that has changed its user cannot open this file.
     const isShared = store.kind === 'file' && store.sharedDirectory;
     const mountStatistics = isShared ? await open('/proc/self/mountstats') : null;
-    if (process.getuid?.() === 0 && owner.uid !== 0) become(owner);
-    if (store.kind === 'file') await probeDirectory(store, clusterId, owner.uid, mountStatistics, nodeCount);
+    if (isRoot()) becomeUser(request.owner);
+    if (store.kind === 'file') await probeDirectory(store, mountStatistics, probe);
     await mountStatistics?.close();
-    if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
+    if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), probe);
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, 'checking the store');
     report(
@@ -43,20 +48,7 @@ process.once('message', async ({ config, owner, nodeCount }: ProbeRequest) => {
       ),
     );
   }
-  send({ done: true });
 });
-
-function become({ uid, gid }: ProbeRequest['owner']): void {
-  try {
-    // Node's types lack this function.
-    (process as unknown as { initgroups(user: number, group: number): void }).initgroups(uid, gid);
-  } catch {
-    // A user without a name has no supplementary groups.
-    process.setgroups?.([]);
-  }
-  process.setgid?.(gid);
-  process.setuid?.(uid);
-}
 
 /**
  * Returns true if the node's user has the access. Throws if this process is another user and is denied, which proves
@@ -75,12 +67,10 @@ function hasAccess(path: string, mode: number, uid: number): boolean {
 
 async function probeDirectory(
   { directory, sharedDirectory }: FileStore,
-  clusterId: string,
-  uid: number,
   mountStatistics: FileHandle | null,
-  nodeCount: number,
+  { config: { clusterId }, owner: { uid }, nodeCount, waitingFor, report }: Probe,
 ): Promise<void> {
-  send({ waitingFor: `the store in ${directory}` });
+  waitingFor(`the store in ${directory}`);
   const consequence = 'The node cannot use its store.';
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
     const remedy =
@@ -111,23 +101,24 @@ async function probeDirectory(
   );
 }
 
-async function probeCeph(location: RadosLocation, configFile: string, owner: ProbeRequest['owner']): Promise<void> {
-  send({ waitingFor: "Ceph's monitors" });
-  if (!probeCephFiles(location, owner)) return;
+async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {
+  const { config, waitingFor, report } = probe;
+  waitingFor("Ceph's monitors");
+  if (!probeCephFiles(location, probe)) return;
   const onBlocklisted = () => undefined; // The operation fails with its own error.
   try {
     const ceph = await RadosInspector.connect({ ...location, onBlocklisted }, systemClock);
     const osds = await ceph.osdCount();
     for (const pool of await ceph.pools()) report(...checkPool(pool, pool.name === location.mapsPool, osds));
-    send({ waitingFor: "Ceph's OSDs" });
+    waitingFor("Ceph's OSDs");
     await ceph.checkAccess();
   } catch (cause) {
-    report(...cephFailure(ArchipelagoError.from(cause, 'checking Ceph'), location, configFile));
+    report(...cephFailure(ArchipelagoError.from(cause, 'checking Ceph'), location, config.file));
   }
 }
 
 /** Returns false if the node's user cannot read Ceph's configuration or keyring. librados reports a missing file. */
-function probeCephFiles({ confFile, user }: RadosLocation, owner: ProbeRequest['owner']): boolean {
+function probeCephFiles({ confFile, user }: RadosLocation, { owner, report }: Probe): boolean {
   const { uid, gid } = owner;
   const isReadable = (file: string, remedy: string) => {
     if (hasAccess(file, constants.R_OK, uid)) return true;

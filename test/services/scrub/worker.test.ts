@@ -5,10 +5,10 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { onAbort } from '../../../src/api/job.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import type { NodeConfig } from '../../../src/daemon/config.ts';
+import type { RunJob } from '../../../src/daemon/job/run.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import type { Command } from '../../../src/registry/index.ts';
 import { SCRUB_START, type ScrubProgress } from '../../../src/registry/scrub.ts';
-import type { runScrubProcess } from '../../../src/services/scrub/child.ts';
 import { scrubMetrics } from '../../../src/services/scrub/metrics.ts';
 import { ScrubSchedule } from '../../../src/services/scrub/worker.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
@@ -31,13 +31,13 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
   const { registry } = harness;
   const now = () => new Date(clock.wallMs()).toISOString();
   for (let next = registry.level + 1; next <= level; next++) harness.do({ type: 'raiseLevel', level: next });
-  const runProcess = ((_, parameters, { handlers, signal }) => {
+  const runJob = ((_, parameters, { handlers, signal }) => {
     const { from } = parameters as { from: ScrubProgress };
-    const process = { ...Promise.withResolvers<never>(), from, signal, report: handlers.scrubbed! };
-    onAbort(signal, () => process.reject(new ArchipelagoError('unavailable', 'stopped')));
+    const process = { ...Promise.withResolvers<never>(), from, signal, report: handlers['scrubbed'] };
+    onAbort(signal!, () => process.reject(new ArchipelagoError('unavailable', 'stopped')));
     processes.push(process as never);
     return process.promise;
-  }) satisfies typeof runScrubProcess;
+  }) satisfies RunJob;
   const jobs = new JobTable({ node: 'a', runId: '00000000', clock, log: silentLog });
   const schedule = new ScrubSchedule({
     jobs,
@@ -47,7 +47,7 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
     barrier: async () => undefined,
     clock,
     log: silentLog,
-    runProcess,
+    runJob,
   });
   registry.onChange((change) => schedule.registryChanged(change));
   schedule.leaderChanged(true);

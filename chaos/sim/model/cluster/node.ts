@@ -13,6 +13,7 @@ import { NodeLiveness } from '../../../../src/cluster/leases/liveness.ts';
 import { nodeHandlers } from '../../../../src/cluster/node-handlers.ts';
 import { type DataMethods, NODE_METHODS, type NodeMethods } from '../../../../src/cluster/protocol.ts';
 import type { NodeConfig } from '../../../../src/daemon/config.ts';
+import { runJob } from '../../../../src/daemon/job/run.ts';
 import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { BackupWriter } from '../../../../src/recovery/registry-backup/writer.ts';
@@ -128,7 +129,7 @@ export class Node {
     });
     this.methods = this.createMethods();
     this.admin = this.createAdmin(access);
-    const backupProcesses = new BackupProcesses(config, clock);
+    const backupProcesses = new BackupProcesses(config, clock, runJob);
     this.scheduler = new Scheduler({ cluster: access, jobs: { add: () => 'schedule' }, backupProcesses, log });
     this.accountRemoval = new AccountRemoval(access, this.gateway.ask);
   }

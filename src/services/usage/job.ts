@@ -1,27 +1,19 @@
-/** The side of a space scan that runs in the scrub process. */
-import { assert, batchesOf, type Clock } from '../../base/index.ts';
-import type { BlockStore } from '../../blocker/index.ts';
+/** The job that measures space. It reads the store directly and at a low priority. */
+import { assert, batchesOf } from '../../base/index.ts';
 import { bootId, journalBootId } from '../../daemon/boot-id.ts';
-import { type RegistryState, type ScanProgress, scanSpace } from '../../mapper/index.ts';
+import { jobServer } from '../../daemon/job/serve.ts';
+import { type RegistryState, scanSpace } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import type { Caller, ParametersOf } from '../../rpc/index.ts';
-import { SCAN_BATCH, type ScanSummary, type ScrubParentMethods, type ScrubProcessMethods } from '../scrub/methods.ts';
+import type { Caller } from '../../rpc/index.ts';
+import { SCAN_BATCH, type ScanParentMethods, SPACE_SCAN_JOB } from './methods.ts';
 
 /** A scan keeps sizes and owners, and so needs more memory than GC's set of ids. It has this multiple of that. */
 const MEMORY_FACTOR = 4;
 
-interface ScanEnvironment {
-  readonly store: BlockStore;
-  readonly clock: Clock;
-  /** Calls the control process. */
-  readonly request: Caller<ScrubParentMethods>;
-  readonly report: (progress: ScanProgress) => void;
-}
-
-export async function runSpaceScan(
-  { config, labelKeys, coversStore }: ParametersOf<ScrubProcessMethods, 'scanSpace'>,
-  { store, clock, request, report }: ScanEnvironment,
-): Promise<ScanSummary> {
+export const serveSpaceScan = jobServer(SPACE_SCAN_JOB, async ({ config, labelKeys, coversStore }, job) => {
+  const { clock, request } = job;
+  job.lowerCpuPriority();
+  const { store } = await job.openNode(config);
   const { meter } = store;
   assert(meter !== undefined, 'a store that another process can open has a meter');
   const { volumes, groups, ...summary } = await scanSpace({
@@ -33,15 +25,15 @@ export async function runSpaceScan(
     labelKeys,
     coversStore,
     memoryBytes: config.gc.memoryBytes * MEMORY_FACTOR,
-    report,
+    report: (progress) => job.notifyProgress('scanned', progress),
   });
   for (const batch of batchesOf(volumes, SCAN_BATCH)) await request('measuredVolumes', batch);
   for (const [place, key] of labelKeys.entries())
     for (const batch of batchesOf(groups[place]!, SCAN_BATCH)) await request('measuredGroups', { key, batch });
   return { ...summary, status: coversStore ? await store.status() : null };
-}
+});
 
-async function readRegistry(request: Caller<ScrubParentMethods>): Promise<RegistryState> {
+async function readRegistry(request: Caller<ScanParentMethods>): Promise<RegistryState> {
   const { count, ...counters } = await request('captureRegistry', {});
   const records: VolumeRecord[] = [];
   while (records.length < count) records.push(...(await request('capturedRecords', { from: records.length })));

@@ -1,0 +1,55 @@
+/**
+ * The backup job runs one operation on a backup target, as a client of its node's admin API and NBD socket. Neither
+ * compression nor a hanging mount can therefore delay the control process.
+ */
+import { AdminClient } from '../../api/client.ts';
+import type { TransferProgress } from '../../api/transfer-job.ts';
+import type { ClusterContext } from '../../backup/context.ts';
+import { createBackup } from '../../backup/create.ts';
+import { INCOMPLETE, initializeTarget, randomId } from '../../backup/format.ts';
+import { listBackups } from '../../backup/list.ts';
+import { removeBackups } from '../../backup/remove.ts';
+import { restoreBackup } from '../../backup/restore.ts';
+import { withTarget } from '../../backup/target.ts';
+import { verifyBackups } from '../../backup/verify.ts';
+import { jobServer } from '../../daemon/job/serve.ts';
+import { BACKUP_JOB, type BackupOperation, type BackupOperations, classOf } from './methods.ts';
+import { checkTarget, explainFailure } from './target-checks.ts';
+
+type Operation<Name extends BackupOperation> = (
+  call: BackupOperations[Name]['call'],
+  context: ClusterContext,
+) => Promise<BackupOperations[Name]['result']>;
+
+const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
+  prepare: (_, context) => prepare(context),
+  list: (_, context) => listBackups(context),
+  create: createBackup,
+  verify: (call, context) => verifyBackups(call.ids, context),
+  remove: (call, context) => removeBackups(call.ids, context, call),
+  restore: restoreBackup,
+};
+
+export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job) => {
+  const { clock, signal } = job;
+  // A query keeps its priority, because it has a short timeout.
+  if (classOf(operation) === 'transfer') job.lowerCpuPriority();
+  const client = new AdminClient(call.node.adminSocket, clock);
+  const onProgress = (progress: TransferProgress) => job.notifyProgress('progressed', progress);
+  try {
+    return await withTarget(call.target.location, { clock, signal }, async (target) => {
+      await checkTarget(target, call.target);
+      return OPERATIONS[operation](call as never, { target, clock, signal, client, onProgress });
+    });
+  } catch (error) {
+    throw explainFailure(error, call);
+  }
+});
+
+async function prepare({ target }: ClusterContext): Promise<string> {
+  const id = await initializeTarget(target);
+  const probe = `${INCOMPLETE}/${randomId()}`;
+  await target.write(probe, Buffer.from(id));
+  await target.remove(probe);
+  return id;
+}

@@ -1,0 +1,15 @@
+import type { NodeConfig } from '../../../daemon/config.ts';
+import type { JobKind } from '../../../daemon/job/protocol.ts';
+import type { SystemUser } from '../../../daemon/users.ts';
+
+interface AccessRequest {
+  readonly user: SystemUser;
+  readonly store: NodeConfig['store'];
+  readonly clusterId: string;
+  /** True if the node will create the store, which may therefore be absent. */
+  readonly isNewCluster: boolean;
+  /** Files that the node reads. */
+  readonly files: readonly string[];
+}
+
+export const ACCESS_CHECK_JOB: JobKind<AccessRequest, void> = { name: 'access-check', parent: {} };
